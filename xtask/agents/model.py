@@ -68,7 +68,9 @@ def next_step(scripts, first, calls):
 def final_text(body):
     """Returns what the model says at the end. Asked to split a plan, it makes two tasks of the first two lines."""
     tasks = [{"id": n, "title": "Change a file", "lines": [[n, n]], "after": list(range(1, n))} for n in (1, 2)]
-    return json.dumps({"tasks": tasks}) if "Divide the plan into tasks" in json.dumps(body) else "done"
+    if "Divide the plan into tasks" in json.dumps(body):
+        return json.dumps({"tasks": tasks})
+    return "I changed a file.\n\n**DONE:** Change a file" if "# How to end" in json.dumps(body) else "done"
 
 
 def anthropic(calls, body):

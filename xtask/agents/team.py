@@ -1,7 +1,7 @@
 """Has each installed coding agent finish a small plan through `agentcoord team`, against the scripted model.
 
 The model first refuses with a usage limit. Then the first task fails the check, and is fixed in the same session. With
-hooks, the agent also splits the plan.
+hooks, the agent also splits the plan. Another task needs ordinary shell commands, with `--allow-commands` and without.
 """
 
 import json
@@ -14,7 +14,7 @@ from typing import Any
 
 import model
 from contracts import PROGRAMS
-from run import BEFORE, HOSTS, PORT, Claude, Codex, Copilot, Gemini, Scene, check, read, write
+from run import BEFORE, HOSTS, PORT, Claude, Codex, Copilot, Gemini, Opencode, Scene, check, read, write
 
 PLAN = "- [ ] T1 Change a.rs\n- [ ] T2 Change b.rs (depends on T1)\n"
 FAULTY, FIXED = "fn work() { faulty() }", "fn work() { fixed() }"
@@ -30,6 +30,18 @@ ARGUMENTS = {Gemini: "--model=gemini-2.5-flash"}
 TRUST_HOOKS = {Codex: "--dangerously-bypass-hook-trust", Copilot: "--trust-folder"}
 
 
+# One test, a new directory, a rename, a deletion and a formatter.
+CHORES = ["sh test.sh one", "mkdir -p src", "mv a.rs src/a.rs", "rm b.rs", "python3 format.py src/a.rs"]
+FORMATTER = "import pathlib, sys\nfile = pathlib.Path(sys.argv[1])\nfile.write_text(file.read_text().upper())\n"
+# Each agent's tool for reading a file, and that tool's parameter.
+READERS = {
+    Claude: ("Read", "file_path"),
+    Gemini: ("read_file", "file_path"),
+    Copilot: ("view", "path"),
+    Opencode: ("read", "filePath"),
+}
+
+
 class Scripts(dict[str, list[Any]]):
     """The steps for each task, which depend on its worktree and on whether the check has failed yet."""
 
@@ -40,15 +52,28 @@ class Scripts(dict[str, list[Any]]):
     def get(self, prompt: Any, default: Any = None) -> Any:
         if prompt is None:
             return default
-        branches = run(self.scene, "git worktree list --porcelain").split("\n\n")
-        [root] = [one.split()[1] for one in branches if "refs/heads/team/" in one]
+        root = find_worktree(self.scene)
 
         if prompt.endswith("T2"):
             return self.agent.edit(f"{root}/b.rs", BEFORE.strip(), FIXED)
         steps = self.agent.edit(f"{root}/a.rs", BEFORE.strip(), FAULTY)
         # The model counts the calls in the history, so only a resumed session gets to the fix.
         has_failed = os.path.exists(f"{self.scene.dir}/failed")
-        return steps + (self.agent.edit(f"{root}/a.rs", FAULTY, FIXED) if has_failed else [])
+        fix = read_file(self.agent, f"{root}/.agentcoord-prompt/output.log")
+        return steps + (fix + self.agent.edit(f"{root}/a.rs", FAULTY, FIXED) if has_failed else [])
+
+
+def find_worktree(scene: Scene) -> str:
+    branches = run(scene, "git worktree list --porcelain").split("\n\n")
+    [root] = [one.split()[1] for one in branches if "refs/heads/team/" in one]
+    return root
+
+
+def read_file(agent: Any, path: str) -> list[Any]:
+    if type(agent) not in READERS:
+        return agent.shell(f"cat {path}")
+    tool, parameter = READERS[type(agent)]
+    return [{"tool": tool, "input": {parameter: path}}]
 
 
 def run(scene: Scene, script: str) -> str:
@@ -75,7 +100,8 @@ def finish_plan(agent: Any, has_hooks: bool, server: Any) -> None:
     write(scene.file("PLAN.md"), PLAN)
     run(scene, "git config user.name t; git config user.email t@example.invalid; git add -A; git commit -qm plan")
 
-    env = scene.env | agent.env | {"AGENTCOORD_CHECK": f"! grep faulty a.rs || ! touch {scene.dir}/failed"}
+    checker = f"! grep -q faulty a.rs || ! {{ touch {scene.dir}/failed; seq 4711 4800; }}"
+    env = scene.env | agent.env | {"AGENTCOORD_CHECK": checker}
     if kind is Claude:
         # With an API key, it keeps retrying by itself.
         env["CLAUDE_CODE_OAUTH_TOKEN"] = env.pop("ANTHROPIC_API_KEY")
@@ -100,6 +126,7 @@ def finish_plan(agent: Any, has_hooks: bool, server: Any) -> None:
     check("paused" in kinds and kinds.count("sent_back") == 1 and "failed" not in kinds, f"{events}\n{logs}")
     check(run(scene, "git show team/plan:a.rs team/plan:b.rs").count("fixed()") == 2, f"{events}")
     check("Continue with your task" in run(scene, "cat .git/agentcoord/team/plan/logs/*"), "no session was resumed")
+    check("4712" in str(server.results["Your task\n\nT1"]), f"it couldn't read the check's log: {server.results}")
     check(("Change a file" in str(events)) == has_hooks, f"the wrong split was used: {events}")
     check(read(scene.file("a.rs")) == BEFORE, "the person's checkout was changed")
 
@@ -107,6 +134,41 @@ def finish_plan(agent: Any, has_hooks: bool, server: Any) -> None:
     names = {agent["name"] for agent in scene.agentcoord("agents", "--all")["items"]}
     seats = {name for name in names if not name.startswith(("merge-queue", "team"))}
     check(seats == {f"{PROGRAMS[kind]}-1"}, f"{names}")
+
+
+def do_chores(agent: Any, is_allowed: bool, server: Any) -> None:
+    """Has an agent run the check and some ordinary commands. Any that it's refused have to be in the summary."""
+    kind = type(agent)
+    scene = Scene(f"{kind.__name__}-chores", [], server)
+    agent.prepare(scene.home, scene.project)
+    for name, text in {"PLAN.md": "- [ ] Tidy up\n", "test.sh": "echo tested $1\n", "format.py": FORMATTER}.items():
+        write(scene.file(name), text)
+    write(scene.file(".env"), "PORT=1\n")
+    run(scene, "git config user.name t; git config user.email t@example.invalid; git add -A; git commit -qm plan")
+
+    steps = [step for command in ["sh test.sh all", *CHORES] for step in agent.shell(command)]
+    # These two allow all of that, so they also get something that they refuse.
+    escalation = {"cmd": "git mv format.py f.py", "sandbox_permissions": "require_escalated", "justification": "git"}
+    if kind is Codex and not is_allowed:
+        steps.append({"tool": "exec_command", "input": escalation})
+    if kind is Opencode:
+        steps += read_file(agent, ".env")
+    server.scripts = {"Your task\n\nTidy up": steps}
+
+    options = ["--yes", "--json", "--split=literal", "--deadline=3m", *(["--allow-commands"] if is_allowed else [])]
+    command = ["agentcoord", "team", "PLAN.md", "--with", f"{HOSTS[kind]} {ARGUMENTS.get(kind, '')}", *options]
+    env = scene.env | agent.env | {"AGENTCOORD_CHECK": "sh test.sh all"}
+    team = subprocess.run(command, cwd=scene.project, env=env, capture_output=True, text=True, check=False)
+
+    said = f"{kind.__name__}: {team.stdout}\n{team.stderr}\n{server.results}"
+    [task] = json.loads(team.stdout)["data"]["tasks"]
+    check("tested all" in str(server.results), f"it couldn't run the check: {said}")
+    if is_allowed:
+        check(task["state"] == "landed" and task["remarks"] == [] and "tested one" in str(server.results), said)
+        check(run(scene, "git show team/plan:src/a.rs; git ls-tree team/plan a.rs b.rs") == BEFORE.upper(), said)
+    else:
+        refused = {Codex: "git mv", Opencode: ".env"}.get(kind, "python3 format.py")
+        check(any("refused" in remark and refused in remark for remark in task["remarks"]), said)
 
 
 def review_with_claude(server: Any) -> None:
@@ -134,6 +196,9 @@ def main() -> None:
             for has_hooks in (False, True):
                 finish_plan(kind(), has_hooks, server)
             print(f"agents: a plan with {program}, without hooks and with them: passed", flush=True)
+            for is_allowed in (False, True):
+                do_chores(kind(), is_allowed, server)
+            print(f"agents: shell commands with {program}, refused and allowed: passed", flush=True)
             if kind is Claude:
                 review_with_claude(server)
 

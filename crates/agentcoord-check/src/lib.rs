@@ -24,4 +24,4 @@ pub use log::{last_line_of_check, last_lines, read_log_end};
 pub use manifest::{Ecosystem, Manifest};
 pub use recipe::{Recipe, Setup, Step};
 pub use runner::{CheckOutput, CheckRunner, Failure, Verdict};
-pub use scratch::{Contents, PreparedWorktree, Purpose, ScratchSettings};
+pub use scratch::{Contents, PreparedWorktree, Purpose, ScratchSettings, is_generated};

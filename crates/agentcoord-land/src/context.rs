@@ -1,12 +1,13 @@
 //! What every step of a landing works with.
 
-use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Issue, Task};
 use agentcoord::settings::keys::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord::settings::{CommittedSettings, REPOSITORY_FILE, Settings};
 use agentcoord::{Connection, Error};
 use agentcoord_caller::Invocation;
+use agentcoord_caller::variables::{AGENT, TEAM};
 use agentcoord_check::Recipe;
 use agentcoord_git::{Checkout, CommitId, Interrupt, RepoPath};
 
@@ -25,9 +26,26 @@ pub struct LandContext<'a> {
     pub queue: &'a Queue,
     /// The target, if it isn't the one in the settings.
     pub onto: Option<&'a str>,
-    /// Whether the caller is a team's runner. It has announced its check, so no commit's settings apply, and its tasks
-    /// go to other machines if it dies.
-    pub is_team: bool,
+    /// Set if the caller is a team's runner.
+    pub team: Option<TeamRunner<'a>>,
+}
+
+/// A team's runner. It has announced its check, so no commit's settings apply, and its tasks go to other machines if it
+/// dies.
+#[derive(Clone, Copy, Debug)]
+pub struct TeamRunner<'a> {
+    /// The name of its run.
+    pub name: &'a str,
+    /// The person's checkout. Checks get their ignored files from there, and not from an agent's worktree.
+    pub checkout: &'a Checkout,
+}
+
+impl TeamRunner<'_> {
+    /// Returns the variables that make a command an agent of its own, because it may run the agents' code.
+    pub fn variables(self) -> [(&'static str, String); 2] {
+        let agent = format!("team-{}", &Id::random().as_str()[..6]);
+        [(AGENT, agent), (TEAM, self.name.to_owned())]
+    }
 }
 
 impl<'a> LandContext<'a> {
@@ -38,7 +56,7 @@ impl<'a> LandContext<'a> {
             checkout,
             queue,
             onto: None,
-            is_team: false,
+            team: None,
         }
     }
 
@@ -90,7 +108,7 @@ impl<'a> LandContext<'a> {
 
     /// Reads the repository's settings file as it is in a commit or a tree.
     pub(crate) fn read_committed_settings(self, revision: &str) -> Result<Option<CommittedSettings>> {
-        if self.is_team {
+        if self.team.is_some() {
             return Ok(None);
         }
 

@@ -13,7 +13,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CompleteTask, DelegateTask, FailTask, SnoozeTask, Task, TaskStatus};
-use agentcoord::task_state::LANDING_NOTE;
+use agentcoord::task_state::{LANDING_NOTE, MERGE_QUEUE_AGENT};
 use agentcoord::{Connection, CoordinationClient, Error, OutcomeKind, audit};
 use agentcoord_git::CommitId;
 use agentcoord_util::escape::excerpt;
@@ -25,7 +25,6 @@ use crate::error::{LandError, Result};
 use crate::report::describe_outcome;
 use crate::submission::{Claim, State, Submission};
 
-const AGENT_NAME: &str = "merge-queue";
 /// The role of the sessions that commands open for themselves.
 const ROLE: &str = "command";
 /// How long a task stays claimed after its worker was killed, in milliseconds.
@@ -34,14 +33,6 @@ const TEAM_HOLDER_TTL: u64 = 45_000;
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a task waits for its next try if the target or the reviewer was broken and nobody is there to repair it, in milliseconds.
 const BROKEN_TARGET_DELAY: u64 = 5 * 60_000;
-
-/// Whether `name` is one of the names under which the merge queue works: `merge-queue`, `merge-queue-2` and so on.
-#[must_use]
-pub fn is_holder_name(name: &str) -> bool {
-    let is_number = |suffix: &str| suffix.strip_prefix('-').is_some_and(|rest| rest.parse::<u32>().is_ok());
-    name.strip_prefix(AGENT_NAME)
-        .is_some_and(|suffix| suffix.is_empty() || is_number(suffix))
-}
 
 /// Looks after the task of one submission.
 #[derive(Clone, Copy, Debug)]
@@ -60,7 +51,7 @@ impl Custody<'_> {
         let register = Register {
             agent: Id::random(),
             session: Id::random(),
-            name: AGENT_NAME.to_owned(),
+            name: MERGE_QUEUE_AGENT.to_owned(),
             key: String::new(),
             role: ROLE.to_owned(),
             working_on: None,
@@ -68,7 +59,7 @@ impl Custody<'_> {
             host: agentcoord::machine_name(),
             process: None,
             kind: SessionKind::Shell,
-            ttl: if self.context.is_team {
+            ttl: if self.context.team.is_some() {
                 TEAM_HOLDER_TTL
             } else {
                 HOLDER_TTL
@@ -114,7 +105,7 @@ impl Custody<'_> {
             Some(claim) if self.find_held(claim).await?.is_some() => {
                 CoordinationClient::session(&claim.holder_name).parent(claim.holder.clone().into())
             }
-            _ => CoordinationClient::session(AGENT_NAME),
+            _ => CoordinationClient::session(MERGE_QUEUE_AGENT),
         };
 
         let builder = builder.role(ROLE).dir(&self.context.settings().cwd);

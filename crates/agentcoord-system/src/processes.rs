@@ -1,6 +1,8 @@
 //! Inspects running processes.
 
-pub use crate::system::processes::{End, command_line, cpu_times, end_of, ended, ends_within, is_gone, list};
+pub use crate::system::processes::{
+    End, command_line, cpu_times, end_of, ended, ends_within, is_gone, list, list_detached,
+};
 
 /// The state of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

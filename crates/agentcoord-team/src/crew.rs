@@ -1,14 +1,16 @@
-//! The seats of one kind of agent, which share its sessions and its usage limit.
+//! The seats of one kind of agent, which share its sessions and its outages.
 
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::Scope;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use agentcoord_util::duration::now_millis;
+use agentcoord_util::duration::{millis, now_millis};
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, mpsc};
 
-use crate::agent::Agent;
+use crate::agent::{Agent, Ending, Finished, Health, Outage};
+use crate::errand::Errand;
 use crate::error::Result;
 use crate::event::Event;
 use crate::job::Job;
@@ -18,6 +20,9 @@ use crate::tasks::to_note;
 
 const CLOCK_INTERVAL: Duration = Duration::from_millis(250);
 const RETIRED: u64 = u64::MAX;
+/// A plain command's failures cost attempts, so its pauses only have to slow that down, as a worker's do.
+const MAX_COMMAND_PAUSE: Duration = Duration::from_secs(15);
+const TRIVIAL_PROMPT: &str = "This only tests the connection. Use no tools, and reply with the word OK.";
 
 #[derive(Debug)]
 pub(crate) struct Crew<'run> {
@@ -28,6 +33,7 @@ pub(crate) struct Crew<'run> {
     new_fixes: mpsc::UnboundedSender<Job<'run>>,
     /// The Unix time in milliseconds until which it can't work.
     paused_until: AtomicU64,
+    health: parking_lot::Mutex<Health>,
 }
 
 impl<'run> Crew<'run> {
@@ -39,6 +45,7 @@ impl<'run> Crew<'run> {
             fixes: fixes.into(),
             new_fixes,
             paused_until: AtomicU64::new(0),
+            health: parking_lot::Mutex::default(),
         }
     }
 
@@ -71,12 +78,12 @@ impl<'run> Crew<'run> {
                     tracing::info!("could not tidy up after a task: {error}");
                 }
             }
-            Ok(Next::PutBack(release)) => job.put_back(release).await,
-            Err(error) if error.is_temporary() => job.put_back(Release::Snooze(RETRY_DELAY, error.to_string())).await,
-            Err(_) if self.run.is_stopping() => job.put_back(Release::PutBack).await,
+            Ok(Next::Release(release)) => job.release(release).await,
+            Err(error) if error.is_temporary() => job.release(Release::Snooze(RETRY_DELAY, error.to_string())).await,
+            Err(_) if self.run.is_stopping() => job.release(Release::Requeue).await,
             Err(error) => {
-                let release = job.put_off(to_note(&error.to_string()));
-                job.put_back(release).await;
+                let release = job.postpone(to_note(&error.to_string()));
+                job.release(release).await;
             }
         }
     }
@@ -85,17 +92,70 @@ impl<'run> Crew<'run> {
         self.fixes.lock().await.recv().await
     }
 
-    /// Puts back the jobs that no seat has got around to.
-    pub(crate) async fn put_back_fixes(&self) {
+    /// Releases the jobs that no seat has got around to.
+    pub(crate) async fn release_fixes(&self) {
         while let Ok(job) = self.fixes.lock().await.try_recv() {
-            job.put_back(Release::PutBack).await;
+            job.release(Release::Requeue).await;
         }
     }
 
-    pub(crate) fn pause(&self, until: u64) {
+    /// Learns from how a turn has ended, and pauses or retires the agent if that's called for.
+    pub(crate) fn record(&self, Finished { ending, transcript }: &Finished) {
+        let limit_pause = self.run.team.options.limits.pause;
+        let words = || transcript.last_words();
+
+        match ending {
+            Ending::Succeeded => self.health.lock().record_success(),
+            Ending::Outage(Outage::Limit) => {
+                self.health.lock().record_success();
+                let resets_at = transcript.resets_at.map(|seconds| seconds.saturating_mul(1_000));
+                let until = resets_at.filter(|at| *at > now_millis());
+                let reason = format!("it has hit a usage limit: {}", words());
+                self.pause(until.unwrap_or(now_millis() + millis(limit_pause)), reason);
+            }
+            Ending::Outage(Outage::Login) => self.retire(format!("it isn't logged in: {}", words())),
+            Ending::Outage(Outage::Error) => self.back_off(limit_pause, &words()),
+            Ending::Failed(_) if self.agent.product.is_none() => {
+                self.back_off(limit_pause.min(MAX_COMMAND_PAUSE), &words());
+            }
+            Ending::Failed(_) | Ending::Stopped => {}
+        }
+    }
+
+    /// Sends the agent a trivial prompt, and returns whether that works.
+    pub(crate) async fn probe(&self, log: &Path) -> Result<bool> {
+        let errand = Errand {
+            prompt: TRIVIAL_PROMPT,
+            commit: &self.run.find_target()?,
+            log,
+        };
+        let mut finished = self.run.team.send_on(&self.agent, errand, self.run.stopped()).await?;
+        if matches!(finished.ending, Ending::Failed(_)) {
+            finished.ending = Ending::Outage(Outage::Error);
+        }
+        self.record(&finished);
+        Ok(finished.ending == Ending::Succeeded)
+    }
+
+    pub(crate) fn is_hopeless(&self) -> bool {
+        self.health.lock().is_hopeless(Instant::now())
+    }
+
+    fn back_off(&self, max_pause: Duration, words: &str) {
+        if self.is_hopeless() {
+            return self.retire(format!("it keeps failing: {words}"));
+        }
+        // Seats that fail together have run into the same outage.
+        if self.paused_until.load(Ordering::SeqCst) <= now_millis() {
+            let pause = self.health.lock().record_error(Instant::now(), max_pause);
+            self.pause(now_millis() + millis(pause), format!("it has failed: {words}"));
+        }
+    }
+
+    fn pause(&self, until: u64, reason: String) {
         if self.paused_until.fetch_max(until, Ordering::SeqCst) <= now_millis() {
             let agent = self.agent.name().to_owned();
-            self.run.report(Event::Paused { agent, until });
+            self.run.report(Event::Paused { agent, until, reason });
         }
     }
 

@@ -44,10 +44,12 @@ pub enum Event {
     },
     /// A task has gone back to the queue through no fault of its own.
     PutBack { task: TaskName, reason: String },
-    /// One kind of agent has hit a limit, and continues at this Unix time in milliseconds.
-    Paused { agent: String, until: u64 },
+    /// One kind of agent has run into an outage, and continues at this Unix time in milliseconds.
+    Paused { agent: String, until: u64, reason: String },
     /// One kind of agent can't work at all.
     Retired { agent: String, reason: String },
+    /// Something about a task that the summary repeats, such as a command that was refused.
+    Remark { task: TaskName, text: String },
     /// Something else that the person should know.
     Note { text: String },
     /// Every task that's left is waiting for an answer.
@@ -64,7 +66,7 @@ pub enum Stop {
     Deadline,
     /// It reached its cost cap.
     CostCap,
-    /// None of its agents is logged in.
+    /// None of its agents works.
     NoAgents,
     /// The target fails the check by itself, or landings keep running into the same kind of error.
     Outage(String),

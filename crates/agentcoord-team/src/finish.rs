@@ -1,14 +1,19 @@
 //! What a run does when it stops: it records the outcomes, ticks the plan, and sums up.
 
+use std::collections::BTreeSet;
+
 use agentcoord_git::CommitId;
 use agentcoord_plan::Part;
 
 use crate::error::Result;
-use crate::event::Event;
+use crate::event::{Event, TaskName};
 use crate::record::{Entry, Records, RunRecord};
 use crate::run::Run;
 use crate::summary::Summary;
 use crate::ticks::Ticked;
+
+/// How many remarks on one task are kept.
+const MAX_REMARKS: usize = 50;
 
 impl Run {
     pub(crate) async fn finish(&self) -> Result<Summary> {
@@ -37,6 +42,31 @@ impl Run {
     pub(crate) async fn save_outcomes(&self) {
         if let Err(error) = self.update_record(None).await {
             tracing::info!("could not record an outcome before the end of the run: {error}");
+        }
+    }
+
+    /// Tells the person something about a task, now and in the summary.
+    pub(crate) async fn remark_on(&self, task: &TaskName, mark: &str, remarks: Vec<String>) {
+        if remarks.is_empty() {
+            return;
+        }
+        let mut new: BTreeSet<String> = remarks.into_iter().collect();
+        let change = async |record: &mut RunRecord| {
+            for entry in record.entries.iter_mut().filter(|entry| entry.mark == mark) {
+                new.retain(|remark| !entry.remarks.contains(remark));
+                entry.remarks.extend(new.iter().cloned());
+                entry.remarks.truncate(MAX_REMARKS);
+            }
+            Ok(())
+        };
+
+        let _guard = self.recording.lock().await;
+        if let Err(error) = Records(&self.team.refs).update(&self.team.name, change).await {
+            tracing::info!("could not record a remark: {error}");
+        }
+        for text in new {
+            let task = task.clone();
+            self.report(Event::Remark { task, text });
         }
     }
 

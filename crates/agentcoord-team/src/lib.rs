@@ -6,10 +6,10 @@
 //!
 //! It has no queue of its own. Each seat claims a task from the task queue, runs its agent in a worktree, commits the
 //! result and submits that to the merge queue. The seat then moves on, while the landing either completes the task or
-//! sends it back to be fixed.
+//! sends it back to be fixed. A claimed task and its worktree are a `job`, whose states are in `job/state.rs`.
 //!
 //! Whenever a task can't continue, it's *parked*: its work is committed to its branch, and its worktree is freed. That
-//! one step covers questions, usage limits, failures and Ctrl-C, and a new runner takes it for a runner that was killed.
+//! one step covers questions, waits, outages, failures and Ctrl-C, and a new runner takes it for a runner that was killed.
 //!
 //! Calls to git block, so every seat and every landing has a thread of its own.
 
@@ -17,6 +17,7 @@
 
 mod agent;
 mod crew;
+mod errand;
 mod error;
 mod event;
 mod finish;
@@ -37,9 +38,10 @@ mod tasks;
 mod team;
 mod threads;
 mod ticks;
+mod waits;
 mod worktrees;
 
-pub use agent::{Agent, PRODUCTS, Product};
+pub use agent::{Agent, Cost, Grant, PRODUCTS, Product};
 pub use error::{Result, TeamError};
 pub use event::{Event, Stop, TaskName};
 pub use marks::is_part_of_run;

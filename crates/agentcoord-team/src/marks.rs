@@ -21,6 +21,10 @@ pub(crate) fn mark_trailer(mark: &str) -> String {
     format!("{TRAILER}{mark}")
 }
 
+pub(crate) fn is_trailer(line: &str) -> bool {
+    line.contains(TRAILER)
+}
+
 pub(crate) fn is_mark_tag(tag: &str) -> bool {
     tag.starts_with(TAG_PREFIX)
 }

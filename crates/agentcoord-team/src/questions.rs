@@ -15,7 +15,7 @@ use crate::prompt::shorten;
 use crate::run::{Release, Run};
 use crate::threads::{QUESTION_TAG, Question, Threads};
 
-const MAX_WAIT: Duration = Duration::from_secs(365 * 24 * 3_600);
+pub(crate) const MAX_WAIT: Duration = Duration::from_secs(365 * 24 * 3_600);
 
 /// Returns the way to end the claim on a task that has an open question.
 pub(crate) fn until_answered() -> Release {

@@ -35,12 +35,13 @@ pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub(crate) enum Release {
     /// The task keeps all its attempts.
-    PutBack,
+    Requeue,
     /// The same, but nobody gets it for this long.
     Snooze(Duration, String),
     /// It's tried again if it has attempts left.
     Retry(String),
-    GiveUp(String),
+    /// It isn't tried again.
+    Fail(String),
 }
 
 #[derive(Debug)]
@@ -94,7 +95,7 @@ impl Run {
     pub(crate) fn land_context(&self) -> LandContext<'_> {
         let context = LandContext::new(&self.invocation, &self.team.refs.checkout, &self.team.queue);
         LandContext {
-            is_team: true,
+            team: Some(self.team.runner()),
             ..context.landing_on(&self.team.target)
         }
     }
@@ -160,7 +161,7 @@ impl Run {
     }
 
     pub(crate) fn is_over_budget(&self) -> bool {
-        let spent = self.team.cost.lock().zip(self.team.options.limits.cost);
+        let spent = self.team.cost.lock().dollars.zip(self.team.options.limits.cost);
         spent.is_some_and(|(spent, cap)| spent >= cap)
     }
 
@@ -264,7 +265,7 @@ impl Run {
         let key = task.key.clone();
 
         match release {
-            Release::PutBack => drop(self.connection.run(&actor, ReleaseTask { key, token }).await?),
+            Release::Requeue => drop(self.connection.run(&actor, ReleaseTask { key, token }).await?),
             Release::Snooze(delay, reason) => {
                 let (delay, reason) = (millis(*delay), Some(to_note(reason)));
                 let request = SnoozeTask {
@@ -275,10 +276,12 @@ impl Run {
                 };
                 self.connection.run(&actor, request).await?;
             }
-            Release::Retry(reason) | Release::GiveUp(reason) => {
+            Release::Retry(reason) | Release::Fail(reason) => {
                 let (reason, agent) = (to_note(reason), task.name.as_deref().unwrap_or_default());
                 let audit = audit::Entry::dead_letter(agent, &key, &task.title, &reason).encode()?;
-                let request = FailTask::new(key, token, reason.clone(), matches!(release, Release::Retry(_)), audit);
+                // The queue has its own status for a task that has used all its attempts.
+                let may_retry = matches!(release, Release::Retry(_)) || task.attempt >= task.max_attempts;
+                let request = FailTask::new(key, token, reason.clone(), may_retry, audit);
 
                 let is_final = self.connection.run(&actor, request).await?.status.is_final();
                 let task = name.clone();

@@ -25,6 +25,7 @@ use crate::run::{Release, Run, pause_after};
 use crate::seat::occupy_seat;
 use crate::summary::Summary;
 use crate::team::Team;
+use crate::waits::is_waiting_for_others;
 
 /// How often to look for answers, and for what other machines have done.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -60,7 +61,7 @@ pub fn run(
 
     runtime.block_on(async {
         for crew in crews {
-            crew.put_back_fixes().await;
+            crew.release_fixes().await;
         }
         run.close_sessions().await;
 
@@ -146,9 +147,9 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
             }
             Some(outdated) => {
                 job.land_context().withdraw(&outdated.id, Withdrawal::Cancelled).await?;
-                job.put_back(Release::PutBack).await;
+                job.release(Release::Requeue).await;
             }
-            None => job.put_back(Release::PutBack).await,
+            None => job.release(Release::Requeue).await,
         }
     }
     Ok(landings)
@@ -194,6 +195,7 @@ impl Watch<'_, '_> {
             return Ok(None);
         };
         wake_answered(run, &client).await?;
+        run.wake_waiting(&client).await?;
         self.revive_crashed(&client).await?;
 
         let idle_looks = std::mem::take(&mut self.idle_looks) + 1;
@@ -218,7 +220,10 @@ impl Watch<'_, '_> {
             }
         }
 
-        if tasks.iter().any(can_make_progress) {
+        if tasks
+            .iter()
+            .any(|task| can_make_progress(task) && !is_waiting_for_others(task, &tasks))
+        {
             let has_agents = !self.crews.iter().all(Crew::is_retired);
             let stop = (!has_agents).then_some(Stop::NoAgents);
             return Ok(stop.or(run.is_over_budget().then_some(Stop::CostCap)).map(Some));

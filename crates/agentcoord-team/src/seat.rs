@@ -11,12 +11,13 @@ use tokio::sync::SemaphorePermit;
 use crate::crew::Crew;
 use crate::error::Result;
 use crate::event::Stop;
-use crate::job::Job;
 use crate::job::Next;
 use crate::job::Turn;
+use crate::job::{Job, State};
 use crate::marks::mark_of;
 use crate::questions::{list_questions, until_answered};
 use crate::run::{RETRY_DELAY, Release, Run, pause_after};
+use crate::waits::{is_open, until_others_are_done};
 
 /// Works until the run stops. A session that's lost, as in a failover, is replaced.
 pub(crate) async fn occupy_seat<'scope>(crew: &'scope Crew<'_>, name: &str, scope: &'scope Scope<'scope, '_>) {
@@ -78,7 +79,7 @@ impl<'scope, 'run> Seat<'scope, 'run> {
             // Every other task would run into the same problem.
             Err(error) => {
                 self.run.stop(Some(Stop::Outage(error.to_string())));
-                Release::PutBack
+                Release::Requeue
             }
         };
         self.run.release(&(&detail.task).into(), release).await;
@@ -101,15 +102,18 @@ impl<'scope, 'run> Seat<'scope, 'run> {
 
         // Another machine may have landed it, or the backend may have lost its completion.
         if run.complete_if_landed(&task.into(), mark_of(task), &target).await? {
-            return Ok(Err(Release::PutBack));
+            return Ok(Err(Release::Requeue));
         }
 
         let questions = list_questions(run, mark_of(task)).await?;
         if questions.iter().any(|question| question.answer.is_none()) {
             return Ok(Err(until_answered()));
         }
+        if run.list_awaited(task).await?.iter().any(is_open) {
+            return Ok(Err(until_others_are_done()));
+        }
         if !self.crew.is_available() {
-            return Ok(Err(Release::PutBack));
+            return Ok(Err(Release::Requeue));
         }
         Job::start(run, detail, &target, room).await.map(Ok)
     }
@@ -125,11 +129,11 @@ impl<'scope, 'run> Seat<'scope, 'run> {
 
     async fn take_step(&self, job: &mut Job<'run>) -> Result<Next> {
         let Some((holder, token, task)) = self.run.find_claim(&job.task.id).await? else {
-            return Ok(Next::PutBack(Release::PutBack));
+            return Ok(Next::Release(Release::Requeue));
         };
-        let needs_agent = job.record.needs_agent();
+        let needs_agent = job.state() != State::Ready;
         if self.run.is_stopping() || needs_agent && !self.crew.is_available() {
-            return Ok(Next::PutBack(Release::PutBack));
+            return Ok(Next::Release(Release::Requeue));
         }
 
         // The merge queue returns a task to the seat that submitted it, which has moved on.

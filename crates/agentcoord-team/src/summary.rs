@@ -9,6 +9,7 @@ use agentcoord_git::{CommitId, branch_ref};
 use agentcoord_plan::Part;
 use serde::Serialize;
 
+use crate::agent::Cost;
 use crate::error::Result;
 use crate::event::{Stop, TaskName};
 use crate::marks::mark_of;
@@ -16,6 +17,7 @@ use crate::questions::is_waiting_for_answer;
 use crate::record::{CATCH_UP, Entry, Outcome, RunRecord};
 use crate::team::Team;
 use crate::threads::Threads;
+use crate::waits::is_waiting_for_others;
 use crate::worktrees::Pool;
 
 /// How a run has ended.
@@ -38,8 +40,9 @@ pub struct Summary {
     pub abandoned: Vec<TaskSummary>,
     /// Why it ended early, if it did.
     pub stopped: Option<Stop>,
-    /// What this run has cost in dollars, counting only the agents that say.
-    pub cost: Option<f64>,
+    /// What this run has cost.
+    #[serde(flatten)]
+    pub cost: Cost,
 }
 
 /// A part of the plan that has no task.
@@ -67,6 +70,8 @@ pub struct TaskSummary {
     pub branches: Vec<String>,
     /// The worktree with work of its own that couldn't be committed.
     pub worktree: Option<PathBuf>,
+    /// What the person should know, such as the commands that its agents were refused.
+    pub remarks: Vec<String>,
 }
 
 /// How far a task has come.
@@ -131,12 +136,13 @@ impl Team {
         let describe = |entry: &Entry, state: TaskState| -> Result<TaskSummary> {
             let own = self.branch_of(&entry.mark);
             let names = branches.iter().map(|name| name.trim_start_matches("refs/heads/"));
-            let job = self.job_file(&entry.mark).read()?.unwrap_or_default();
+            let job = self.read_job(&entry.mark)?;
             Ok(TaskSummary {
                 task: entry.into(),
                 state,
                 branches: names.filter(|name| name.starts_with(&own)).map(str::to_owned).collect(),
                 worktree: job.worktree.map(|number| pool.root_of(number)),
+                remarks: entry.remarks.clone(),
             })
         };
 
@@ -149,7 +155,7 @@ impl Team {
             earlier: Vec::new(),
             abandoned: Vec::new(),
             stopped: None,
-            cost: *self.cost.lock(),
+            cost: self.cost.lock().clone(),
         };
         for entry in record
             .entries
@@ -158,7 +164,7 @@ impl Team {
         {
             let state = match absent.iter().find(|(other, _)| other.mark == entry.mark) {
                 Some(&(_, commit)) => TaskState::Missing { commit: commit.clone() },
-                None => self.find_state(store, &threads, entry, tasks.get(&entry.mark)).await?,
+                None => self.find_state(store, &threads, entry, &tasks).await?,
             };
             let list = if entry.is_earlier {
                 &mut summary.earlier
@@ -208,16 +214,18 @@ impl Team {
         store: &Store,
         threads: &Threads,
         entry: &Entry,
-        task: Option<&Task>,
+        tasks: &HashMap<String, Task>,
     ) -> Result<TaskState> {
-        Ok(match (entry.outcome.clone(), task) {
+        Ok(match (entry.outcome.clone(), tasks.get(&entry.mark)) {
             (Some(Outcome::Landed { commit, .. }), _) => TaskState::Landed { commit },
             (Some(Outcome::Unchanged { reason }), _) => TaskState::Unchanged { reason },
             (Some(Outcome::Failed { reason }), _) => TaskState::Failed { reason },
             (Some(Outcome::Cancelled), _) => TaskState::Cancelled,
             (None, None) if self.unqueued.contains(&entry.mark) => TaskState::Blocked,
             (None, None) => TaskState::Lost,
-            (None, Some(task)) if task.status == TaskStatus::Blocked => TaskState::Blocked,
+            (None, Some(task)) if task.status == TaskStatus::Blocked || is_waiting_for_others(task, tasks.values()) => {
+                TaskState::Blocked
+            }
             (None, Some(task)) if is_waiting_for_answer(task) => {
                 match threads.read_questions(store, &entry.mark).await?.pop() {
                     Some(question) if question.answer.is_none() => TaskState::Asking {

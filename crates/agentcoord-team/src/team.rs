@@ -11,18 +11,16 @@ use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT, NAMESPACE, REDIS_URL
 use agentcoord::{BackendChoice, CoordinationClient, FileLock};
 use agentcoord_check::{CheckOutput, CheckRunner, Recipe, Verdict};
 use agentcoord_git::{TreeId, branch_ref};
-use agentcoord_land::{LandContext, LandError, Queue, target_of};
+use agentcoord_land::{LandContext, LandError, Queue, TeamRunner, target_of};
 use agentcoord_plan::PlanFile;
 use agentcoord_system::files;
 use agentcoord_system::locks::LockFile;
 use agentcoord_util::digest::short_digest;
 use agentcoord_util::duration::now_millis;
-use agentcoord_util::state_file::DurableFile;
 use parking_lot::Mutex;
 
-use crate::agent::Agent;
+use crate::agent::{Agent, Cost, Grant};
 use crate::error::{Result, TeamError};
-use crate::job::JobRecord;
 use crate::naming::{name_plan, name_queue};
 use crate::record::{Records, RunRecord};
 use crate::refs::Refs;
@@ -41,6 +39,8 @@ pub struct Options {
     pub onto: Option<String>,
     /// Who does the work.
     pub agents: Vec<Agent>,
+    /// Whether they may run any command.
+    pub allows_commands: bool,
     /// When to stop.
     pub limits: Limits,
     /// Whether to keep running while only questions remain.
@@ -89,7 +89,8 @@ pub struct Limits {
     pub silence: Duration,
     /// How long an agent may work on a task in one go.
     pub turn: Duration,
-    /// How long to leave an agent alone if it hits a usage limit and doesn't say when that ends.
+    /// How long to leave an agent alone if it hits a usage limit and doesn't say when that ends. No pause after
+    /// an error is longer.
     pub pause: Duration,
     /// How long the run may take.
     pub run: Option<Duration>,
@@ -118,8 +119,7 @@ pub struct Team {
     pub(crate) queue: Queue,
     /// A Unix time in milliseconds.
     pub(crate) started_at: u64,
-    /// The dollars spent by the agents that report them.
-    pub(crate) cost: Mutex<Option<f64>>,
+    pub(crate) cost: Mutex<Cost>,
 
     /// What the start has found out, from here on. These trees have passed the check.
     pub(crate) passed: BTreeSet<TreeId>,
@@ -229,10 +229,20 @@ impl Team {
         )
     }
 
-    /// Lists the shell commands that agents may run.
-    pub fn allowed_commands(&self) -> Vec<&str> {
+    /// Returns the shell commands that agents may run.
+    pub fn grant(&self) -> Grant<'_> {
+        if self.options.allows_commands {
+            return Grant::All;
+        }
         let setup = self.recipe.setup.iter().map(|setup| setup.command.as_str());
-        setup.chain([self.recipe.check.as_str()]).collect()
+        Grant::Only(setup.chain([self.recipe.check.as_str()]).collect())
+    }
+
+    pub(crate) fn runner(&self) -> TeamRunner<'_> {
+        TeamRunner {
+            name: &self.name,
+            checkout: &self.refs.checkout,
+        }
     }
 
     pub(crate) fn create_dirs(&self) -> Result<()> {
@@ -251,10 +261,6 @@ impl Team {
         self.dir().join("tasks")
     }
 
-    pub(crate) fn job_file(&self, mark: &str) -> DurableFile<JobRecord> {
-        DurableFile::new(self.job_dir().join(format!("{mark}.json")))
-    }
-
     /// Returns the name of the branch with a task's unfinished work.
     pub(crate) fn branch_of(&self, mark: &str) -> String {
         format!("team/{}-{mark}", self.name)
@@ -269,7 +275,11 @@ impl Team {
             shell,
             time_limit: self.settings.duration(LAND_TIMEOUT),
             output: CheckOutput::Log(log),
-            variables: Vec::new(),
+            variables: self
+                .runner()
+                .variables()
+                .map(|(name, value)| (name.to_owned(), value))
+                .into(),
         }
     }
 

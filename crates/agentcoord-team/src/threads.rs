@@ -5,9 +5,11 @@
 use agentcoord::Store;
 use agentcoord::core::board::{Thread, ThreadFilter, ThreadStatus};
 use agentcoord::core::store::Backend;
+use agentcoord_util::escape::mention_author;
 
 use crate::error::Result;
 use crate::marks::{is_mark_tag, mark_tag};
+use crate::prompt::quote;
 
 /// The tag of a thread with an agent's question.
 pub const QUESTION_TAG: &str = "team-question";
@@ -18,6 +20,7 @@ const MAX_MESSAGES: usize = 20;
 pub(crate) struct Question {
     pub(crate) thread: String,
     pub(crate) text: String,
+    /// The replies as a prompt shows them, each with its author.
     pub(crate) answer: Option<String>,
     pub(crate) is_resolved: bool,
 }
@@ -58,15 +61,18 @@ impl Threads {
         let mut questions = Vec::new();
         for thread in self.about(mark) {
             let messages = store.board().messages(thread, 0, MAX_MESSAGES).await?;
-            let mut texts = messages.into_iter().map(|message| message.content);
+            let mut messages = messages.into_iter();
+            let text = messages.next().map(|message| message.content).unwrap_or_default();
+            let replies =
+                messages.map(|reply| format!("{} replied:\n{}", mention_author(&reply.author), quote(&reply.content)));
             let is_resolved = thread.record.status == ThreadStatus::Resolved;
             let dismissal = || "The question was closed without a reply. Use your own judgment.".to_owned();
 
             questions.push(Question {
                 thread: thread.key.clone(),
-                text: texts.next().unwrap_or_default(),
-                answer: texts
-                    .reduce(|all, more| all + "\n" + &more)
+                text,
+                answer: replies
+                    .reduce(|all, more| all + "\n\n" + &more)
                     .or(is_resolved.then(dismissal)),
                 is_resolved,
             });

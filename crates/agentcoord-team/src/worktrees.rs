@@ -118,6 +118,12 @@ impl Pool {
         taken.remove(&number);
     }
 
+    /// Removes a worktree that an agent has created inside its own.
+    pub(crate) fn remove_nested(&self, root: &Path) {
+        let _taken = self.taken.lock();
+        self.remove(root);
+    }
+
     /// Removes every worktree that no task has.
     pub(crate) fn remove_free(&self) {
         let taken = self.taken.lock();

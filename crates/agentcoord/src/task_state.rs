@@ -5,9 +5,19 @@ use agentcoord_core::task::TaskStatus;
 
 /// What stands between the branch and its target in the note of a task that the merge queue holds.
 pub const LANDING_NOTE: &str = " is in the merge queue for ";
+/// The name of the agent that holds such a task, without its number.
+pub const MERGE_QUEUE_AGENT: &str = "merge-queue";
 /// The note of a task that has been snoozed until a person answers a question. `team` wakes such tasks, so it's not
 /// something that anyone would give as a reason of their own.
 pub const WAITING_NOTE: &str = "agentcoord team is waiting for an answer to its agent's question";
+
+/// Whether `name` is one of the names under which the merge queue works: `merge-queue`, `merge-queue-2` and so on.
+#[must_use]
+pub fn is_holder_name(name: &str) -> bool {
+    let is_number = |suffix: &str| suffix.strip_prefix('-').is_some_and(|rest| rest.parse::<u32>().is_ok());
+    name.strip_prefix(MERGE_QUEUE_AGENT)
+        .is_some_and(|suffix| suffix.is_empty() || is_number(suffix))
+}
 
 /// Where a task stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,8 +62,10 @@ impl TaskState {
     /// Works out a task's state.
     #[must_use]
     pub fn of(task: &TaskRecord) -> Self {
+        let holder = task.name.as_deref().unwrap_or_default();
+
         match task.status.into() {
-            Self::Active if task.note.as_ref().is_some_and(|note| note.contains(LANDING_NOTE)) => Self::Landing,
+            Self::Active if is_holder_name(holder) => Self::Landing,
             Self::Scheduled if task.note.as_deref() == Some(WAITING_NOTE) => Self::Waiting,
             state => state,
         }

@@ -187,6 +187,15 @@ pub(super) fn is_cache(settings: &ScratchSettings, path: &RepoPath) -> bool {
     matches(settings.cache_patterns(), path) || matches(["__pycache__"], path)
 }
 
+/// Returns whether an ignored path in the checkout at `root` looks like a cache, dependencies or build output.
+pub fn is_generated(settings: &ScratchSettings, root: &Path, path: &RepoPath) -> bool {
+    let is_match = |path: RepoPath| {
+        let source = path.under(root);
+        is_dependency(&path, &source) || is_build_output(&path, &source)
+    };
+    is_cache(settings, path) || path.parents().chain([path.clone()]).any(is_match)
+}
+
 fn is_dependency(path: &RepoPath, source: &Path) -> bool {
     matches(DEPENDENCIES, &RepoPath::new(path.file_name())) || is_virtual_env(source)
 }

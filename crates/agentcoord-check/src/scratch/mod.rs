@@ -17,5 +17,6 @@ mod tracked;
 mod variables;
 mod worktree;
 
+pub use ignored::is_generated;
 pub use settings::{Contents, Purpose, ScratchSettings};
 pub use worktree::PreparedWorktree;

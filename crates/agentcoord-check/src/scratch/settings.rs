@@ -90,6 +90,8 @@ pub enum Purpose {
     Try,
     /// Running git's hooks for a commit.
     Hooks,
+    /// An agent's work, which needs the content of LFS files.
+    Work,
 }
 
 /// What a scratch worktree should contain.

@@ -233,7 +233,7 @@ impl<'a> TrackedFiles<'a> {
     }
 
     fn has_lfs_content(&self) -> bool {
-        self.is_landing() && self.settings.has_lfs_content
+        *self.purpose == Purpose::Work || self.is_landing() && self.settings.has_lfs_content
     }
 
     fn copy_worktree_settings(&self) -> Result<()> {

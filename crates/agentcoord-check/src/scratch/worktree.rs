@@ -29,7 +29,7 @@ impl PreparedWorktree {
     ) -> Result<Self> {
         let (parent, name, former_name) = match purpose {
             Purpose::Landing(_) => (&checkout.common_dir, "land", "landed"),
-            Purpose::Try => (&checkout.git_dir, "try", "check"),
+            Purpose::Try | Purpose::Work => (&checkout.git_dir, "try", "check"),
             Purpose::Hooks => (&checkout.git_dir, "hooks", "second"),
         };
         ScratchWorktree::retire_pool(&parent.join("agentcoord").join(former_name));
@@ -66,7 +66,7 @@ impl PreparedWorktree {
         interrupt: &Interrupt,
     ) -> Result<Self> {
         let worktree = ScratchWorktree::adopt(worktree)?;
-        let filling = Filling::new(checkout, &worktree, &Purpose::Try, contents, settings, interrupt)?;
+        let filling = Filling::new(checkout, &worktree, &Purpose::Work, contents, settings, interrupt)?;
         Ok(Self { worktree, filling })
     }
 

@@ -72,17 +72,26 @@ pub(crate) fn json(
 /// # Errors
 /// If stdin can't be read.
 pub(crate) fn confirm(context: &Context, question: &str) -> Result<Option<bool>, CliError> {
+    let answer = ask(context, &format!("{question} [y/N]"))?;
+    Ok(answer.map(|answer| matches!(answer.as_str(), "y" | "yes")))
+}
+
+/// Asks a question on the terminal, and returns the answer in lowercase, or `None` if nobody can be asked.
+///
+/// # Errors
+/// If the answer can't be read.
+pub(crate) fn ask(context: &Context, question: &str) -> Result<Option<String>, CliError> {
     // Both the question and the answer go through the terminal.
     if context.options().no_input || !std::io::stdin().is_terminal() || !output::stderr_is_terminal() {
         return Ok(None);
     }
 
-    output::write_stderr(&format!("{question} [y/N] "));
+    output::write_stderr(&format!("{question} "));
     let mut answer = String::new();
     std::io::stdin()
         .read_line(&mut answer)
         .context("could not read your answer")?;
-    Ok(Some(matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")))
+    Ok(Some(answer.trim().to_ascii_lowercase()))
 }
 
 fn read(field: &str, name: &str, source: impl Read) -> Result<String, CliError> {

@@ -8,7 +8,7 @@ use agentcoord::core::record::Event;
 use agentcoord::core::store::Backend;
 use agentcoord::core::table::Table;
 use agentcoord::outcome::{Outcome, Record};
-use agentcoord_land::is_holder_name;
+use agentcoord::task_state::is_holder_name;
 use agentcoord_util::escape::escape_line;
 use anyhow::Context as _;
 use serde::Serialize;

@@ -2,7 +2,7 @@
 
 use agentcoord::core::agent::Agent;
 use agentcoord::core::store::Backend;
-use agentcoord_land::is_holder_name;
+use agentcoord::task_state::is_holder_name;
 
 use crate::context::Context;
 use crate::error::CliError;

@@ -6,12 +6,15 @@ use agentcoord::core::op::Verb;
 use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun};
 use agentcoord_caller::IfUnknown;
+use agentcoord_caller::variables::TEAM;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_team::QUESTION_TAG;
 use agentcoord_util::suggest;
 use serde_json::json;
 
 use crate::context::Context;
 use crate::error::CliError;
+use crate::exit::Exit;
 
 /// A post or a change that the board has accepted.
 pub(crate) struct SentPost {
@@ -42,6 +45,21 @@ pub(crate) async fn send_post(context: &Context, request: impl Verb<Reply = Post
 pub(crate) async fn find_thread(context: &Context, typed_id: &str) -> Result<Thread, CliError> {
     let prefix = IdPrefix::parse("id", typed_id)?;
     Ok(Board::find(&context.store().await?, &prefix).await?)
+}
+
+/// Finds a thread that the caller is about to change. Whatever a team has started can't settle a team's question.
+///
+/// # Errors
+/// The same as [`find_thread`], or `HUMANS_ONLY`.
+pub(crate) async fn find_thread_to_change(context: &Context, typed_id: &str) -> Result<Thread, CliError> {
+    let thread = find_thread(context, typed_id).await?;
+    let is_question = thread.record.tags.iter().any(|tag| tag == QUESTION_TAG);
+
+    if is_question && context.environment().variable(TEAM).is_some() {
+        let message = "this question is for the person who runs the team, so its agents can't answer or close it";
+        return Err(CliError::new(Exit::Refused, "HUMANS_ONLY", message));
+    }
+    Ok(thread)
 }
 
 async fn explain_unknown_addressee(context: &Context, addressee: &str) -> CliError {

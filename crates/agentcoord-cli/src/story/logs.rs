@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use agentcoord::core::redact;
 use agentcoord_check::read_log_end;
 use agentcoord_git::Checkout;
 
@@ -37,9 +38,9 @@ impl LogFile {
         &self.0
     }
 
-    /// Reads the whole lines in the last `max_bytes`, and says whether that leaves anything out.
+    /// Reads the whole lines in the last `max_bytes` with secrets masked, and says whether that leaves anything out.
     pub(crate) fn read_end(&self, max_bytes: u64) -> io::Result<(String, bool)> {
-        let text = read_log_end(&self.0, max_bytes)?;
+        let text = redact::secrets(&read_log_end(&self.0, max_bytes)?).to_string();
         let is_cut = self.0.metadata()?.len() > max_bytes;
 
         Ok(match text.trim_end().split_once('\n').filter(|_| is_cut) {

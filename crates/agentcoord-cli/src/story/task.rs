@@ -3,8 +3,8 @@
 use agentcoord::core::record::{Event, FailedAttemptRecord, TaskRecord};
 use agentcoord::core::task::TaskStatus;
 use agentcoord::task_state::TaskState;
+use agentcoord::task_state::is_holder_name;
 use agentcoord_history::records::written_records;
-use agentcoord_land::is_holder_name;
 
 use super::entry::{Entry, Kind};
 

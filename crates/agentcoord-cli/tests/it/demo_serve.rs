@@ -153,7 +153,7 @@ fn approved_demo_ships_its_release_without_touching_the_users_setup() {
     }
     let inside = demo.terminal(&repository);
     assert_eq!(count_tasks(&inside, "completed"), 6);
-    assert_eq!(git(&inside, &["rev-list", "--count", "v1.3..main"]), "7\n");
+    assert_eq!(git(&inside, &["rev-list", "--count", "v1.3..main"]), "6\n");
     assert_eq!(git(&inside, &["grep", "-c", "breakpoint", "main", "--", "src"]), "");
     assert_eq!(git(&inside, &["tag"]), "v1.3\n");
     assert!(story.contains("Can the timeout be 30 seconds?"), "{story}");

@@ -3,10 +3,12 @@
 //! Nobody chose to publish such text, so it's reduced to a [`Redacted`] summary before it's stored or shown. Text
 //! that's handed over on purpose, such as payloads, results, messages and audit entries, is never altered.
 //!
-//! Hooks call this for every command and prompt, so it looks at a bounded prefix and uses no regular expressions.
+//! Hooks call this for every command and prompt, so a summary only looks at a bounded prefix, and nothing uses regular
+//! expressions.
 
 mod command;
 mod prose;
+mod text;
 mod url;
 mod word;
 
@@ -15,6 +17,7 @@ use std::ops::Deref;
 
 pub use self::command::command;
 pub use self::prose::{message, prose};
+pub use self::text::secrets;
 pub use self::url::{origin, url};
 
 /// Stands for something that was hidden.

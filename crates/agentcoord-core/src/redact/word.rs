@@ -116,7 +116,7 @@ fn has_token(word: &str) -> bool {
     runs("_-").any(has_token_prefix) || runs("").any(is_unbroken_token) || runs("_-+/").any(is_encoded_token)
 }
 
-fn has_token_prefix(run: &str) -> bool {
+pub(super) fn has_token_prefix(run: &str) -> bool {
     run.len() >= MIN_PREFIXED_TOKEN_LEN && TOKEN_PREFIXES.iter().any(|prefix| run.starts_with(prefix))
 }
 
@@ -130,7 +130,7 @@ fn is_encoded_token(run: &str) -> bool {
 }
 
 /// Unlike `CamelCase` and `UPPER_CASE`, random text has plenty of both kinds of letter.
-fn has_random_case(run: &str) -> bool {
+pub(super) fn has_random_case(run: &str) -> bool {
     is_frequent(run, u8::is_ascii_uppercase) && is_frequent(run, u8::is_ascii_lowercase)
 }
 

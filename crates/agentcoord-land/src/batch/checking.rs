@@ -15,7 +15,7 @@ use agentcoord_git::{CommitId, TreeId};
 
 use super::environment::{Environment, PEOPLE};
 use super::stack::Stacked;
-use crate::context::LandContext;
+use crate::context::{LandContext, TeamRunner};
 use crate::error::{LandError, Result};
 use crate::submission::{CheckRun, Event, FailedCheck, Submission};
 
@@ -200,7 +200,10 @@ impl Checker<'_> {
             key: key.clone(),
         };
 
-        let source = top.open_worktree(checkout);
+        let source = match context.team {
+            Some(team) => team.checkout.clone(),
+            None => top.open_worktree(checkout),
+        };
         let contents = Contents {
             head: commit.as_str(),
             tree,
@@ -223,6 +226,8 @@ impl Checker<'_> {
 
         let mut variables = lock_variables(client, self.lock.number(), self.lock.token());
         variables.push(slot.variable());
+        let of_team = context.team.into_iter().flat_map(TeamRunner::variables);
+        variables.extend(of_team.map(|(name, value)| (name.to_owned(), value)));
         let runner = CheckRunner {
             shell: &find_shell(settings.environment()),
             time_limit: settings.duration(LAND_TIMEOUT),

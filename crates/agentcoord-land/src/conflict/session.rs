@@ -136,7 +136,7 @@ pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<
         let status = checkout.git.status(&["--ignore-submodules=all"], &[])?;
         let unstaged: Vec<_> = status
             .into_iter()
-            .filter(|entry| entry.is_unstaged())
+            .filter(|entry| entry.is_unstaged() && record.options.must_commit(entry))
             .map(|entry| entry.path)
             .collect();
         if !unstaged.is_empty() {

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::task::Task;
-use agentcoord_git::{Checkout, CommitId, Git, Interrupt, RepoPath, raw_path};
+use agentcoord_git::{Checkout, CommitId, Git, Interrupt, RepoPath, StatusEntry, raw_path};
 use agentcoord_util::escape::quote_excerpt;
 use serde::{Deserialize, Serialize};
 
@@ -41,6 +41,9 @@ pub struct Options {
     /// someone else has landed the same work, and the submission is withdrawn.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unique_trailer: Option<(String, CommitId)>,
+    /// Whether untracked files have been left out on purpose.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub leaves_untracked: bool,
 }
 
 impl Options {
@@ -49,6 +52,11 @@ impl Options {
         let squash = if self.is_squashed { " --squash" } else { "" };
         let pull_request = if self.uses_pull_request { " --pr" } else { "" };
         format!("agentcoord land{squash}{pull_request}")
+    }
+
+    /// Returns whether a change has to be committed before the branch can land.
+    pub(crate) fn must_commit(&self, change: &StatusEntry) -> bool {
+        !(self.leaves_untracked && change.is_untracked())
     }
 
     /// Adds the flags of an earlier attempt to land the same work.

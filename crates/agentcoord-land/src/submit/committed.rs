@@ -3,12 +3,15 @@
 use agentcoord_git::{Checkout, RepoPath};
 
 use crate::error::{LandError, Result};
+use crate::submission::Options;
 
 /// Fails if anything is uncommitted, since the check wouldn't see it.
-pub(super) fn ensure_committed(checkout: &Checkout) -> Result<()> {
+pub(super) fn ensure_committed(checkout: &Checkout, options: &Options) -> Result<()> {
     let mut paths = Vec::new();
     let mut has_untracked = false;
-    for entry in checkout.git.status(&["--ignore-submodules=none"], &[])? {
+    let status = checkout.git.status(&["--ignore-submodules=none"], &[])?;
+
+    for entry in status.into_iter().filter(|entry| options.must_commit(entry)) {
         if !(entry.is_unstaged() && is_outdated_submodule(checkout, &entry.path)?) {
             has_untracked |= entry.is_untracked();
             paths.push(entry.path);

@@ -88,7 +88,7 @@ impl LandContext<'_> {
         }
 
         let target = self.target(request.options.uses_pull_request)?;
-        match self.ensure_submittable(branch, &target) {
+        match self.ensure_submittable(branch, &target, &request.options) {
             Ok(branch) => self.plan_branch(request, &branch, auto_merged).await,
             Err(error) if request.may_only_wait && self.has_only_earlier_work(&target)? => Ok(Plan::OnlyWait(error)),
             Err(error) => Err(error),
@@ -126,12 +126,12 @@ impl LandContext<'_> {
             _ => false,
         };
         if is_repeated && !(request.may_only_wait && is_here(&existing)) {
-            ensure_committed(self.checkout)?;
+            ensure_committed(self.checkout, &request.options)?;
         }
         Ok(is_repeated.then_some(existing))
     }
 
-    fn ensure_submittable(self, branch: Option<String>, target: &Target) -> Result<String> {
+    fn ensure_submittable(self, branch: Option<String>, target: &Target, options: &Options) -> Result<String> {
         let branch = branch.ok_or(LandError::DetachedHead)?;
         if branch == target.branch {
             return Err(LandError::OnTarget(branch));
@@ -140,7 +140,7 @@ impl LandContext<'_> {
             return Err(LandError::WorkSetAside(branch));
         }
 
-        ensure_committed(self.checkout)?;
+        ensure_committed(self.checkout, options)?;
         Ok(branch)
     }
 
@@ -319,7 +319,7 @@ impl LandContext<'_> {
         let lists =
             [SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LINK, SCRATCH_SKIP, SETUP_INPUTS].map(|key| settings.list(key));
         let signing = self.checkout.git.signing_settings()?;
-        let mode = if self.is_team { " team" } else { "" };
+        let mode = self.team.map(|team| format!(" team {}", team.name)).unwrap_or_default();
         draft.submission.batch_key = sha256(format!("{values:?} {lists:?} {signing:?}{mode}").as_bytes());
 
         // A command that doesn't wait gives its build slots back when it exits.

@@ -18,6 +18,7 @@ use agentcoord_util::digest::short_digest;
 use tokio::process::Command;
 
 use crate::batch::Environment;
+use crate::context::TeamRunner;
 use crate::error::{LandError, Result};
 use crate::submission::{Event, FailedCheck, Failure, ReviewFailure, Submission};
 
@@ -128,6 +129,7 @@ async fn build_command(
         .program(find_shell(context.settings().environment()));
     command
         .args(["-c", script])
+        .envs(context.team.into_iter().flat_map(TeamRunner::variables))
         .envs(session_variables(context.settings(), client))
         .env("AGENTCOORD_REVIEW_TASK", task)
         .env("AGENTCOORD_REVIEW_BRANCH", &own.branch)

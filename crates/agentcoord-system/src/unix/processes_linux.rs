@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::fs::{DirEntry, File};
 use std::io::{ErrorKind, Read, Result};
+use std::path::Path;
 use std::time::Duration;
 
 use rustix::io::Errno;
@@ -51,6 +52,22 @@ pub fn list() -> Vec<Listed> {
 
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     entries.filter_map(read).collect()
+}
+
+/// Lists the processes that run below `dir` and have `variable` in their environment, whichever group they're in.
+#[must_use]
+pub fn list_detached(dir: &Path, variable: &str) -> Vec<u32> {
+    let start = format!("{variable}=");
+    let is_below = |pid: &u32| std::fs::read_link(format!("/proc/{pid}/cwd")).is_ok_and(|cwd| cwd.starts_with(dir));
+    let has_variable = |pid: &u32| {
+        let environment = read_proc_file(*pid, "environ").unwrap_or_default();
+        let mut entries = environment.split(|byte| *byte == 0);
+        entries.any(|entry| entry.starts_with(start.as_bytes()))
+    };
+
+    let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    pids.filter(is_below).filter(has_variable).collect()
 }
 
 /// Reads one of a process's files in /proc. These report no size, so `std::fs::read` would take seven system calls, and

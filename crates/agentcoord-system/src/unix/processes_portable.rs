@@ -2,6 +2,7 @@
 //! testing.
 
 use std::collections::HashMap;
+use std::path::Path;
 use std::time::Duration;
 
 use sysinfo::{Pid, Process, ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind};
@@ -45,6 +46,22 @@ pub fn list() -> Vec<Listed> {
 
     let system = scan(ProcessesToUpdate::All, with_arguments());
     system.processes().values().filter_map(describe).collect()
+}
+
+/// Lists the processes that run below `dir` and have `variable` in their environment, whichever group they're in.
+#[must_use]
+pub fn list_detached(dir: &Path, variable: &str) -> Vec<u32> {
+    let start = format!("{variable}=");
+    let is_match = |process: &&Process| {
+        let mut entries = process.environ().iter();
+        process.cwd().is_some_and(|cwd| cwd.starts_with(dir))
+            && entries.any(|entry| entry.as_encoded_bytes().starts_with(start.as_bytes()))
+    };
+
+    let kind = ProcessRefreshKind::nothing().with_cwd(UpdateKind::Always);
+    let system = scan(ProcessesToUpdate::All, kind.with_environ(UpdateKind::Always));
+    let matches = system.processes().values().filter(is_match);
+    matches.map(|process| process.pid().as_u32()).collect()
 }
 
 /// Returns a process's command-line arguments, or an empty list if they're hidden.

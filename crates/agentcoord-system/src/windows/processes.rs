@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::io::{ErrorKind, Result};
 use std::os::windows::io::OwnedHandle;
+use std::path::Path;
 use std::time::Duration;
 
 use sysinfo::{Pid, Process, ProcessRefreshKind, ProcessesToUpdate, System, UpdateKind};
@@ -47,6 +48,12 @@ impl Stat {
 pub fn command_line(pid: u32) -> Vec<String> {
     let mut found = read_command_lines(ProcessesToUpdate::Some(&[Pid::from_u32(pid)]));
     found.pop().map(|(_, command)| command).unwrap_or_default()
+}
+
+/// Finds nothing, because a process can't leave the job that it was started in.
+#[must_use]
+pub fn list_detached(_dir: &Path, _variable: &str) -> Vec<u32> {
+    Vec::new()
 }
 
 /// Returns every process that's visible to this one.

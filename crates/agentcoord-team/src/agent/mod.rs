@@ -1,10 +1,18 @@
 //! Starts a coding agent without a terminal, and reads what it reports.
 
+mod closing;
+mod cost;
+mod health;
 mod log;
 mod process;
 mod table;
 mod transcript;
 
+use agentcoord_util::environment::Environment;
+
+pub(crate) use self::closing::{Closing, Keyword};
+pub use self::cost::Cost;
+pub(crate) use self::health::Health;
 pub(crate) use self::log::Log;
 pub(crate) use self::process::{Ending, Finished, Process};
 pub use self::table::{PRODUCTS, Product};
@@ -21,6 +29,15 @@ pub struct Agent {
     pub seats: u16,
 }
 
+/// The shell commands that agents may run without asking.
+#[derive(Clone, Debug)]
+pub enum Grant<'a> {
+    /// Only these.
+    Only(Vec<&'a str>),
+    /// Any.
+    All,
+}
+
 impl Agent {
     /// Returns what its seats are called, without their numbers.
     pub fn name(&self) -> &'static str {
@@ -33,23 +50,57 @@ impl Agent {
             .map_or_else(|| &self.words[0][..], |product| product.program)
     }
 
-    /// Lists the arguments that start it or resume a session, with permission to run these shell commands.
-    pub fn list_arguments(&self, session: Option<&str>, allowed: &[&str]) -> Vec<String> {
+    /// Lists the arguments that start it, or resume a session.
+    pub fn list_arguments(&self, session: Option<&str>, grant: &Grant<'_>) -> Vec<String> {
         let Some(product) = self.product else {
             return self.words[1..].to_vec();
         };
-        let mode = session.map_or(product.start, |_| product.resume);
-        let words = mode.iter().chain(product.options);
+        let mode = product.mode.iter().filter(|_| !self.has_own_mode());
+        let mut arguments: Vec<String> = product.options.iter().chain(mode).map(ToString::to_string).collect();
 
-        let mut arguments: Vec<String> = words
-            .map(|word| word.replace("$SESSION", session.unwrap_or_default()))
-            .collect();
-        if let Some(option) = product.allow_command {
-            // They ask for permission for each part of a list.
-            let parts = allowed.iter().flat_map(|command| command.split("&&"));
-            arguments.extend(parts.map(|part| option.replace("$COMMAND", part.trim())));
+        match (grant, product.allow_command) {
+            (Grant::All, _) => arguments.push(product.allow_all.to_owned()),
+            (Grant::Only(commands), Some(option)) => {
+                // They ask for permission for each part of a list or a pipeline.
+                let parts = commands.iter().flat_map(|command| command.split(['&', '|', ';', '\n']));
+                for part in parts.map(str::trim) {
+                    let program = part.split(' ').find(|word| !word.contains('='));
+                    if let Some(program) = program.filter(|word| word.contains(char::is_alphabetic)) {
+                        arguments.push(option.replace("$PROGRAM", program).replace("$COMMAND", part));
+                    }
+                }
+            }
+            (Grant::Only(_), None) => {}
         }
+
+        // Some agents refuse an option that's given twice.
+        arguments.retain(|argument| !(argument.starts_with('-') && self.words.contains(argument)));
         arguments.extend(self.words.iter().cloned());
+
+        let ending = session.map_or(product.start, |_| product.resume).iter();
+        arguments.extend(ending.map(|word| word.replace("$SESSION", session.unwrap_or_default())));
         arguments
+    }
+
+    /// Says what it's allowed to do, to complete the phrase "it may …".
+    pub fn describe_permissions(&self, grant: &Grant<'_>) -> &'static str {
+        match (self.product, grant) {
+            (None, _) => "do anything that the current user can",
+            (Some(_), _) if self.has_own_mode() => "do whatever the options in --with allow",
+            (Some(product), Grant::All) => product.permissions_for_all,
+            (Some(product), Grant::Only(_)) => product.permissions,
+        }
+    }
+
+    /// Finds the variable with an API key that it would inherit, and prefer to a subscription.
+    pub fn find_api_key(&self, environment: &Environment) -> Option<&'static str> {
+        let mut variables = self.product?.api_keys.iter().copied();
+        variables.find(|name| environment.variable(name).is_some())
+    }
+
+    fn has_own_mode(&self) -> bool {
+        let options = self.product.map_or(&[][..], |product| product.mode_options);
+        let mut parts = self.words.iter().flat_map(|word| word.split('='));
+        parts.any(|part| options.contains(&part))
     }
 }

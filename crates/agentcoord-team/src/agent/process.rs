@@ -20,14 +20,17 @@ const MAX_LINE_BYTES: u64 = 4 << 20;
 const STOP_GRACE: Duration = Duration::from_secs(10);
 /// A server that the agent has detached may keep its pipes open.
 const DRAIN_TIME: Duration = Duration::from_secs(1);
-/// Some agents wait out a limit in silence. After this long, another agent had better take over.
-const MAX_HELD_UP_TIME: Duration = Duration::from_secs(15);
+/// After an ordinary error, agents retry within half a minute. One that stays silent is waiting out a usage limit, so
+/// another had better take over.
+const MAX_HELD_UP_TIME: Duration = Duration::from_secs(40);
+/// How long an agent may take to exit after its closing line. A command that it has started can keep it alive.
+const MAX_LINGERING_TIME: Duration = Duration::from_secs(10);
 
-/// How an agent's run ended.
+/// How an agent's turn ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Ending {
     Succeeded,
-    /// It crashed, hung or ran out of time, as this says.
+    /// It ran out of time, or a plain command failed, as this says.
     Failed(String),
     Outage(Outage),
     /// The caller stopped it.
@@ -98,8 +101,13 @@ impl Process<'_> {
         };
         drop(timeout(DRAIN_TIME, drain).await);
 
+        let ending = match interruption {
+            _ if self.transcript.has_closed() => Ending::Succeeded,
+            Some(ending) => ending,
+            None => self.judge_exit(status),
+        };
         Ok(Finished {
-            ending: interruption.unwrap_or_else(|| self.judge_exit(status)),
+            ending,
             transcript: self.transcript,
         })
     }
@@ -117,19 +125,29 @@ impl Process<'_> {
 
     /// Returns how long the agent may be silent from here on, and what it means if it is.
     fn judge_silence(&self) -> (Duration, Ending) {
-        if self.transcript.is_held_up {
-            return (self.max_silence.min(MAX_HELD_UP_TIME), Ending::Outage(Outage::Limit));
+        let transcript = &self.transcript;
+
+        if transcript.has_closed() {
+            (self.max_silence.min(MAX_LINGERING_TIME), Ending::Succeeded)
+        } else if transcript.is_held_up {
+            (self.max_silence.min(MAX_HELD_UP_TIME), Ending::Outage(Outage::Limit))
+        } else {
+            // A coding agent that can't reach its model may simply hang.
+            let outage = transcript.find_outage(transcript.has_ended.then_some(0));
+            let otherwise = match transcript.has_ended {
+                true => Ending::Succeeded,
+                false => Ending::Failed(format!("it printed nothing for {:?}", self.max_silence)),
+            };
+            (self.max_silence, outage.map_or(otherwise, Ending::Outage))
         }
-        let reason = format!("it printed nothing for {:?}", self.max_silence);
-        (self.max_silence, Ending::Failed(reason))
     }
 
     fn judge_exit(&self, status: ExitStatus) -> Ending {
-        if status.success() {
-            return Ending::Succeeded;
+        match self.transcript.find_outage(status.code()) {
+            Some(outage) => Ending::Outage(outage),
+            None if status.success() => Ending::Succeeded,
+            None => Ending::Failed(format!("it ended with {status}")),
         }
-        let outage = self.transcript.find_outage(status.code());
-        outage.map_or_else(|| Ending::Failed(format!("it ended with {status}")), Ending::Outage)
     }
 }
 

@@ -1,45 +1,56 @@
 //! Picks out of an agent's output the few facts that a run needs. Anything else is only logged.
 
+use std::collections::HashMap;
+
+use agentcoord::core::redact;
+use agentcoord_util::escape::excerpt;
 use serde_json::Value;
 
+use super::closing::{Closing, Keyword};
 use super::table::{Fact, Product, Rule};
 
-/// How much of the end of a text is kept.
-const MAX_TEXT_BYTES: usize = 8_000;
+/// How much of the end of a text is kept, at least.
+const MAX_TEXT_BYTES: usize = 1 << 20;
+const TOO_MANY_REQUESTS: u64 = 429;
 
 /// The exit codes with which any other command reports an outage, from `sysexits.h`, and their HTTP statuses.
-const COMMAND_STATUSES: [(i32, u64); 2] = [(75, 429), (77, 401)];
+const COMMAND_STATUSES: [(i32, u64); 2] = [(75, TOO_MANY_REQUESTS), (77, 401)];
 
-/// Some errors have no status, only words.
-const LIMIT_PHRASES: [&str; 5] = ["usage limit", "rate limit", "too many requests", "quota", "overloaded"];
-const LOGIN_PHRASES: [&str; 4] = ["not logged in", "unauthorized", "no authentication", "auth method"];
-
-/// A reason for a failure that has nothing to do with the task.
+/// A reason for a failure that has nothing to do with the task, as far as anyone knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outage {
     /// It will pass.
     Limit,
     /// A person has to log in.
     Login,
+    /// Anything else that a coding agent reports or dies of.
+    Error,
 }
 
-/// What an agent has reported during one run.
+/// What an agent has reported during one turn.
 #[derive(Debug, Default)]
 pub(crate) struct Transcript {
     product: Option<&'static Product>,
     pub(crate) session: Option<String>,
     /// A coding agent's final message, or the end of another command's stdout.
     pub(crate) message: String,
-    /// What its session has cost in dollars, including the runs before this one.
+    /// What its session has cost in dollars, including the turns before this one.
     pub(crate) session_cost: Option<f64>,
     /// When its usage limit ends, in Unix seconds.
     pub(crate) resets_at: Option<u64>,
-    /// What it wasn't permitted to do.
-    pub(crate) denied: String,
-    /// Whether the last thing that it printed was about a limit.
+    /// The commands and files that it wasn't permitted to use.
+    pub(crate) refusals: Vec<String>,
+    /// Whether the agent has said that its message is final.
+    pub(super) has_ended: bool,
+    pub(super) has_subagents: bool,
+    /// Whether the last thing that it printed says that it's going to retry a request.
     pub(super) is_held_up: bool,
-    max_message_bytes: usize,
+    /// An agent can give several final messages, as when a background command ends. This is the first with a question.
+    question: Option<String>,
+    /// The command or the file of each call, by ID.
+    calls: HashMap<String, String>,
     earlier_cost: f64,
+    /// The error that it hasn't recovered from.
     error: Option<String>,
     status: Option<u64>,
     stderr: String,
@@ -50,104 +61,143 @@ impl Transcript {
         Self {
             product,
             earlier_cost,
-            max_message_bytes: MAX_TEXT_BYTES,
             ..Self::default()
-        }
-    }
-
-    /// Makes it keep more of the final message.
-    pub(crate) fn keeping(self, max_message_bytes: usize) -> Self {
-        Self {
-            max_message_bytes,
-            ..self
         }
     }
 
     pub(super) fn read_stdout(&mut self, line: &str) {
         let Some(product) = self.product else {
-            return append(&mut self.message, line, self.max_message_bytes);
+            return append(&mut self.message, line);
         };
-        let event: Value = serde_json::from_str(line).unwrap_or_default();
+        let Ok(event) = serde_json::from_str::<Value>(line) else {
+            return;
+        };
 
         self.is_held_up = false;
         for Rule(conditions, pointer, fact) in product.rules {
-            let is_met = |(pointer, wanted): &(&str, &str)| event.pointer(pointer).is_some_and(|value| value == wanted);
+            let is_met =
+                |(pointer, wanted): &(&str, &str)| event.pointer(pointer).is_some_and(|value| is_match(value, wanted));
             if let Some(value) = event.pointer(pointer).filter(|_| conditions.iter().all(is_met)) {
-                self.record(*fact, value);
+                self.record(*fact, value, &event);
             }
         }
     }
 
     pub(super) fn read_stderr(&mut self, line: &str) {
-        self.is_held_up = self.product.is_some() && mentions(line, &LIMIT_PHRASES);
-        append(&mut self.stderr, line, MAX_TEXT_BYTES);
+        let retry_log = self.product.and_then(|product| product.retry_log);
+        self.is_held_up |= retry_log.is_some_and(|words| line.contains(words));
+        append(&mut self.stderr, line);
     }
 
-    fn record(&mut self, fact: Fact, value: &Value) {
+    fn record(&mut self, fact: Fact, value: &Value, event: &Value) {
         let text = value.as_str().unwrap_or_default();
 
         match fact {
             Fact::Session => self.session = value.as_str().map(str::to_owned),
-            Fact::Message | Fact::ToolUse => {
-                self.message.clear();
-                let text = if fact == Fact::Message { text } else { "" };
-                append(&mut self.message, text, self.max_message_bytes);
+            Fact::Message => self.replace_message(text),
+            Fact::Work => self.replace_message(""),
+            Fact::MessagePart => append(&mut self.message, text),
+            Fact::End => {
+                self.has_ended = true;
+                if self.closing().keyword == Some(Keyword::Question) {
+                    self.question.get_or_insert_with(|| self.message.clone());
+                }
             }
-            Fact::MessagePart => append(&mut self.message, text, self.max_message_bytes),
+            Fact::Call(id) => {
+                let id = event.pointer(id).and_then(Value::as_str).unwrap_or_default();
+                self.calls.insert(id.to_owned(), describe_call(value));
+            }
+            Fact::Refusal => match value {
+                Value::Array(calls) => self.refusals.extend(calls.iter().map(describe_call)),
+                call => self
+                    .refusals
+                    .push(self.calls.remove(text).unwrap_or_else(|| describe_call(call))),
+            },
             Fact::Cost => self.session_cost = value.as_f64().or(self.session_cost),
             Fact::CostOfStep => {
                 let so_far = self.session_cost.unwrap_or(self.earlier_cost);
                 self.session_cost = Some(so_far + value.as_f64().unwrap_or_default());
             }
-            Fact::Error => {
-                self.is_held_up = mentions(text, &LIMIT_PHRASES);
-                self.error = Some(text.to_owned());
-            }
+            Fact::Subagent => self.has_subagents = true,
+            Fact::Error => self.error = Some(text.to_owned()),
             Fact::Status => self.status = value.as_u64(),
+            Fact::Limit => {
+                self.status = Some(TOO_MANY_REQUESTS);
+                self.is_held_up = true;
+            }
             Fact::ResetsAt => self.resets_at = value.as_u64(),
-            Fact::Denied if value.as_array().is_some_and(Vec::is_empty) => {}
-            Fact::Denied => append(&mut self.denied, &format!("{value} "), MAX_TEXT_BYTES),
         }
     }
 
-    /// Returns what this run has cost, if the agent says.
+    /// The model has answered, so any earlier error has passed.
+    fn replace_message(&mut self, text: &str) {
+        text.clone_into(&mut self.message);
+        self.has_ended = false;
+        self.error = None;
+        self.status = None;
+    }
+
+    /// Returns what this turn has cost, if the agent says.
     pub(crate) fn cost(&self) -> Option<f64> {
         Some((self.session_cost? - self.earlier_cost).max(0.0))
     }
 
-    /// Works out whether a run that failed with this exit code ran into an outage.
+    pub(crate) fn closing(&self) -> Closing {
+        Closing::parse(self.question.as_ref().unwrap_or(&self.message))
+    }
+
+    /// Returns whether a coding agent has ended its turn with a closing line, so that only its exit is left.
+    pub(super) fn has_closed(&self) -> bool {
+        self.has_ended && self.closing().keyword.is_some()
+    }
+
+    /// Works out whether a turn that ended with this exit code ran into an outage.
     pub(super) fn find_outage(&self, code: Option<i32>) -> Option<Outage> {
+        if code == Some(0) && self.error.is_none() {
+            return None;
+        }
         let statuses = self.product.map_or(&COMMAND_STATUSES[..], |product| product.statuses);
         let of_code = statuses.iter().find(|(known, _)| Some(*known) == code);
-        let text = self.error.as_ref().unwrap_or(&self.stderr);
 
         match self.status.or(of_code.map(|(_, status)| *status)) {
-            Some(429 | 500..) => Some(Outage::Limit),
-            Some(401..=403) => Some(Outage::Login),
-            _ if self.product.is_none() => None,
-            _ if mentions(text, &LOGIN_PHRASES) => Some(Outage::Login),
-            _ => mentions(text, &LIMIT_PHRASES).then_some(Outage::Limit),
+            Some(TOO_MANY_REQUESTS) => Some(Outage::Limit),
+            Some(401 | 403) => Some(Outage::Login),
+            _ if self.resets_at.is_some() => Some(Outage::Limit),
+            _ => self.product.map(|_| Outage::Error),
         }
     }
 
-    /// Returns the line that best explains a failure.
-    pub(crate) fn last_words(&self) -> &str {
-        let texts = [self.error.as_deref().unwrap_or_default(), &self.message, &self.stderr];
-        let mut lines = texts.into_iter().filter_map(|text| text.trim().lines().next_back());
-        lines.next().unwrap_or("it said nothing")
+    /// Returns the words that best explain a failure, as one line with its secrets masked.
+    pub(crate) fn last_words(&self) -> String {
+        let lines = [&self.message, &self.stderr].map(|text| text.trim().lines().next_back());
+        let words = self.error.as_deref().or(lines.into_iter().flatten().next());
+        excerpt(&redact::secrets(words.unwrap_or("it said nothing")))
     }
 }
 
-fn mentions(text: &str, phrases: &[&str]) -> bool {
-    let text = text.to_lowercase();
-    phrases.iter().any(|phrase| text.contains(phrase))
+fn is_match(value: &Value, wanted: &str) -> bool {
+    match (value.as_str(), wanted.strip_prefix('*')) {
+        (Some(text), Some(part)) => text.contains(part),
+        (Some(text), None) => text == wanted,
+        (None, _) => wanted.parse().is_ok_and(|wanted: Value| wanted == *value),
+    }
 }
 
-fn append(text: &mut String, more: &str, max_bytes: usize) {
+/// Returns the command, the file or the URL of a call, or else all that's known about it.
+fn describe_call(call: &Value) -> String {
+    let input = call.get("tool_input").or(call.get("input")).unwrap_or(call);
+    let fields = ["command", "file_path", "filePath", "path", "url"].map(|name| input[name].as_str());
+    let subject = fields.into_iter().flatten().next().or(call.as_str());
+    excerpt(&redact::secrets(subject.unwrap_or(&call.to_string())))
+}
+
+/// Dropping the start only once the text has doubled keeps this cheap.
+fn append(text: &mut String, more: &str) {
     text.push_str(more);
-    let excess = text.len().saturating_sub(max_bytes);
-    let start = (excess..=text.len()).find(|at| text.is_char_boundary(*at));
-    text.drain(..start.unwrap_or_default());
+    if text.len() > 2 * MAX_TEXT_BYTES {
+        let start = (text.len() - MAX_TEXT_BYTES..text.len()).find(|at| text.is_char_boundary(*at));
+        text.drain(..start.unwrap_or_default());
+    }
 }
 
 #[cfg(test)]
@@ -161,18 +211,29 @@ mod tests {
     }
 
     #[test]
-    fn only_an_error_can_be_an_outage() {
-        let talk = r#"{"type":"item.completed","item":{"type":"agent_message","text":"Added a rate limit"}}"#;
+    fn only_an_error_can_be_a_usage_limit() {
+        let talk = r#"{"type":"item.completed","item":{"type":"agent_message","text":"Added a usage limit"}}"#;
         let limit = r#"{"type":"turn.failed","error":{"message":"You've hit your usage limit."}}"#;
 
-        assert_eq!(read("codex", &[talk, "not JSON", "{}"]).find_outage(Some(1)), None);
-        assert_eq!(read("codex", &[talk, limit]).find_outage(Some(1)), Some(Outage::Limit));
+        assert_eq!(
+            read("codex", &[talk, "not JSON", "{}"]).find_outage(Some(1)),
+            Some(Outage::Error)
+        );
+        assert_eq!(read("codex", &[talk, limit]).find_outage(Some(0)), Some(Outage::Limit));
+        assert_eq!(read("codex", &[limit, talk]).find_outage(Some(0)), None);
         assert_eq!(read("other", &["quota"]).find_outage(Some(1)), None);
         assert_eq!(read("other", &[]).find_outage(Some(77)), Some(Outage::Login));
     }
 
     #[test]
-    fn cost_excludes_the_sessions_earlier_runs() {
+    fn log_about_a_quota_does_not_hold_an_agent_up() {
+        let mut transcript = read("codex", &[]);
+        transcript.read_stderr("ERROR apply_patch verification failed: quota.py, rate limit");
+        assert!(!transcript.is_held_up);
+    }
+
+    #[test]
+    fn cost_excludes_the_sessions_earlier_turns() {
         let step = r#"{"type":"step_finish","part":{"cost":0.25}}"#;
 
         assert_eq!(

@@ -1,14 +1,13 @@
 //! Turns whatever an agent has left in a worktree into commits on its task's branch.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
-use agentcoord_commit::lock_conflicts::OWN_COMMIT_VARIABLE;
-use agentcoord_git::{Checkout, CommitId, Git, GitError, Interrupt, RepoPath, TreeId, branch_ref};
+use agentcoord_git::{Checkout, CommitId, Git, RepoPath, TreeId, branch_ref};
 use agentcoord_land::{find_free_name, find_series_start};
 
 use super::nested::{absorb_new_repositories, find_changed_submodule};
 use crate::error::{Result, TeamError};
-use crate::marks::mark_trailer;
 
 /// The subject of a commit that only keeps work safe. It's taken apart again when the work continues.
 const UNFINISHED: &str = "Unfinished work, saved by agentcoord team";
@@ -18,7 +17,9 @@ pub(crate) struct Branch<'a> {
     pub(crate) name: &'a str,
     pub(crate) worktree: &'a Checkout,
     /// The ignored files that were copied there, which may be secrets, and the directories of dependencies.
-    pub(crate) provided: &'a [RepoPath],
+    pub(crate) provided: &'a BTreeSet<RepoPath>,
+    /// What the setup has added.
+    pub(crate) installed: &'a BTreeSet<RepoPath>,
     /// The root of the person's checkout, which has the originals.
     pub(crate) originals: &'a Path,
     /// Where the target is.
@@ -35,8 +36,9 @@ impl Branch<'_> {
         Ok(())
     }
 
-    /// Brings the target into the branch if that's possible without help, and otherwise leaves it as it is.
-    pub(crate) fn catch_up(&self) -> Result<()> {
+    /// Brings the target into the branch if that's possible without help, and otherwise leaves it as it is. Returns
+    /// whether it's up to date.
+    pub(crate) fn catch_up(&self) -> Result<bool> {
         let git = self.git().with_config(&["commit.gpgSign=false"]);
         let (verb, command) = match find_series_start(&git, &git.resolve_head()?, self.target)? {
             Some(start) => {
@@ -49,11 +51,26 @@ impl Branch<'_> {
             ),
         };
 
-        if command.run().is_err() {
+        let is_done = command.run().is_ok();
+        if !is_done {
             // It may have failed before there was anything to abort.
             drop(git.command([verb, "--abort"]).run());
         }
-        Ok(())
+        Ok(is_done)
+    }
+
+    /// Puts the work on top of the target as a parked commit, with any conflict markers. Returns the conflicted files.
+    pub(crate) fn force_catch_up(&self) -> Result<Vec<RepoPath>> {
+        let git = self.git();
+        let merge = git
+            .command(["merge", "--quiet", "--no-ff", "--no-commit"])
+            .arg(self.target);
+        merge.run_optional()?;
+        let conflicted = git.unmerged_files()?.into_iter().map(|file| file.path).collect();
+
+        let commit = self.commit_files(self.target)?;
+        git.command(["reset", "--quiet", "--hard", commit.as_str()]).run()?;
+        Ok(conflicted)
     }
 
     /// Commits everything without hooks. Returns whether the worktree can be reused as it is.
@@ -63,10 +80,7 @@ impl Branch<'_> {
 
         // Half a resolution can't go on the branch, but it may still be worth something.
         if is_midway {
-            self.stage()?;
-            let tree = git.write_tree()?;
-            let commit = git.command(["commit-tree", tree.as_str(), "-p", "HEAD", "-m", UNFINISHED]);
-            self.keep(&CommitId::parse(commit.text()?.as_bytes())?)?;
+            self.keep_copy()?;
         } else if self.collect()? {
             git.command(["commit", "--quiet", "--no-verify", "-m", UNFINISHED])
                 .run()?;
@@ -78,42 +92,45 @@ impl Branch<'_> {
         }
     }
 
-    /// Commits what's uncommitted, with the project's hooks, and marks the last commit as the task's.
-    ///
-    /// Returns what a hook has said if it refuses.
-    pub(crate) fn commit(&self, git: &Git, title: &str, mark: &str, limit: &Interrupt) -> Result<Option<String>> {
-        let trailer = mark_trailer(mark);
+    /// Puts the worktree's files on a spare branch.
+    pub(crate) fn keep_copy(&self) -> Result<()> {
+        self.keep(&self.commit_files(&self.git().resolve_head()?)?)
+    }
 
-        if self.collect()? {
-            let git = git.with_env(OWN_COMMIT_VARIABLE, "1");
-            let commit = git.command(["commit", "--quiet", "--cleanup=whitespace", "-m", title, "-m", &trailer]);
-            match commit.supervised(limit).run() {
-                // Git's own errors have another exit code.
-                Err(error @ GitError::Failed { status, .. }) if status.code() == Some(1) => {
-                    return Ok(Some(error.to_string()));
-                }
-                result => drop(result?),
+    /// Does that unless the worktree has nothing that the target and `tip` lack.
+    pub(crate) fn keep_copy_unless_part_of(&self, tip: &CommitId) -> Result<()> {
+        let git = self.git();
+        let has_commits = !git.rev_list(&git.resolve_head()?, [tip, self.target])?.is_empty();
+        if has_commits || !git.uncommitted_files(&[])?.is_empty() {
+            self.keep_copy()?;
+        }
+        Ok(())
+    }
+
+    fn commit_files(&self, parent: &CommitId) -> Result<CommitId> {
+        let git = self.git().with_config(&["commit.gpgSign=false"]);
+        self.stage()?;
+        let tree = git.write_tree()?;
+        let commit = git.command(["commit-tree", tree.as_str(), "-p", parent.as_str(), "-m", UNFINISHED]);
+        Ok(CommitId::parse(commit.text()?.as_bytes())?)
+    }
+
+    /// Stages what the agent has done while resolving a conflict. The merge queue examines the conflicted files itself.
+    pub(crate) fn stage_resolution(&self) -> Result<()> {
+        let git = self.git();
+        let conflicted: Vec<RepoPath> = git.unmerged_files()?.into_iter().map(|file| file.path).collect();
+        let changes = git.status(&["--untracked-files=all", "--ignore-submodules=all"], &[])?;
+
+        let (mut own, mut provided) = (Vec::new(), Vec::new());
+        for change in changes.into_iter().filter(|change| !conflicted.contains(&change.path)) {
+            match self.is_provided(&change.path) {
+                true if change.is_staged() => provided.push(change.path),
+                false if change.is_unstaged() => own.push(change.path),
+                _ => {}
             }
         }
-
-        let git = self.git();
-        if self.has_changes()?
-            && !git
-                .messages([&git.resolve_head()?])?
-                .lines()
-                .any(|line| line == trailer)
-        {
-            let amend = [
-                "commit",
-                "--quiet",
-                "--amend",
-                "--no-edit",
-                "--allow-empty",
-                "--cleanup=whitespace",
-            ];
-            git.command(amend).args(["--trailer", &trailer]).until(limit).run()?;
-        }
-        Ok(None)
+        git.reset_index("HEAD", &provided)?;
+        Ok(git.add(&own)?)
     }
 
     /// Returns whether the agent has changed anything, whether or not it has committed that. `untouched` is how the
@@ -131,7 +148,7 @@ impl Branch<'_> {
     }
 
     /// Returns whether the commits change anything.
-    fn has_changes(&self) -> Result<bool> {
+    pub(crate) fn has_changes(&self) -> Result<bool> {
         let git = self.git();
         Ok(git.tree_of(&self.fork()?)? != git.tree_of(&git.resolve_head()?)?)
     }
@@ -142,6 +159,32 @@ impl Branch<'_> {
             .git()
             .command(["diff", "--no-color", "--no-ext-diff", "--stat", "--patch"]);
         Ok(String::from_utf8_lossy(&diff.arg(self.fork()?).arg("--").run()?).into_owned())
+    }
+
+    /// Shows what a commit adds to the target.
+    pub(crate) fn show(&self, tip: &CommitId) -> Result<String> {
+        let diff = self.git().command([
+            "diff",
+            "--no-color",
+            "--no-ext-diff",
+            &format!("{}...{tip}", self.target),
+        ]);
+        Ok(String::from_utf8_lossy(&diff.run()?).into_owned())
+    }
+
+    /// Shows the conflicted parts of the files.
+    pub(crate) fn show_conflict(&self) -> Result<String> {
+        let diff = self
+            .git()
+            .command(["diff", "--no-color", "--no-ext-diff", "--diff-filter=U"]);
+        Ok(String::from_utf8_lossy(&diff.run()?).into_owned())
+    }
+
+    pub(crate) fn list_recent_subjects(&self) -> Result<String> {
+        let log = self
+            .git()
+            .command(["log", "--no-show-signature", "--no-merges", "-5", "--format=%s"]);
+        Ok(log.arg(self.target).arg("--").text()?)
     }
 
     /// Takes back any commits that the agent has made directly on the target, which was at `self.target` before its turn.
@@ -213,7 +256,7 @@ impl Branch<'_> {
     }
 
     /// Puts a commit on a spare branch, which the summary names.
-    fn keep(&self, commit: &CommitId) -> Result<()> {
+    pub(crate) fn keep(&self, commit: &CommitId) -> Result<()> {
         let git = self.git();
         let name = find_free_name(&git, &format!("{}-spare", self.name))?;
         Ok(git.update_refs([(branch_ref(&name), Some(commit))])?)
@@ -227,13 +270,15 @@ impl Branch<'_> {
             .unwrap_or_else(|| self.target.clone()))
     }
 
-    /// A file that the agent has added to the dependencies, as in `vendor`, is its own work.
-    fn is_provided(&self, path: &RepoPath) -> bool {
+    /// Returns whether a path was there before the first turn without being tracked. A file that the
+    /// agent has added to copied dependencies, as in `vendor`, is its own work.
+    pub(crate) fn is_provided(&self, path: &RepoPath) -> bool {
         let is_new_in = |dir: &RepoPath| {
             dir.under(self.originals).is_dir() && path.under(self.originals).symlink_metadata().is_err()
         };
-        let mut provided = self.provided.iter();
-        provided.any(|provided| path.starts_with(provided) && !is_new_in(provided))
+        let mut prefixes = path.parents().chain([path.clone()]);
+        prefixes
+            .any(|prefix| self.installed.contains(&prefix) || self.provided.contains(&prefix) && !is_new_in(&prefix))
     }
 
     fn git(&self) -> Git {

@@ -1,5 +1,6 @@
 //! Takes a task's work through the merge queue, and decides what follows from the outcome.
 
+use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -10,38 +11,28 @@ use agentcoord_caller::Caller;
 use agentcoord_check::last_lines;
 use agentcoord_git::CommitId;
 use agentcoord_land::{
-    AutoMergeScope, Conflicts, Failure, LandError, Options, Plan, Request, State, Submission, TaskChoice, Withdrawal,
-    Worker, WorkerError, describe_outcome,
+    AutoMergeScope, Conflicts, FailedCheck, Failure, LandError, Options, Plan, Request, State, Submission, TaskChoice,
+    Withdrawal, Worker, WorkerError, describe_outcome,
 };
-use agentcoord_plan::shorten_title;
+use agentcoord_util::escape::excerpt;
 use agentcoord_util::text::summarize_paths;
 use serde_json::json;
 
-use super::Job;
+use super::state::Change;
+use super::{Job, Next};
 use crate::error::Result;
 use crate::event::{Event, Stop};
 use crate::marks::mark_trailer;
+use crate::prompt::quote;
 use crate::run::Release;
 
-/// How many times an agent may work on a task whose result is faulty, including the first.
-const MAX_ROUNDS: u32 = 3;
-/// A conflict is nobody's fault, and a branch can run into one with each of its commits.
-const MAX_CONFLICTS: u32 = 12;
 /// After this many landings in a row without a verdict, something needs a person.
 const MAX_LANDING_ERRORS: u32 = 3;
 const LANDING_RETRY_DELAY: Duration = Duration::from_secs(10);
 
-/// What a job needs next.
-#[derive(Debug)]
-pub(crate) enum Next {
-    /// A seat, to run its agent or to submit its work.
-    Work,
-    /// A worker for this submission.
-    Land(Id),
-    /// Nothing, because it's done.
-    Finish,
-    PutBack(Release),
-}
+const CONFLICT_ADVICE: &str = "Your finished work conflicts with what others have landed, and the worktree is in the \
+    middle of merging the two. Edit these files so that they keep what both sides intended, and remove the conflict \
+    markers. Don't run git; the rest is done for you. End with `DONE:`, and only summarize the resolution.";
 
 impl Job<'_> {
     /// Commits the agent's work and submits it under the seat's claim.
@@ -50,18 +41,18 @@ impl Job<'_> {
         if self.run.find_landing(&self.mark, &target)?.is_some() {
             return self.finish_without_landing().await;
         }
-        let head = self.worktree.git.find_head()?;
-        let is_midway = self.worktree.operation_in_progress().is_some();
+        let is_midway = self.is_midway();
 
         // The merge queue commits the resolution of a conflict itself.
-        if !is_midway {
-            let branch = self.branch(&target);
-            let subject = shorten_title(&self.task.title);
-            let refusal = branch.commit(&self.worktree.git, subject, &self.mark, &self.run.time_limit())?;
-            if let Some(output) = refusal {
-                return self.send_back("a git hook rejected the commit", &output);
-            }
+        if is_midway {
+            self.branch(&target).stage_resolution()?;
+        } else if let Some(output) = self.commit(&target)? {
+            let advice = "If it's about the commit message, give a better one with your `DONE:` line.";
+            return self.reject("a git hook rejected the commit", &output, advice, None);
+        } else {
+            self.record.before_conflict = None;
         }
+        let submitted = self.worktree.git.find_head()?;
 
         let request = self.build_request(seat, target);
         let plan = match self.land_context().plan(request.clone()).await {
@@ -82,12 +73,22 @@ impl Job<'_> {
             }
             Ok(Plan::Existing(submission)) => Ok(Next::Land(submission.id)),
             Ok(Plan::NothingToLand(_)) => self.finish_without_landing().await,
-            Ok(Plan::Conflict(_, conflicts)) if is_midway && self.worktree.git.find_head()? == head => {
-                self.send_back("the conflicts are still there", &describe_conflicts(&conflicts))
-            }
+            Ok(Plan::Conflict(_, conflicts)) if is_midway && self.worktree.git.find_head()? == submitted => self
+                .reject(
+                    "the conflicts are still there",
+                    &list_conflicts(&conflicts),
+                    CONFLICT_ADVICE,
+                    None,
+                ),
             Ok(Plan::Conflict(_, conflicts)) => {
-                self.record.is_conflict_untouched = !is_midway;
-                self.send_back_conflicts(&conflicts)
+                self.record.before_conflict = self.record.before_conflict.take().or(submitted);
+                self.set_feedback(
+                    Some(format!("{CONFLICT_ADVICE}\n\n{}", quote(&list_conflicts(&conflicts)))),
+                    None,
+                );
+
+                let paths: Vec<_> = conflicts.files.iter().map(|file| &file.path).collect();
+                self.set_back(Change::Conflict, &format!("conflicts in {}", summarize_paths(&paths)))
             }
             Err(
                 error @ (LandError::Coordination(_)
@@ -95,7 +96,9 @@ impl Job<'_> {
                 | LandError::Git(_)
                 | LandError::StateFile(_)),
             ) => Err(error.into()),
-            Ok(Plan::OnlyWait(error)) | Err(error) => self.send_back("the branch can't land", &error.to_string()),
+            Ok(Plan::OnlyWait(error)) | Err(error) => {
+                self.reject("the branch can't land", &error.to_string(), "", None)
+            }
         }
     }
 
@@ -112,6 +115,7 @@ impl Job<'_> {
                 auto_merge: AutoMergeScope::of(&self.run.team.settings),
                 summary: self.record.summary.clone(),
                 unique_trailer: Some((mark_trailer(&self.mark), target)),
+                leaves_untracked: true,
                 ..Options::default()
             },
             may_revert: false,
@@ -159,6 +163,7 @@ impl Job<'_> {
                 let result = json!({"commit": commit, "summary": self.record.summary});
                 run.complete(&task.id, result).await?;
                 run.report(Event::Landed { task, commit, seconds });
+                self.remark_on_ignored_files().await;
                 for text in submission.notes.iter().cloned() {
                     run.report(Event::Note { text });
                 }
@@ -169,32 +174,19 @@ impl Job<'_> {
             State::Failed(Failure::Conflict(_) | Failure::Rewritten) => Ok(Next::Work),
             State::Failed(_) if submission.has_broken_target() => {
                 run.stop(Some(Stop::Outage(outcome)));
-                Ok(Next::PutBack(Release::PutBack))
+                Ok(Next::Release(Release::Requeue))
             }
-            State::Failed(Failure::CheckFailed(failure)) if !submission.is_blameless() => {
-                let (command, output) = (&failure.command, last_lines(&failure.log).join("\n"));
-                let (what, context) = if failure.review.is_some() {
-                    ("the review rejected it", String::new())
-                } else {
-                    (
-                        "the check failed",
-                        format!("It ran `{command}` on your work, merged with what others have landed.\n"),
-                    )
-                };
-                // What broke it may be missing from the worktree.
-                self.branch(&run.find_target()?).catch_up()?;
-                self.send_back(what, &format!("{context}{output}"))
-            }
+            State::Failed(Failure::CheckFailed(failure)) if !submission.is_blameless() => self.reject_after(failure),
             State::Failed(_) => {
                 run.landing_errors.store(errors, Ordering::SeqCst);
-                Ok(Next::PutBack(self.put_off(outcome)))
+                Ok(Next::Release(self.postpone(outcome)))
             }
-            _ => Ok(Next::PutBack(Release::PutBack)),
+            _ => Ok(Next::Release(Release::Requeue)),
         }
     }
 
     /// Deals with an error that says nothing about the work, so the task keeps its attempt.
-    pub(crate) fn put_off(&self, reason: String) -> Release {
+    pub(crate) fn postpone(&self, reason: String) -> Release {
         if self.run.landing_errors.fetch_add(1, Ordering::SeqCst) + 1 >= MAX_LANDING_ERRORS {
             self.run.stop(Some(Stop::Outage(reason.clone())));
         }
@@ -205,16 +197,26 @@ impl Job<'_> {
         release
     }
 
-    /// Completes a task whose branch adds nothing. Another machine may have landed it in the meantime.
-    async fn finish_without_landing(&self) -> Result<Next> {
-        match self
-            .run
-            .complete_if_landed(&self.task, &self.mark, &self.run.find_target()?)
-            .await?
-        {
-            true => Ok(Next::Finish),
-            false => self.finish_unchanged("the target already has the same changes").await,
+    /// Deals with a branch that adds nothing. Another machine may have landed the task in the meantime.
+    async fn finish_without_landing(&mut self) -> Result<Next> {
+        let target = self.run.find_target()?;
+        if self.run.complete_if_landed(&self.task, &self.mark, &target).await? {
+            return Ok(Next::Finish);
         }
+        let Some(dropped) = self.record.before_conflict.take() else {
+            return self.finish_unchanged("the target already has the same changes").await;
+        };
+
+        let branch = self.branch(&target);
+        branch.keep(&dropped)?;
+        let advice = "Those were your changes. Make them again on top of what has landed, or say `NOTHING NEEDED:` if \
+            that already does the task.";
+        self.reject(
+            "resolving the conflict has dropped all of it",
+            &branch.show(&dropped)?,
+            advice,
+            None,
+        )
     }
 
     pub(crate) async fn finish_unchanged(&self, reason: &str) -> Result<Next> {
@@ -224,58 +226,65 @@ impl Job<'_> {
 
         let (task, reason) = (self.task.clone(), reason.to_owned());
         self.run.report(Event::Unchanged { task, reason });
+        self.remark_on_ignored_files().await;
         Ok(Next::Finish)
     }
 
-    fn send_back(&mut self, what: &str, details: &str) -> Result<Next> {
-        self.record.faults += 1;
-        let round = self.record.faults + 1;
-        let feedback = format!("Your work hasn't landed, because {what}. Fix that.\n\n{details}");
-
-        if round > MAX_ROUNDS {
-            let last_line = details.trim().lines().next_back().unwrap_or_default();
-            return self.give_up(feedback, format!("{what} after {MAX_ROUNDS} rounds: {last_line}"));
+    /// The check can only notice a missing file if it needs it.
+    async fn remark_on_ignored_files(&self) {
+        let ignored = self.list_new_ignored_files().unwrap_or_default();
+        if !ignored.is_empty() {
+            let remark = format!(
+                "git ignores these new files, so they haven't landed: {}",
+                summarize_paths(&ignored)
+            );
+            self.run.remark_on(&self.task, &self.mark, vec![remark]).await;
         }
-        self.continue_with(feedback, format!("{what}; fixing it (round {round} of {MAX_ROUNDS})"))
     }
 
-    fn send_back_conflicts(&mut self, conflicts: &Conflicts) -> Result<Next> {
-        self.record.conflicts += 1;
-        let paths = Vec::from_iter(conflicts.files.iter().map(|file| file.path.clone()));
-        let what = format!("conflicts in {}", summarize_paths(&paths));
-
-        if self.record.conflicts > MAX_CONFLICTS {
-            return self.give_up(String::new(), format!("it keeps running into {what}"));
+    fn reject_after(&mut self, failure: &FailedCheck) -> Result<Next> {
+        let output = last_lines(&failure.log).join("\n");
+        let log = Some(failure.log.clone());
+        if failure.review.is_some() {
+            return self.reject("the review rejected it", &output, "", log);
         }
-        self.continue_with(describe_conflicts(conflicts), format!("{what}; resolving them"))
+
+        let mut advice = format!(
+            "That's from `{}`, on your work merged with what others have landed.",
+            failure.command
+        );
+        let ignored = self.list_new_ignored_files()?;
+        if !ignored.is_empty() {
+            let paths = quote(&summarize_paths(&ignored));
+            advice += &format!(" It didn't have these, because git ignores them:\n\n{paths}");
+        }
+        self.reject(&format!("the check failed ({})", failure.why), &output, &advice, log)
     }
 
-    fn continue_with(&mut self, feedback: String, reason: String) -> Result<Next> {
-        self.record.feedback = Some(feedback);
-        self.save()?;
+    /// Sends the work back to its agent, with the output of whatever has refused it.
+    fn reject(&mut self, why: &str, output: &str, advice: &str, log: Option<PathBuf>) -> Result<Next> {
+        let feedback = format!(
+            "Your work hasn't landed, because {why}. Fix that.\n\n{}\n\n{advice}",
+            quote(output)
+        );
+        self.set_feedback(Some(feedback), log);
 
-        let task = self.task.clone();
-        self.run.report(Event::SentBack { task, reason });
-        Ok(Next::Work)
-    }
-
-    /// A person may retry the task, which then gets all its rounds again.
-    fn give_up(&mut self, feedback: String, reason: String) -> Result<Next> {
-        (self.record.feedback, self.record.summary) = (Some(feedback), None);
-        (self.record.faults, self.record.conflicts) = (0, 0);
-        self.save()?;
-        Ok(Next::PutBack(Release::GiveUp(reason)))
+        Ok(match self.set_back(Change::Reject, why)? {
+            Next::Release(Release::Fail(why)) => {
+                let last_line = excerpt(output.trim().lines().next_back().unwrap_or_default());
+                Next::Release(Release::Fail(format!(
+                    "{why} on the last of {} tries: {last_line}",
+                    self.max_tries
+                )))
+            }
+            next => next,
+        })
     }
 }
 
-fn describe_conflicts(conflicts: &Conflicts) -> String {
+fn list_conflicts(conflicts: &Conflicts) -> String {
     let files = conflicts.files.iter();
-    let files = files.map(|file| format!("- {}, last changed by {}", file.path, file.last_change));
-
-    format!(
-        "Your work conflicts with what others have landed, and the worktree is in the middle of merging the two. Edit \
-         these files so that they keep what both sides intended, and remove the conflict markers. Don't run git; the \
-         rest is done for you.\n\n{}",
-        Vec::from_iter(files).join("\n")
-    )
+    files
+        .map(|file| format!("{}, last changed by {}\n", file.path, file.last_change))
+        .collect()
 }

@@ -1,35 +1,57 @@
 //! A task that this runner is working on, with its worktree.
 
+mod answer;
 mod branch;
+mod briefing;
+mod commit;
+mod filling;
 mod landing;
+mod leftovers;
 mod nested;
 mod record;
+mod state;
 mod turn;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use agentcoord::core::agent::ProcessIdentity;
+use agentcoord::core::ids::Id;
 use agentcoord::core::task::{Task, TaskDetail};
-use agentcoord_check::{Contents, PreparedWorktree, ScratchSettings, Verdict, find_shell};
 use agentcoord_git::{Checkout, CommitId, branch_ref};
-use agentcoord_land::{LandContext, LandError, Withdrawal};
-use agentcoord_util::state_file;
+use agentcoord_land::{LandContext, Withdrawal};
+use agentcoord_util::state_file::{self, DurableFile};
 use tokio::sync::SemaphorePermit;
 
 use self::branch::Branch;
-pub(crate) use self::landing::Next;
-pub(crate) use self::record::JobRecord;
+use self::record::{JobRecord, digest_text};
+pub(crate) use self::state::State;
+use self::state::{Change, Verdict};
 pub(crate) use self::turn::Turn;
-use crate::error::{Result, TeamError};
+use crate::error::Result;
 use crate::event::{Event, TaskName};
-use crate::marks::{mark_of, mark_trailer};
+use crate::marks::mark_of;
 use crate::record::CATCH_UP;
 use crate::run::{Release, Run};
 
+/// How many tries a task gets, unless it has asked for more attempts.
+const MAX_TRIES: u32 = 3;
+
+/// What a job needs next.
+#[derive(Debug)]
+pub(crate) enum Next {
+    /// A seat, to run its agent or to submit its work.
+    Work,
+    /// A worker for this submission.
+    Land(Id),
+    /// Nothing, because it's done.
+    Finish,
+    /// To be parked, and to have its claim ended in this way.
+    Release(Release),
+}
+
 /// The variable that has the number of the worktree, for choosing ports and test databases.
-pub(crate) const WORKTREE_NUMBER: &str = "AGENTCOORD_WORKTREE";
+const WORKTREE_NUMBER: &str = "AGENTCOORD_WORKTREE";
 
 #[derive(Debug)]
 pub(crate) struct Job<'a> {
@@ -44,6 +66,7 @@ pub(crate) struct Job<'a> {
     pub(crate) variables: Vec<(OsString, Option<OsString>)>,
     pub(crate) started: Instant,
     branch: String,
+    max_tries: u32,
     /// Keeps too many tasks from being started at once.
     room: Option<SemaphorePermit<'a>>,
 }
@@ -59,37 +82,39 @@ impl<'a> Job<'a> {
         let mark = mark_of(&detail.task);
         // Parking it has failed before, so the work is still there.
         if let Some(mut job) = Self::take_over(run, (&detail.task).into(), mark)? {
-            job.record.assign_to(detail);
+            job.assign(detail);
             return Ok(job);
         }
-        let mut record = run.team.job_file(mark).read()?.unwrap_or_default();
-        record.assign_to(detail);
+        let record = run.team.read_job(mark)?;
 
         let (number, worktree) = run.pool.take(record.session.as_ref().map(|session| session.worktree))?;
         let mut job = Self::new(run, (&detail.task).into(), mark, record, (number, worktree));
         job.room = room;
-        let has_branch = run.team.refs.git().find_commit(&branch_ref(&job.branch))?.is_some();
+        job.assign(detail);
         let is_catch_up = detail.task.tags.iter().any(|tag| tag == CATCH_UP);
         if let Err(error) = job.fill(target, is_catch_up).await {
             run.pool.give_back(number, false);
             return Err(error);
         }
-
-        // Parked work may be from before the base moved, or before what it now waits for. The setup's changes aren't work.
-        let git = &job.worktree.git;
-        let tree = git.tree_of(&git.resolve_head()?)?;
-        if has_branch && !is_catch_up && job.record.needs_agent() && job.record.untouched != Some(tree) {
-            job.branch(target).catch_up()?;
-        }
         job.branch(target).unpark()?;
         Ok(job)
     }
 
+    /// If the task has been edited, an agent has to read it again, even if the work was ready to land.
+    fn assign(&mut self, detail: &TaskDetail) {
+        self.max_tries = MAX_TRIES.max(detail.task.max_attempts);
+        if !self.record.is_for(detail) {
+            self.record.progress.apply(Change::Edit, self.max_tries);
+            self.record.session = None;
+        }
+        self.record.text = Some(digest_text(detail));
+    }
+
     /// Takes a task that has been left in a worktree, and stops its agent if that has survived.
     pub(crate) fn take_over(run: &'a Run, task: TaskName, mark: &str) -> Result<Option<Self>> {
-        let mut record = run.team.job_file(mark).read()?.unwrap_or_default();
+        let mut record = run.team.read_job(mark)?;
         if let Some(process) = record.process.take() {
-            kill(&process);
+            leftovers::kill_agent(&process);
         }
 
         let Some(number) = record.worktree else {
@@ -98,7 +123,9 @@ impl<'a> Job<'a> {
         let Some(worktree) = run.pool.take_over(number) else {
             // Another task may get that number.
             record.worktree = None;
-            return Ok(run.team.job_file(mark).write(&record).map(|()| None)?);
+            return Ok(DurableFile::new(run.team.job_path(mark))
+                .write(&record)
+                .map(|()| None)?);
         };
 
         // Only a git that was killed can have left this.
@@ -115,6 +142,7 @@ impl<'a> Job<'a> {
             branch: run.team.branch_of(mark),
             variables: Vec::new(),
             started: Instant::now(),
+            max_tries: MAX_TRIES,
             room: None,
             record,
             worktree,
@@ -122,83 +150,54 @@ impl<'a> Job<'a> {
         }
     }
 
-    async fn fill(&mut self, target: &CommitId, is_catch_up: bool) -> Result<()> {
-        let (team, name) = (&self.run.team, branch_ref(&self.branch));
-        let git = team.refs.git();
-        let mut tip = git.find_commit(&name)?;
-        if tip.is_none() {
-            tip = is_catch_up.then(|| self.begin_catch_up(target)).transpose()?;
-            git.update_refs([(name.clone(), Some(tip.as_ref().unwrap_or(target)))])?;
-            self.record.summary = is_catch_up.then(String::new);
-        }
+    pub(crate) fn state(&self) -> State {
+        self.record.progress.state
+    }
 
-        let contents = Contents {
-            head: &name,
-            tree: &git.tree_of(tip.as_ref().unwrap_or(target))?,
-            setup: team.recipe.setup.as_ref(),
+    /// Changes the state, and stores the record.
+    fn apply(&mut self, change: Change) -> Result<Verdict> {
+        let verdict = self.record.progress.apply(change, self.max_tries);
+        self.save().map(|()| verdict)
+    }
+
+    /// Applies a change that calls for another turn, and tells the person why.
+    fn set_back(&mut self, change: Change, why: &str) -> Result<Next> {
+        let verdict = self.apply(change)?;
+        let reason = match (verdict, change) {
+            (Verdict::Retry, _) => return Ok(Next::Release(Release::Retry(why.to_owned()))),
+            (Verdict::Fail, _) => return Ok(Next::Release(Release::Fail(why.to_owned()))),
+            (Verdict::Continue, Change::Conflict) => format!("{why}; resolving them"),
+            (Verdict::Continue, Change::Remind) => format!("{why}; asking it again"),
+            (Verdict::Continue, _) => {
+                let number = self.record.progress.failed_tries + 1;
+                format!("{why}; fixing it (try {number} of {})", self.max_tries)
+            }
         };
-        let scratch = ScratchSettings::from_settings(&team.settings);
-        let mut prepared = PreparedWorktree::within(
-            &team.refs.checkout,
-            &self.worktree,
-            contents,
-            &scratch,
-            &team.refs.limit,
-        )?;
-
-        let (shell, log) = (
-            find_shell(team.settings.environment()),
-            self.log_path().with_extension("setup.log"),
-        );
-        let mut runner = team.check_runner(&shell, &log);
-        runner
-            .variables
-            .push((WORKTREE_NUMBER.to_owned(), self.number.to_string()));
-        let verdict = if prepared.needs_setup() {
-            runner.set_up(&mut prepared, &team.recipe, self.run.stopped()).await?
-        } else {
-            Verdict::Passed
-        };
-        // If the task's own changes have broken the setup, its agent has to repair that.
-        if tip.is_none() {
-            team.require_pass(verdict, &team.target, log)
-                .inspect_err(|_| drop(git.update_refs([(name, None)])))?;
-        }
-
-        self.variables = prepared.variables();
-        self.record.provided = prepared.provided_files();
-        if tip.is_none() && team.recipe.setup.is_some() {
-            self.record.untouched = Some(self.branch(target).snapshot()?);
-        }
-        self.record.worktree = Some(self.number);
-        self.save()
+        let task = self.task.clone();
+        self.run.report(Event::SentBack { task, reason });
+        Ok(Next::Work)
     }
 
-    /// Returns a commit with the base's files, to be submitted as it is. It's a merge, so the merge queue merges the
-    /// target into it instead of rebasing the base's commits, and any conflict comes back as usual.
-    fn begin_catch_up(&self, target: &CommitId) -> Result<CommitId> {
-        let (refs, branch) = (&self.run.team.refs, self.run.team.record.base.as_deref());
-        let base = refs
-            .fetch_branch(branch.ok_or(TeamError::NoBase)?)?
-            .ok_or(TeamError::NoBase)?;
-        let fork = refs
-            .git()
-            .merge_base(&base, target)?
-            .ok_or(LandError::UnrelatedHistory)?;
-
-        let message = format!("{}\n\n{}", self.task.title, mark_trailer(&self.mark));
-        refs.commit(&refs.git().tree_of(&base)?, &[&fork, &base], &message)
+    fn set_feedback(&mut self, feedback: Option<String>, log: Option<PathBuf>) {
+        self.record.feedback = feedback;
+        self.record.log = log;
     }
 
-    pub(crate) fn save(&self) -> Result<()> {
-        Ok(self.run.team.job_file(&self.mark).write(&self.record)?)
+    fn save(&self) -> Result<()> {
+        Ok(DurableFile::new(self.run.team.job_path(&self.mark)).write(&self.record)?)
     }
 
-    pub(crate) fn branch<'b>(&'b self, target: &'b CommitId) -> Branch<'b> {
+    /// Returns whether the worktree is in the middle of a rebase or a merge.
+    fn is_midway(&self) -> bool {
+        self.worktree.operation_in_progress().is_some()
+    }
+
+    fn branch<'b>(&'b self, target: &'b CommitId) -> Branch<'b> {
         Branch {
             name: &self.branch,
             worktree: &self.worktree,
             provided: &self.record.provided,
+            installed: &self.record.installed,
             originals: &self.run.team.refs.checkout.root,
             target,
         }
@@ -216,7 +215,7 @@ impl<'a> Job<'a> {
     }
 
     /// Parks the work, and then gives up the claim. The order keeps another seat from starting without that work.
-    pub(crate) async fn put_back(mut self, release: Release) {
+    pub(crate) async fn release(mut self, release: Release) {
         if let Err(error) = self.park().await {
             let root = self.worktree.root.display();
             let reason = format!("its work stays in {root}, because it couldn't be committed: {error}");
@@ -235,13 +234,17 @@ impl<'a> Job<'a> {
         }
 
         let target = self.run.find_target()?;
-        let is_reusable = !std::mem::take(&mut self.record.is_conflict_untouched) && self.branch(&target).park()?;
-        // The branch is as it was before the conflict, so submitting it leads there again.
+        self.clear_leftovers(&target)?;
+        let is_reusable = self.state() != State::Conflicted && self.branch(&target).park()?;
         if !is_reusable {
-            self.record.feedback = None;
+            self.record.progress.apply(Change::AbortConflict, self.max_tries);
+            self.set_feedback(None, None);
         }
+
+        // The setup's changes aren't work.
         let git = self.run.team.refs.git();
-        let is_empty = git.is_ancestor(&git.resolve(&branch_ref(&self.branch))?, &target)?;
+        let tip = git.resolve(&branch_ref(&self.branch))?;
+        let is_empty = git.is_ancestor(&tip, &target)? || self.record.untouched == Some(git.tree_of(&tip)?);
 
         self.record.worktree = None;
         self.save()?;
@@ -250,8 +253,8 @@ impl<'a> Job<'a> {
 
     /// Forgets a task that's done.
     pub(crate) fn finish(self) -> Result<()> {
-        state_file::remove(self.run.team.job_file(&self.mark).path())?;
-        self.free_worktree(self.worktree.operation_in_progress().is_none(), true)
+        state_file::remove(&self.run.team.job_path(&self.mark))?;
+        self.free_worktree(!self.is_midway(), true)
     }
 
     fn free_worktree(&self, is_reusable: bool, deletes_branch: bool) -> Result<()> {
@@ -295,22 +298,10 @@ impl Run {
     /// Keeps new tasks out of every worktree that has work in it, even if its task has been deleted.
     pub(crate) fn reserve_used_worktrees(&self) {
         let marks = self.list_jobs().into_iter();
-        let records = marks.filter_map(|mark| self.team.job_file(&mark).read().ok().flatten());
+        let records = marks.filter_map(|mark| self.team.read_job(&mark).ok());
 
         for number in records.filter_map(|record| record.worktree) {
             self.pool.take_over(number);
         }
-    }
-}
-
-/// An agent's process group dies with its runner, unless the process that sees to that was killed too.
-fn kill(agent: &ProcessIdentity) {
-    use agentcoord::process::{Liveness, ends_within, is_alive};
-    use agentcoord_system::signals::{Signal, send_to_group};
-
-    if is_alive(agent) == Liveness::Alive {
-        send_to_group(agent.pid, Signal::KILL);
-        let has_ended = ends_within(agent, Duration::from_secs(10));
-        tracing::info!(has_ended, "killed agent {}, which had outlived its runner", agent.pid);
     }
 }

@@ -1,55 +1,66 @@
 //! The little about a job that has to survive its runner.
 
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::task::TaskDetail;
-use agentcoord_git::{RepoPath, TreeId};
+use agentcoord_git::{CommitId, RepoPath, TreeId};
 use agentcoord_util::digest::short_digest;
+use agentcoord_util::state_file::DurableFile;
 use serde::{Deserialize, Serialize};
+
+use super::state::{Progress, State};
+use crate::agent::Keyword;
+use crate::error::Result;
+use crate::team::Team;
 
 /// What's stored about a task until it's done.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct JobRecord {
+    pub(crate) progress: Progress,
     /// A digest of the task's text, which a person can edit.
-    text: Option<String>,
-    /// The files as the setup left them, before any agent had started.
-    pub(crate) untouched: Option<TreeId>,
+    pub(super) text: Option<String>,
+
     /// The worktree that has its work. Without one, the work is on its branch.
     pub(crate) worktree: Option<usize>,
+    /// The files as the setup left them, before any agent had started.
+    pub(super) untouched: Option<TreeId>,
     /// The ignored files that were copied there.
-    pub(crate) provided: Vec<RepoPath>,
+    pub(super) provided: BTreeSet<RepoPath>,
+    /// The files and ignored directories that the setup has added.
+    pub(super) installed: BTreeSet<RepoPath>,
+    /// The files that got conflict markers when the tasks that it has waited for were merged in.
+    pub(super) marked: Vec<RepoPath>,
+    /// Whether the last commit with its trailer was made by the runner, which may therefore replace it.
+    pub(super) has_own_commit: bool,
+    /// Where its branch was before its latest conflict.
+    pub(super) before_conflict: Option<CommitId>,
+
     /// The agent that's running there.
-    pub(crate) process: Option<ProcessIdentity>,
+    pub(super) process: Option<ProcessIdentity>,
     pub(crate) session: Option<Session>,
-    /// How often the work has been sent back because of a fault, and because of a conflict.
-    pub(crate) faults: u32,
-    pub(crate) conflicts: u32,
-    /// Why the work hasn't landed, for the next agent.
-    pub(crate) feedback: Option<String>,
-    /// The agent's closing words, from when it first had something to land.
-    pub(crate) summary: Option<String>,
-    /// Whether the worktree has a conflict that no agent has started on.
-    pub(crate) is_conflict_untouched: bool,
+    /// How many turns in a row have ended with an error of the agent's.
+    pub(super) errors: u32,
+
+    /// What its agents have said at the end of their latest turns.
+    pub(super) messages: Vec<String>,
+    /// What they've said about the work that's to land, and the subject that they've chosen for its commit.
+    pub(super) summary: Option<String>,
+    pub(super) subject: Option<String>,
+    /// Why the work hasn't landed, and the log with the details.
+    pub(super) feedback: Option<String>,
+    pub(super) log: Option<PathBuf>,
+    /// How the last turn ended, and what was wrong with that.
+    pub(super) keyword: Option<Keyword>,
+    pub(super) reminder: Option<String>,
 }
 
 impl JobRecord {
     /// Returns whether the work was done for what the task says now.
     pub(crate) fn is_for(&self, detail: &TaskDetail) -> bool {
         self.text.as_ref().is_none_or(|text| *text == digest_text(detail))
-    }
-
-    /// If the task has been edited, an agent has to read it again, even if the work was ready to land.
-    pub(crate) fn assign_to(&mut self, detail: &TaskDetail) {
-        if !self.is_for(detail) {
-            self.summary = None;
-            self.session = None;
-        }
-        self.text = Some(digest_text(detail));
-    }
-
-    /// Otherwise the work only has to be landed.
-    pub(crate) fn needs_agent(&self) -> bool {
-        self.summary.is_none() || self.feedback.is_some()
     }
 }
 
@@ -62,6 +73,40 @@ pub(crate) struct Session {
     pub(crate) cost: f64,
 }
 
-fn digest_text(detail: &TaskDetail) -> String {
+/// A job's file. 27a4bb2c stored no state, so that's derived from its other fields.
+#[derive(Default, Serialize, Deserialize)]
+struct StoredJob {
+    progress: Option<Progress>,
+    #[serde(default)]
+    is_conflict_untouched: bool,
+    #[serde(flatten)]
+    record: JobRecord,
+}
+
+impl Team {
+    pub(crate) fn read_job(&self, mark: &str) -> Result<JobRecord> {
+        let stored: StoredJob = DurableFile::new(self.job_path(mark)).read()?.unwrap_or_default();
+        let state = match (&stored.record.summary, &stored.record.feedback) {
+            (None, _) => State::Open,
+            (Some(_), None) => State::Ready,
+            (Some(_), Some(_)) if stored.is_conflict_untouched => State::Conflicted,
+            (Some(_), Some(_)) => State::Rejected,
+        };
+
+        Ok(JobRecord {
+            progress: stored.progress.unwrap_or(Progress {
+                state,
+                ..Progress::default()
+            }),
+            ..stored.record
+        })
+    }
+
+    pub(crate) fn job_path(&self, mark: &str) -> PathBuf {
+        self.job_dir().join(format!("{mark}.json"))
+    }
+}
+
+pub(super) fn digest_text(detail: &TaskDetail) -> String {
     short_digest([&detail.task.title, detail.description.as_deref().unwrap_or_default()])
 }

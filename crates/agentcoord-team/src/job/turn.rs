@@ -1,4 +1,4 @@
-//! Runs a seat's agent on a task once, and decides what its answer means.
+//! Runs a seat's agent on a task once, and deals with any failure.
 
 use std::convert::Infallible;
 use std::process::Stdio;
@@ -6,30 +6,31 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::Heartbeat;
 use agentcoord::core::op::Actor;
-use agentcoord::core::task::{TaskDetail, TaskStatus};
+use agentcoord::core::task::TaskDetail;
 use agentcoord::outcome::{self, AgentTurn, Outcome};
 use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord::{CoordinationClient, process};
 use agentcoord_caller::session_variables;
 use agentcoord_caller::variables::{FENCING_TOKEN, TASK_ID, TEAM};
+use agentcoord_git::CommitId;
 use agentcoord_system::programs::startable;
-use agentcoord_util::duration::{millis, now_millis};
-use serde_json::{Value, json};
+use agentcoord_util::duration::millis;
+use serde_json::json;
 use tokio::process::Command;
 use tokio::sync::Notify;
 
-use super::landing::Next;
 use super::record::Session;
-use super::{Job, WORKTREE_NUMBER};
-use crate::agent::{Ending, Finished, Log, Outage, Process, Transcript};
+use super::state::Change;
+use super::{Job, Next, State, WORKTREE_NUMBER};
+use crate::agent::{Ending, Finished, Keyword, Log, Outage, Process, Transcript};
 use crate::crew::Crew;
 use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop};
-use crate::prompt::{Answer, Briefing, News, shorten, write_follow_up, write_prompt};
-use crate::questions::{ask, list_questions, until_answered};
+use crate::prompt::{Prompt, shorten};
 use crate::run::{Release, Run, SEAT_ROLE};
-use crate::tasks::to_note;
 
+/// After this many errors in a row, the task or its session may be the cause.
+const MAX_ERRORS: u32 = 2;
 const CLAIM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// The OS limits a variable to 128 KiB, and escaping can make a text six times as long.
@@ -44,72 +45,101 @@ pub(crate) struct Turn<'a, 'run> {
 
 impl Turn<'_, '_> {
     pub(crate) async fn take(&self, job: &mut Job<'_>) -> Result<Next> {
-        let (run, task) = (self.run, job.task.clone());
+        let target = self.run.find_target()?;
+        // Whatever has broken the work may be missing from the worktree.
+        if job.state() == State::Rejected && !job.is_midway() {
+            job.bring_up_to_date(&target)?;
+            job.branch(&target).unpark()?;
+        }
+
         let is_here = |session: &Session| session.agent == self.crew.agent.name() && session.worktree == job.number;
         let resumed = job.record.session.clone().filter(is_here);
+        let started = Instant::now();
+        let finished = self.run_agent(job, &target, resumed.as_ref()).await?;
+        let transcript = &finished.transcript;
 
-        let (target, started) = (run.find_target()?, Instant::now());
-        let Finished { ending, transcript } = self.run_agent(job, resumed.as_ref()).await?;
-        self.log_turn(job, &transcript, started.elapsed()).await;
+        self.log_turn(job, transcript, started.elapsed()).await;
+        let refusals = transcript
+            .refusals
+            .iter()
+            .map(|call| format!("its agent was refused: {call}"));
+        self.run.remark_on(&job.task, &job.mark, refusals.collect()).await;
+        job.clear_leftovers(&target)?;
+        self.undo_trespasses(job, &target)?;
 
-        let taken_back = job.branch(&target).take_back_commits(&run.team.target);
+        match &finished.ending {
+            Ending::Succeeded => {
+                self.crew.record(&finished);
+                job.record.errors = 0;
+                job.read_answer(transcript, self.crew.agent.product.is_none()).await
+            }
+            Ending::Stopped => Ok(Next::Release(Release::Requeue)),
+            Ending::Failed(how) => {
+                self.crew.record(&finished);
+                job.set_back(Change::Fail, &format!("{how}: {}", transcript.last_words()))
+            }
+            Ending::Outage(outage) => self.judge_outage(job, *outage, &finished).await,
+        }
+    }
+
+    /// Any error is the agent's own, until it has happened twice on a task while a trivial prompt works.
+    async fn judge_outage(&self, job: &mut Job<'_>, outage: Outage, finished: &Finished) -> Result<Next> {
+        job.record.errors += u32::from(outage == Outage::Error);
+        let is_task_suspect = job.record.errors >= MAX_ERRORS;
+        job.record.errors %= MAX_ERRORS;
+        // The session may be full or gone, and a new one gets everything that it needs from the prompt.
+        if is_task_suspect || outage == Outage::Error && finished.transcript.session.is_none() {
+            job.record.session = None;
+        }
+
+        if is_task_suspect || outage == Outage::Error && self.crew.is_hopeless() {
+            let works = self.crew.probe(&job.log_path()).await?;
+            if works && is_task_suspect {
+                let words = finished.transcript.last_words();
+                return job.set_back(
+                    Change::Fail,
+                    &format!("its agent fails on it, but works otherwise: {words}"),
+                );
+            }
+        } else {
+            self.crew.record(finished);
+        }
+
+        let reason = format!("{} can't continue for now", self.client.name());
+        let task = job.task.clone();
+        self.run.report(Event::PutBack { task, reason });
+        Ok(Next::Release(Release::Requeue))
+    }
+
+    /// Takes back the agent's commits on the target, and its edits to the plan.
+    fn undo_trespasses(&self, job: &Job<'_>, target: &CommitId) -> Result<()> {
+        let run = self.run;
+        let taken_back = job.branch(target).take_back_commits(&run.team.target);
         if let Err(error @ TeamError::UncheckedCommit { .. }) = &taken_back {
             run.stop(Some(Stop::Outage(error.to_string())));
         }
         taken_back?;
 
         // The ticks that a merge brings from the base aren't the agent's.
-        let is_catch_up = run
-            .team
-            .record
-            .find_catch_up()
-            .is_some_and(|entry| entry.mark == job.mark);
+        let record = &run.team.record;
+        let is_catch_up = record.find_catch_up().is_some_and(|entry| entry.mark == job.mark);
         if let Some(plan) = run.team.tracked_plan().filter(|_| !is_catch_up)
-            && plan.undo_edits(
-                &job.worktree,
-                &job.branch(&run.find_target()?).fork()?,
-                &run.team.record,
-            )?
+            && plan.undo_edits(&job.worktree, &job.branch(&run.find_target()?).fork()?, record)?
         {
-            let text = format!("the agent on {} has edited {}, which is undone", task.id, plan.path);
+            let text = format!("the agent on {} has edited {}, which is undone", job.task.id, plan.path);
             run.report(Event::Note { text });
         }
-
-        let said = transcript.last_words();
-        let failure = match ending {
-            Ending::Succeeded => return self.read_answer(job, &transcript).await,
-            Ending::Stopped => return Ok(Next::PutBack(Release::PutBack)),
-            Ending::Outage(outage) => {
-                let pause_ends = now_millis() + millis(run.team.options.limits.pause);
-                let resets_at = transcript.resets_at.map(|seconds| seconds.saturating_mul(1_000));
-                match outage {
-                    Outage::Limit => self
-                        .crew
-                        .pause(resets_at.filter(|at| *at > now_millis()).unwrap_or(pause_ends)),
-                    Outage::Login => self.crew.retire(format!("it isn't logged in: {}", to_note(said))),
-                }
-                let reason = format!("{} can't continue for now", self.client.name());
-                run.report(Event::PutBack { task, reason });
-                return Ok(Next::PutBack(Release::PutBack));
-            }
-            // The session may be gone, and a new one gets everything that it needs from the prompt.
-            Ending::Failed(_) if resumed.is_some() && transcript.session.is_none() => {
-                job.record.session = None;
-                return Ok(Next::Work);
-            }
-            Ending::Failed(how) => format!("{how}: {said}"),
-        };
-        Ok(Next::PutBack(Release::Retry(failure)))
+        Ok(())
     }
 
     async fn log_turn(&self, job: &Job<'_>, transcript: &Transcript, elapsed: Duration) {
         let turn = AgentTurn {
             task: job.task.id.clone(),
             is_fix: job.record.feedback.is_some(),
-            message: match Answer::parse(&transcript.message) {
+            message: match transcript.closing().keyword {
                 // That's posted on the board.
-                Answer::Question(_) => String::new(),
-                _ => to_note(transcript.last_words()),
+                Some(Keyword::Question) => String::new(),
+                _ => transcript.last_words(),
             },
             microdollars: transcript.cost().map(|dollars| (dollars * 1e6) as u64),
             millis: millis(elapsed),
@@ -118,42 +148,15 @@ impl Turn<'_, '_> {
         outcome::record(&self.run.connection, &Actor::System, &who, Outcome::Worked(turn)).await;
     }
 
-    async fn read_answer(&self, job: &mut Job<'_>, transcript: &Transcript) -> Result<Next> {
-        let answer = Answer::parse(&transcript.message);
-        if let Answer::Question(question) = answer {
-            let thread = ask(self.run, &job.task, &job.mark, question).await?;
-            let (task, question) = (job.task.clone(), question.to_owned());
-            self.run.report(Event::Asked { task, question, thread });
-            return Ok(Next::PutBack(until_answered()));
-        }
-
-        let is_midway = job.worktree.operation_in_progress().is_some();
-        let (target, untouched) = (self.run.find_target()?, job.record.untouched.as_ref());
-        match answer {
-            _ if is_midway || job.branch(&target).has_work(untouched)? => {
-                job.record
-                    .summary
-                    .get_or_insert_with(|| transcript.message.trim().to_owned());
-                job.record.feedback = None;
-                job.save().map(|()| Next::Work)
-            }
-            Answer::NothingNeeded(reason) => job.finish_unchanged(reason).await,
-            _ => {
-                let mut reason = format!("it changed nothing, and said: {}", transcript.last_words());
-                if !transcript.denied.is_empty() {
-                    reason = format!("{reason}; it wasn't permitted to use {}", transcript.denied);
-                }
-                job.record.feedback =
-                    Some("The last attempt ended without a change, a reason or a question.".to_owned());
-                Ok(Next::PutBack(Release::Retry(reason)))
-            }
-        }
-    }
-
-    async fn run_agent(&self, job: &mut Job<'_>, resumed: Option<&Session>) -> Result<Finished> {
+    async fn run_agent(&self, job: &mut Job<'_>, target: &CommitId, resumed: Option<&Session>) -> Result<Finished> {
         let (run, agent) = (self.run, &self.crew.agent);
         let detail = run.show_task(&job.task.id).await?;
-        let prompt = self.write_prompt(job, &detail, resumed.is_some()).await?;
+        let briefing = job.brief(&detail, target, resumed.is_some()).await?;
+        let prompt = Prompt::write(&run.team, &run.team.record, agent, &briefing);
+        for (path, content) in &prompt.attachments {
+            let written = std::fs::create_dir_all(&briefing.dir).and_then(|()| std::fs::write(path, content));
+            written.map_err(TeamError::io("write", path))?;
+        }
 
         // A session of its own keeps it from ending the claim, and releases its locks when it exits.
         let session = CoordinationClient::session(self.client.name())
@@ -173,9 +176,8 @@ impl Turn<'_, '_> {
                 });
             }
         };
-        job.record.is_conflict_untouched = false;
         job.record.process = supervised.child.id().and_then(process::identify);
-        job.save()?;
+        job.apply(Change::Start)?;
         let (task, name) = (job.task.clone(), self.client.name().to_owned());
         run.report(Event::Started { task, agent: name });
 
@@ -188,28 +190,29 @@ impl Turn<'_, '_> {
             progress,
         };
         let finished = tokio::select! {
-            finished = process.follow(supervised, prompt, self.wait_for_loss(&job.task.id)) => finished,
+            finished = process.follow(supervised, prompt.text, self.wait_for_loss(&job.task.id)) => finished,
             never = report_progress(self.client, progress) => match never {},
         };
         let finished = finished.map_err(TeamError::io("wait for", &job.worktree.root))?;
 
-        self.record_session(job, &finished.transcript)?;
+        self.record_session(job, &finished.transcript, resumed)?;
         if let Err(error) = session.close().await {
             tracing::info!("could not close an agent's session: {error}");
         }
         Ok(finished)
     }
 
-    fn record_session(&self, job: &mut Job<'_>, transcript: &Transcript) -> Result<()> {
-        if let Some(cost) = transcript.cost() {
-            *self.run.team.cost.lock().get_or_insert(0.0) += cost;
-        }
+    fn record_session(&self, job: &mut Job<'_>, transcript: &Transcript, resumed: Option<&Session>) -> Result<()> {
+        self.run.team.cost.lock().add(&self.crew.agent, transcript);
         if let Some(id) = transcript.session.clone() {
             job.record.session = Some(Session {
                 id,
                 agent: self.crew.agent.name().to_owned(),
                 worktree: job.number,
-                cost: transcript.session_cost.unwrap_or_default(),
+                cost: transcript
+                    .session_cost
+                    .or(resumed.map(|session| session.cost))
+                    .unwrap_or_default(),
             });
         }
         job.record.process = None;
@@ -231,62 +234,6 @@ impl Turn<'_, '_> {
         }
     }
 
-    async fn write_prompt(&self, job: &Job<'_>, detail: &TaskDetail, is_resumed: bool) -> Result<String> {
-        let run = self.run;
-        let record = &run.team.record;
-        let mut entry = record
-            .entries
-            .iter()
-            .find(|entry| entry.mark == job.mark)
-            .cloned()
-            .unwrap_or_default();
-        entry.add_answers(list_questions(run, &job.mark).await?);
-        let news = News {
-            answers: entry.answers,
-            feedback: job.record.feedback.clone(),
-        };
-        let mut briefing = Briefing::from(detail);
-        if is_resumed {
-            return Ok(write_follow_up(&briefing, &news));
-        }
-
-        for dependency in run.connection.dependency_results(detail).await? {
-            let result: Value = dependency.result().unwrap_or_default();
-            let summary = result["summary"].as_str().unwrap_or("done").to_owned();
-            briefing
-                .dependencies
-                .push((dependency.title.unwrap_or_default(), summary));
-        }
-        // A task doesn't depend on those that were done before it was queued.
-        for other in record
-            .entries
-            .iter()
-            .filter(|other| entry.part.after.contains(&other.part.key))
-        {
-            if other.is_done()
-                && briefing
-                    .dependencies
-                    .iter()
-                    .all(|(title, _)| *title != other.part.title)
-            {
-                let summary = other.summary().unwrap_or("done").to_owned();
-                briefing.dependencies.push((other.part.title.clone(), summary));
-            }
-        }
-        let twin = record
-            .retired
-            .iter()
-            .rev()
-            .filter(|other| other.part.key == entry.part.key);
-        briefing.earlier_commit = twin.filter_map(|other| other.commit()).next().cloned();
-
-        let claimed = run.list_tasks(&[TaskStatus::Claimed, TaskStatus::InProgress]).await?;
-        let others = claimed.iter().filter(|other| other.key != job.task.id);
-        briefing.others = others.map(|other| format!("- {}", other.title)).collect();
-        briefing.diff = job.branch(&run.find_target()?).diff()?;
-        Ok(write_prompt(&run.team, record, &briefing, &news))
-    }
-
     fn build_command(
         &self,
         job: &Job<'_>,
@@ -296,7 +243,7 @@ impl Turn<'_, '_> {
     ) -> Command {
         let (team, agent) = (&self.run.team, &self.crew.agent);
         let mut command = Command::new(startable(agent.program(), &team.settings.environment().search_path()));
-        command.args(agent.list_arguments(resumed.map(|session| &session.id[..]), &team.allowed_commands()));
+        command.args(agent.list_arguments(resumed.map(|session| &session.id[..]), &team.grant()));
 
         for (name, value) in &job.variables {
             match value {

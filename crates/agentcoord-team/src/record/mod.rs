@@ -63,6 +63,8 @@ pub(crate) struct Entry {
     pub(crate) outcome: Option<Outcome>,
     /// Each question that has been answered, with the answer.
     pub(crate) answers: Vec<(String, String)>,
+    /// What the person should know, such as the commands that its agents were refused.
+    pub(crate) remarks: Vec<String>,
     /// Whether it was finished before this run began.
     pub(crate) is_earlier: bool,
     /// What the person had checked out when it was added.

@@ -166,7 +166,7 @@ impl Team {
         Ok(verdict)
     }
 
-    pub(super) fn open_scratch_worktree(&self, commit: &CommitId) -> Result<PreparedWorktree> {
+    pub(crate) fn open_scratch_worktree(&self, commit: &CommitId) -> Result<PreparedWorktree> {
         let contents = Contents {
             head: commit.as_str(),
             tree: &self.refs.git().tree_of(commit)?,

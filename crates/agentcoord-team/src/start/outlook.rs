@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::revision::Revision;
 use super::survey::{Merge, Survey};
 use crate::error::{Result, TeamError};
-use crate::prompt::{Briefing, News, write_prompt};
+use crate::prompt::{Briefing, Prompt};
 use crate::record::Entry;
 use crate::summary::{LeftOutItem, list_left_out};
 use crate::team::Team;
@@ -111,7 +111,7 @@ impl Team {
             } else {
                 self.list_notes(survey, revision)?
             },
-            prompt: write_prompt(self, record, &briefing, &News::default()),
+            prompt: Prompt::write(self, record, &self.options.agents[0], &briefing).text,
             failed: failed.map(|entry| entry.part.title.clone()).collect(),
             is_over: revision.is_over,
         })

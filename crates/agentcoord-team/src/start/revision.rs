@@ -246,7 +246,7 @@ impl Team {
                 continue;
             };
             // A task that an earlier release has worked on is marked with its own ID.
-            if !is_part_of_run(&task) && self.job_file(&task.key).path().exists() {
+            if !is_part_of_run(&task) && self.job_path(&task.key).exists() {
                 entry.mark.clone_from(&task.key);
             }
             if entry.outcome.is_none() && task.status == TaskStatus::Completed {

@@ -1,29 +1,20 @@
 //! Has an agent split the plan, once, and remembers its answer until that's in the record.
 
-use std::process::Stdio;
 use std::time::Instant;
 
-use agentcoord_caller::variables::{AGENT, TEAM};
 use agentcoord_land::LandContext;
 use agentcoord_plan::{LeftOut, MAX_SPLIT_BYTES, Part, PlanFile};
-use agentcoord_system::programs::startable;
-use agentcoord_system::supervisor::Supervisor;
 use agentcoord_util::digest::short_digest;
 use agentcoord_util::duration::{millis, now_millis};
 use agentcoord_util::state_file::{self, DurableFile};
-use tokio::process::Command;
-use tokio::sync::Notify;
 
 use super::survey::Survey;
-use crate::agent::{Agent, Ending, Finished, Log, Outage, Process, Transcript};
+use crate::agent::{Ending, Finished, Health, Outage};
+use crate::errand::Errand;
 use crate::error::{Result, TeamError};
 use crate::event::Event;
 use crate::record::RunRecord;
-use crate::tasks::to_note;
 use crate::team::Team;
-
-/// How much of the end of an answer is read.
-const MAX_ANSWER_BYTES: usize = 1 << 20;
 
 impl Team {
     /// Asks an agent to split whatever is new in the plan, unless there's an answer already.
@@ -107,77 +98,47 @@ impl Team {
         })
     }
 
-    /// Returns the answer of the first agent that can give one, and waits out their usage limits if none can.
+    /// Returns the answer of the first agent that can give one, and waits out their outages if none can.
     async fn ask_any(&self, survey: &Survey, prompt: &str, report: &mut dyn FnMut(Event)) -> Result<String> {
-        let (limits, started) = (&self.options.limits, Instant::now());
+        let base = survey.base.as_ref().map(|base| &base.commit);
+        let commit = base.or(survey.target.tip.as_ref()).ok_or(TeamError::NoBase)?;
+        let log = &self.log_dir().join("split.log");
+        let limits = &self.options.limits;
+        let started = Instant::now();
+        let mut health = Health::default();
+
         loop {
             let mut problems = Vec::new();
-            let mut limited = None;
+            let mut pauses = Vec::new();
             for agent in &self.options.agents {
                 let text = format!("{} is splitting the plan into tasks", agent.name());
                 report(Event::Note { text });
 
-                let Finished { ending, transcript } = self.ask(agent, survey, prompt).await?;
-                if let Some(cost) = transcript.cost() {
-                    *self.cost.lock().get_or_insert(0.0) += cost;
-                }
-                let how = match ending {
+                let errand = Errand { prompt, commit, log };
+                let Finished { ending, transcript } = self.send_on(agent, errand, std::future::pending()).await?;
+                let (how, pause) = match ending {
                     Ending::Succeeded => return Ok(transcript.message),
-                    Ending::Failed(how) => how,
-                    Ending::Outage(Outage::Login) => "it isn't logged in".to_owned(),
-                    Ending::Outage(Outage::Limit) | Ending::Stopped => {
-                        limited = Some(agent.name().to_owned());
-                        "it has hit a usage limit".to_owned()
+                    Ending::Failed(how) => (how, None),
+                    Ending::Outage(Outage::Login) => ("it isn't logged in".to_owned(), None),
+                    Ending::Outage(Outage::Limit) => ("it has hit a usage limit".to_owned(), Some(limits.pause)),
+                    Ending::Outage(Outage::Error) | Ending::Stopped => {
+                        let now = Instant::now();
+                        let pause = (!health.is_hopeless(now)).then(|| health.record_error(now, limits.pause));
+                        ("it has failed".to_owned(), pause)
                     }
                 };
-                problems.push(format!("{}: {how}: {}", agent.name(), to_note(transcript.last_words())));
+                let reason = format!("{how}: {}", transcript.last_words());
+                problems.push(format!("{}: {reason}", agent.name()));
+                pauses.extend(pause.map(|pause| (pause, agent.name().to_owned(), reason)));
             }
 
-            let has_time = limits
-                .run
-                .is_none_or(|deadline| started.elapsed() + limits.pause < deadline);
-            let agent = limited
-                .filter(|_| has_time)
-                .ok_or_else(|| self.split_failure(problems))?;
-            let until = now_millis() + millis(limits.pause);
-            report(Event::Paused { agent, until });
-            tokio::time::sleep(limits.pause).await;
+            let has_time = |pause| limits.run.is_none_or(|deadline| started.elapsed() + pause < deadline);
+            let shortest = pauses.into_iter().min().filter(|(pause, ..)| has_time(*pause));
+            let (pause, agent, reason) = shortest.ok_or_else(|| self.split_failure(problems))?;
+            let until = now_millis() + millis(pause);
+            report(Event::Paused { agent, until, reason });
+            tokio::time::sleep(pause).await;
         }
-    }
-
-    async fn ask(&self, agent: &Agent, survey: &Survey, prompt: &str) -> Result<Finished> {
-        let base = survey.base.as_ref().map(|base| &base.commit);
-        let worktree = self.open_scratch_worktree(base.or(survey.target.tip.as_ref()).ok_or(TeamError::NoBase)?)?;
-        let program = startable(agent.program(), &self.settings.environment().search_path());
-
-        let mut command = Command::from(worktree.command(&program));
-        command.args(agent.list_arguments(None, &self.allowed_commands()));
-        command
-            .env(AGENT, "team-split")
-            .env(TEAM, &self.name)
-            .env("PWD", worktree.git().toplevel()?);
-        command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
-        let supervisor = Supervisor::for_commands(1);
-        let supervised = supervisor
-            .spawn(command)
-            .map_err(|error| self.split_failure(vec![error.to_string()]))?;
-
-        let log = self.log_dir().join("split.log");
-        let process = Process {
-            log: Log::open(log.clone()).map_err(TeamError::io("open", &log))?,
-            transcript: Transcript::new(agent.product, 0.0).keeping(MAX_ANSWER_BYTES),
-            max_silence: self.options.limits.silence,
-            max_time: self.options.limits.turn,
-            progress: &Notify::new(),
-        };
-        let finished = process
-            .follow(supervised, prompt.to_owned(), std::future::pending())
-            .await;
-        worktree.release();
-        finished.map_err(TeamError::io("write", &log))
     }
 
     fn split_failure(&self, problems: Vec<String>) -> TeamError {

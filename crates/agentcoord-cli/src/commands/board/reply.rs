@@ -6,7 +6,7 @@ use super::addressee;
 use super::view::PostedView;
 use crate::context::{Context, input};
 use crate::error::CliError;
-use crate::operations::board::{find_thread, send_post};
+use crate::operations::board::{find_thread_to_change, send_post};
 
 /// Arguments for `board reply`.
 #[derive(Debug, clap::Args)]
@@ -33,7 +33,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
     let text = input::text("message", args.message)?;
     // Resolve short prefixes here, because the backend needs at least eight digits.
-    let thread = find_thread(context, &args.id).await?;
+    let thread = find_thread_to_change(context, &args.id).await?;
     addressee::warn_about_unknown_mentions(context, &text).await?;
 
     let status = args.resolve.then_some(ThreadStatus::Resolved);

@@ -5,7 +5,7 @@ use agentcoord::core::board::{PostMessage, ThreadStatus, UpdateThread};
 use super::view::PostedView;
 use crate::context::{Context, input};
 use crate::error::CliError;
-use crate::operations::board::{find_thread, send_post};
+use crate::operations::board::{find_thread_to_change, send_post};
 
 /// Arguments for `board resolve` and `board reopen`.
 #[derive(Debug, clap::Args)]
@@ -23,7 +23,7 @@ pub(crate) struct Args {
 /// `NOT_FOUND` if no thread matches, or `AMBIGUOUS` if several do.
 pub(super) async fn run(context: &Context, args: Args, status: ThreadStatus) -> Result<PostedView, CliError> {
     let text = args.message.map(|typed| input::text("message", typed)).transpose()?;
-    let thread = find_thread(context, &args.id).await?;
+    let thread = find_thread_to_change(context, &args.id).await?;
 
     let Some(text) = text else {
         let body = UpdateThread::to(thread.key, status);

@@ -6,7 +6,7 @@ use super::view::PostedView;
 use super::{list, post};
 use crate::context::Context;
 use crate::error::CliError;
-use crate::operations::board::{find_thread, send_post};
+use crate::operations::board::{find_thread_to_change, send_post};
 
 /// Which thread, and what to change.
 #[derive(Debug, clap::Args)]
@@ -31,7 +31,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND` if no thread matches, or `AMBIGUOUS` if several do.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
-    let thread = find_thread(context, &args.id).await?;
+    let thread = find_thread_to_change(context, &args.id).await?;
 
     let tags = (!args.tags.is_empty()).then_some(args.tags);
     let body = UpdateThread {

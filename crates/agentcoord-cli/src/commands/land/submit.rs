@@ -132,6 +132,7 @@ async fn build_request(context: &Context, args: &Args, time_left: Duration) -> R
             auto_merge: AutoMergeScope::of(context.settings()),
             summary: None,
             unique_trailer: None,
+            leaves_untracked: false,
         },
         may_revert: args.allow_revert,
         // These flags say that the current work is finished.

@@ -36,6 +36,9 @@ pub(crate) struct Args {
     /// The branch to land on [default: a new one, named after the plan]
     #[arg(long, value_name = "BRANCH")]
     pub(super) onto: Option<String>,
+    /// Let the agents run any command, and not just the check and the setup
+    #[arg(long)]
+    pub(super) allow_commands: bool,
     /// Start without asking
     #[arg(short, long)]
     pub(super) yes: bool,
@@ -70,7 +73,7 @@ pub(crate) struct Args {
     /// Stop an agent that has printed nothing for this long
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = duration::parse_positive)]
     idle_timeout: Duration,
-    /// How long to pause an agent at a usage limit, unless it says when that ends
+    /// How long to pause an agent at a usage limit, unless it says when that ends; also the longest pause after an error
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = duration::parse_positive)]
     limit_pause: Duration,
     /// Any other agent: a command that reads its prompt from stdin

@@ -13,6 +13,8 @@ use crate::context::Context;
 use crate::output::{self, Format};
 
 const MAX_TITLE_CHARS: usize = 40;
+const MAX_QUESTION_LINES: usize = 20;
+const MAX_LINE_CHARS: usize = 1_000;
 const ERASE_LINE: &str = "\r\u{1b}[K";
 
 pub(super) struct Printer<'a> {
@@ -56,7 +58,11 @@ impl<'a> Printer<'a> {
             Event::Asked { task, .. } | Event::Failed { task, .. } | Event::PutBack { task, .. } => {
                 self.in_progress.remove(&task.id);
             }
-            Event::Paused { .. } | Event::Retired { .. } | Event::Note { .. } | Event::WaitingForAnswers => {}
+            Event::Paused { .. }
+            | Event::Retired { .. }
+            | Event::Remark { .. }
+            | Event::Note { .. }
+            | Event::WaitingForAnswers => {}
         }
 
         let landing = self.in_progress.values().filter(|is_landing| **is_landing).count();
@@ -92,8 +98,11 @@ fn describe(event: &Event) -> String {
         }
         Event::Unchanged { task, reason } => line('✓', task, &format!("needs no change: {}", excerpt(reason))),
         Event::Asked { task, question, thread } => {
-            let asked = line('?', task, question);
-            format!("{asked}\n  To answer: agentcoord board reply {thread} TEXT")
+            let asked = line('?', task, "its agent has a question");
+            format!(
+                "{asked}\n{}\n  To answer: agentcoord board reply {thread} TEXT",
+                indent(question)
+            )
         }
         Event::Failed {
             task,
@@ -101,18 +110,31 @@ fn describe(event: &Event) -> String {
             is_final: true,
         } => line('✗', task, &format!("failed: {reason}")),
         Event::Failed { task, reason, .. } => line('!', task, &format!("will be tried again: {reason}")),
-        Event::Paused { agent, until } => {
+        Event::Paused { agent, until, reason } => {
             format!(
-                "‖ {agent} has hit a usage limit, and continues at {}",
-                Stamp(*until).local()
+                "‖ {agent} is paused until {}, because {}",
+                Stamp(*until).local(),
+                escape_line(reason)
             )
         }
+        Event::Remark { task, text } => line('!', task, text),
         Event::Retired { agent, reason } => format!("✗ {agent} gets no more tasks, because {}", escape_line(reason)),
         Event::Note { text } => format!("note: {}", escape_line(text)),
         Event::WaitingForAnswers => {
             "Only questions are left. Answer them, or press Ctrl-C and continue later.".to_owned()
         }
     }
+}
+
+/// Shows the end of a question, which is where an agent asks it. The thread has the rest.
+pub(super) fn indent(question: &str) -> String {
+    let lines: Vec<&str> = question.lines().collect();
+    let start = lines.len().saturating_sub(MAX_QUESTION_LINES);
+    let ellipsis = (start > 0).then_some(&"…");
+
+    let shown = ellipsis.into_iter().chain(&lines[start..]);
+    let shown = shown.map(|line| format!("    | {}", escape_line(&truncate(line, MAX_LINE_CHARS))));
+    shown.collect::<Vec<_>>().join("\n")
 }
 
 pub(super) fn label(task: &TaskName) -> String {

@@ -44,6 +44,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
             .map(|file| read_start(context, file))
             .unwrap_or_default(),
         onto: args.onto.clone(),
+        allows_commands: args.allow_commands,
         limits: args.limits(),
         waits_for_answers: args.serve || output::stderr_is_terminal() && !context.options().no_input,
         starts_over: args.fresh,
@@ -73,7 +74,8 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
     let outlook = look_ahead_and_ask(context, land, &mut team, args.yes).await?;
     let was_over = outlook.is_over;
     if !was_over {
-        confirm(context, &Proposal::new(&team, land, outlook, import), args.yes)?;
+        let proposal = Proposal::new(&team, land, outlook, import);
+        team.options.allows_commands |= confirm(context, &proposal, args.yes)?;
     }
 
     team.lock_run()?;
@@ -154,16 +156,23 @@ async fn look_ahead_and_ask(
     }
 }
 
-fn confirm(context: &Context, proposal: &Proposal, is_accepted: bool) -> Result<(), CliError> {
+/// Gets the person's consent. Returns whether they've also chosen to let the agents run any command.
+fn confirm(context: &Context, proposal: &Proposal, is_accepted: bool) -> Result<bool, CliError> {
     let description = proposal.describe().join("\n");
     if is_accepted {
         output::write_stderr(&format!("{description}\n"));
-        return Ok(());
+        return Ok(false);
     }
 
-    match input::confirm(context, &format!("{description}\nStart?"))? {
-        Some(true) => Ok(()),
-        Some(false) => Err(CliError::new(Exit::Refused, "REFUSED", "nothing was started")),
+    let question = if proposal.is_restricted() {
+        "Start?\n  a: yes, and let the agents run any command (recommended)\n  y: yes, with the limits above\n  n: no\n[a/y/N]"
+    } else {
+        "Start? [y/N]"
+    };
+    match input::ask(context, &format!("{description}\n{question}"))?.as_deref() {
+        Some("a") if proposal.is_restricted() => Ok(true),
+        Some("y" | "yes") => Ok(false),
+        Some(_) => Err(CliError::new(Exit::Refused, "REFUSED", "nothing was started")),
         None => Err(
             CliError::new(Exit::Refused, "REFUSED", "starting agents needs your consent")
                 .notes(proposal.describe())

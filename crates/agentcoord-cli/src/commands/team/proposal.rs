@@ -3,7 +3,7 @@
 use agentcoord_land::{Delivery, LandContext};
 use agentcoord_plan::{Preview, TaskLabel};
 use agentcoord_system::quote::shell_quote;
-use agentcoord_team::{Agent, LeftOutItem, Outlook, PlannedTask, Team};
+use agentcoord_team::{Agent, Grant, LeftOutItem, Outlook, PlannedTask, Team};
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::text::summarize;
 use serde::Serialize;
@@ -23,6 +23,9 @@ pub(crate) struct Proposal {
     check: String,
     task_count: usize,
     agents: Vec<ProposedAgent>,
+    /// Whether `--allow-commands` would let any of them do more.
+    #[serde(rename = "restricted")]
+    is_restricted: bool,
     #[serde(flatten)]
     outlook: Outlook,
 }
@@ -35,6 +38,8 @@ struct ProposedAgent {
     permissions: &'static str,
     /// Whether there's a cost cap that can't see what it spends.
     escapes_cap: bool,
+    /// The variable with an API key that it inherits.
+    api_key: Option<&'static str>,
 }
 
 impl Proposal {
@@ -50,17 +55,15 @@ impl Proposal {
             outlook.tasks = tasks.collect();
         }
 
+        let grant = team.grant();
+        let is_restricted =
+            |agent: &Agent| agent.describe_permissions(&grant) != agent.describe_permissions(&Grant::All);
         let describe_agent = |agent: &Agent| ProposedAgent {
             name: agent.product.map_or(agent.program(), |product| product.name).to_owned(),
             count: agent.seats,
-            command: [
-                vec![agent.program().to_owned()],
-                agent.list_arguments(None, &team.allowed_commands()),
-            ]
-            .concat(),
-            permissions: agent
-                .product
-                .map_or("do anything that you can", |product| product.permissions),
+            command: [vec![agent.program().to_owned()], agent.list_arguments(None, &grant)].concat(),
+            permissions: agent.describe_permissions(&grant),
+            api_key: agent.find_api_key(land.invocation.settings().environment()),
             escapes_cap: team.options.limits.cost.is_some() && !agent.product.is_some_and(|one| one.reports_cost()),
         };
 
@@ -73,8 +76,13 @@ impl Proposal {
             check: team.recipe.check.clone(),
             task_count,
             agents: team.options.agents.iter().map(describe_agent).collect(),
+            is_restricted: team.options.agents.iter().any(is_restricted),
             outlook,
         }
+    }
+
+    pub(super) fn is_restricted(&self) -> bool {
+        self.is_restricted
     }
 
     /// Says what a person agrees to by starting the run.
@@ -107,6 +115,14 @@ impl Proposal {
                 "  {} × {} may {}.{unseen}",
                 agent.count, agent.name, agent.permissions
             ));
+            if let Some(key) = agent.api_key {
+                lines.push(format!(
+                    "    It inherits {key}, so expect that API key to be billed. To use a subscription, unset it."
+                ));
+            }
+        }
+        if self.is_restricted {
+            lines.push("  Ordinary work needs more than that, so --allow-commands is recommended.".to_owned());
         }
         lines
             .push("  This isn't a sandbox: the code that agents write runs in the check, with your rights.".to_owned());

@@ -8,7 +8,7 @@ use agentcoord_util::escape::escape_line;
 use agentcoord_util::text::summarize;
 use serde::Serialize;
 
-use super::events::label;
+use super::events::{indent, label};
 use super::proposal::{Proposal, describe_left_out};
 use crate::exit::Exit;
 use crate::output::{Page, Render};
@@ -60,9 +60,12 @@ impl Ended {
         }
 
         let counts = Vec::from_iter(counts.iter().map(|(word, number)| format!("{number} {word}")));
-        let cost = cost.map_or("unknown".to_owned(), |cost| {
-            format!("${cost:.2}, for the agents that report it")
-        });
+        let uncounted = summarize(&cost.uncounted, usize::MAX);
+        let cost = match cost.dollars {
+            None => "unknown".to_owned(),
+            Some(dollars) if uncounted.is_empty() => format!("${dollars:.2}"),
+            Some(dollars) => format!("at least ${dollars:.2}, not counting {uncounted}"),
+        };
         page.line(format!("{target}: {}. Cost: {cost}", counts.join(", ")));
         tasks
             .iter()
@@ -83,7 +86,7 @@ impl Ended {
                 Stop::Interrupted => "The run was interrupted.".to_owned(),
                 Stop::Deadline => "The run has reached its deadline.".to_owned(),
                 Stop::CostCap => "The run has reached its cost cap.".to_owned(),
-                Stop::NoAgents => "None of the agents can work. Log in to one of them.".to_owned(),
+                Stop::NoAgents => "None of the agents can work, for the reasons above.".to_owned(),
                 Stop::Outage(why) => format!("The run can't continue: {why}"),
             }));
         }
@@ -150,26 +153,24 @@ fn render_task(one: &TaskSummary, state: &str, page: &mut Page) {
     let (detail, next) = match &one.state {
         TaskState::Unchanged { reason } => (Some(reason.clone()), None),
         TaskState::Missing { commit } => (Some(format!("it landed as {}", commit.short())), None),
-        TaskState::Asking { question, thread } => (
-            Some(question.clone()),
-            Some(format!("agentcoord board reply {thread} TEXT")),
-        ),
+        TaskState::Asking { thread, .. } => (None, Some(format!("agentcoord board reply {thread} TEXT"))),
         TaskState::Failed { reason } => (Some(reason.clone()), Some("add --retry to the command".to_owned())),
         TaskState::Lost => (Some("if it didn't come from a plan, add it again".to_owned()), None),
         _ => (None, None),
     };
     let worktree = one.worktree.iter().map(|root| root.display().to_string());
     let places = Vec::from_iter(one.branches.iter().cloned().chain(worktree));
-    if detail.is_none() && places.is_empty() {
+    if detail.is_none() && next.is_none() && places.is_empty() && one.remarks.is_empty() {
         return;
     }
 
     page.line(format!("  {} ({state})", label(&one.task)));
     let places = (!places.is_empty()).then(|| format!("work that hasn't landed: {}", places.join(", ")));
-    for line in [detail, places, next.map(|next| format!("next: {next}"))]
-        .iter()
-        .flatten()
-    {
+    if let TaskState::Asking { question, .. } = &one.state {
+        indent(question).lines().for_each(|line| page.line(line));
+    }
+    let next = next.map(|next| format!("next: {next}"));
+    for line in detail.iter().chain(&one.remarks).chain(&places).chain(&next) {
         page.line(format!("    {}", escape_line(line)));
     }
 }

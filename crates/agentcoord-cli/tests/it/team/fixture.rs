@@ -5,18 +5,34 @@ use serde_json::Value;
 
 use crate::land::fixture::{Output, Project};
 
-/// Defines `team FLAG...`, which runs the plan as a person would.
+/// Defines `team FLAG...`, which runs the plan as a person would, and `crew NAME FLAG...`, in which the script stands in for
+/// that coding agent.
 pub(super) const TEAM: &str = r#"unset AGENTCOORD_AGENT
 team() { agentcoord team PLAN.md --yes --limit-pause 1ms "$@" -- sh "$TOP/agent"; }
+crew() { PATH=$TOP/bin:$PATH agentcoord team PLAN.md --yes --limit-pause 1ms --split literal --with "$@"; }
 "#;
 
 /// Sets `$task` to the first word of the task's title, `$prompt` to the file with the prompt, and `$turn` to how often
 /// an agent has been started on the task, including this time. While it splits the plan, `$task` is empty.
+///
+/// `say TEXT` prints a final message in the format of `$product`, the coding agent that the script stands in for.
 const AGENT: &str = r#"set -e
 task=$(printf %s "$AGENTCOORD_TASK" | grep -o '"title":"[A-Za-z0-9]*' | cut -d '"' -f 4)
 echo >> "$TOP/turns-$task"; turn=$(wc -l < "$TOP/turns-$task" | tr -d ' ')
 prompt=$TOP/prompt-$task; cat > "$prompt"
+say() { case $product in
+    claude) printf '{"type":"system","session_id":"%s"}\n{"type":"result","result":"%s"}\n' "$task" "$1";;
+    codex) printf '{"item":{"type":"agent_message","text":"%s"}}\n{"type":"turn.completed"}\n' "$1";;
+    gemini) printf '{"type":"message","role":"assistant","content":"%s"}\n{"type":"result"}\n' "$1";;
+    copilot) printf '{"type":"assistant.message","data":{"content":"%s"}}\n{"type":"result"}\n' "$1";;
+    opencode) printf '{"type":"text","part":{"text":"%s"}}\n{"type":"step_finish","part":{"reason":"stop"}}\n' "$1";;
+    *) echo "$1";;
+esac; }
 "#;
+
+const INSTALL_PRODUCTS: &str = r#"for name in claude codex gemini copilot opencode; do
+    program $TOP/bin/$name "product=$name exec sh \$TOP/agent \"\$@\""
+done"#;
 
 /// Goes before an agent's script. Asked to split a plan, it makes a task of each open checkbox that isn't settled.
 pub(super) const SPLITTER: &str = r#"if [ -z "$task" ]; then
@@ -37,7 +53,7 @@ pub(crate) fn project(items: &[&str], agent: &str) -> Project {
 
     std::fs::write(project.path("repo/PLAN.md"), plan.concat()).unwrap();
     std::fs::write(project.path("agent"), format!("{AGENT}{agent}")).unwrap();
-    project.sh("repo", "save plan");
+    project.sh("repo", &format!("{INSTALL_PRODUCTS}; save plan"));
     project
 }
 

@@ -1,5 +1,8 @@
 //! `team`, with shell scripts as its agents.
 
+mod agents;
+mod closing;
+mod commits;
 pub(crate) mod fixture;
 mod guide;
 mod machines;

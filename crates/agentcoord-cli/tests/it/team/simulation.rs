@@ -10,21 +10,31 @@ use super::fixture::{TEAM, project, tasks};
 use crate::land::fixture::Project;
 
 /// Each turn, this does what the next line of `$TOP/script-TASK` says. It first adds a line to the task's own file, and
-/// notes that outside the worktree.
+/// notes that outside the worktree. An outage lasts for as many turns as `$TOP/offline` has files.
 const AGENT: &str = r#"
 echo $PPID > $TOP/runner
-if grep -qs '^<<<' shared; then grep -v '^[<=>|]' shared > merged; mv merged shared; exit; fi
+if [ -n "$product" ]; then
+    for ticket in $TOP/offline/*; do ! rm $ticket 2> /dev/null || { echo $((turn - 1)) | xargs seq > $TOP/turns-$task; exit 1; }; done
+    # A trivial prompt that worked just after an outage would rightly be held against the task.
+    [ -n "$task" ] || { say OK; test ! -d $TOP/offline; exit; }
+fi
+if grep -qs '^<<<' shared; then grep -v '^[<=>|]' shared > merged; mv merged shared; say 'DONE: merge'; exit; fi
 
 step=$(sed -n ${turn}p $TOP/script-$task)
-[ "$step" != needless ] || { echo "NOTHING NEEDED: it exists"; exit; }
-for dependency in $(cat $TOP/after-$task); do [ -e $dependency -o -e $TOP/needless-$dependency ] || touch $TOP/too-early; done
-echo "turn $turn" >> $task; echo "turn $turn" >> $TOP/wrote-$task; rm -f bad
+[ "$step" != needless ] || { say "NOTHING NEEDED: it exists"; exit; }
+awaited=$(sed -n '/^# Finished tasks/,/^# The other/s/^\(T[0-9]*\).*/\1/p' $prompt)
+for other in $(cat $TOP/after-$task) $awaited; do [ -e $other -o -e $TOP/needless-$other ] || touch $TOP/too-early; done
+echo "turn $turn" >> $task; echo "turn $turn" >> $TOP/wrote-$task; rm -f bad half needs-local
 
 case $step in
 conflict) echo $task >> shared;;
 break) touch bad;;
-ask) echo "QUESTION: is $task needed?";;
-limit) exit 75;;
+ignore) touch needs-local file.local;;
+halfway) touch half; say 'Next, I will'; test -n "$product"; exit;;
+ask) say "QUESTION: is $task needed?"; exit;;
+wait*) say "WAIT FOR: ${step#wait }"; exit;;
+limit) [ -n "$product" ] || exit 75; echo '{"type":"result","is_error":true,"api_error_status":429}'; exit 1;;
+offline) [ -z "$product" ] || { mkdir -p $TOP/offline; (cd $TOP/offline; touch 1 2 3 4 5); exit 1; };;
 crash) exit 1;;
 hang) sleep 600;;
 commit) git add -A; git commit -qm "part of $task"; echo more > $task-more;;
@@ -33,23 +43,27 @@ kill) kill -9 $PPID; sleep 600;;
 interrupt) kill -TERM $PPID; sleep 600;;
 kill-later) touch $TOP/kill-in-check;;
 failover) kill -9 $(cat $TOP/redis) || true;;
-esac"#;
+esac
+say "DONE: $task""#;
 
-const CHECK: &str = "if rm $TOP/kill-in-check 2> /dev/null; then kill -9 $(cat $TOP/runner); fi; test ! -e bad";
+const CHECK: &str = "if rm $TOP/kill-in-check 2> /dev/null; then kill -9 $(cat $TOP/runner); fi
+    test ! -e bad && { test ! -e needs-local || test -e file.local; }";
 
 /// What an agent can do without using up an attempt or a round.
-const HARMLESS: [&str; 9] = [
+const HARMLESS: [&str; 10] = [
     "",
     "conflict",
     "conflict",
     "ask",
     "limit",
+    "offline",
     "commit",
     "switch",
     "kill-later",
     "failover",
 ];
-const FAULTS: [&str; 3] = ["break", "crash", "hang"];
+/// A wait only costs a try if it's refused, as in a cycle.
+const FAULTS: [&str; 7] = ["break", "crash", "hang", "ignore", "halfway", "wait", "wait"];
 
 #[test]
 fn promises_hold_whatever_agents_and_runners_do() {
@@ -62,11 +76,16 @@ fn promises_hold_whatever_agents_and_runners_do() {
         let (random, size) = (&mut Random::new(seed), 30);
         let redis = random.one_in(2).then(RedisServer::start);
         let project = &write_plan(random, size, redis.as_ref());
-        let before = project.sh("repo", "put draft x; git status --short --branch; git rev-parse main");
+        let before = project.sh(
+            "repo",
+            "change .gitignore '*.local'; put draft x; git status --short --branch; git rev-parse main",
+        );
 
         let mut journal = format!("AGENTCOORD_TEST_SEED={seed}\n");
         for _ in 0..4 * size {
-            let script = format!("{TEAM} team -j 3 --idle-timeout 2s --deadline 2m 2>&1 || echo exit $?");
+            let script = format!(
+                "{TEAM} PATH=$TOP/bin:$PATH; team --split literal --with claude:2 --idle-timeout 2s --deadline 2m 2>&1 || echo exit $?"
+            );
             let said = project.sh("repo", &script);
             writeln!(journal, "{said}").unwrap();
             check_git(project, &journal);
@@ -126,7 +145,10 @@ fn write_plan(random: &mut Random, size: usize, redis: Option<&RedisServer>) -> 
                 steps.push(choices[random.below(choices.len())]);
             }
         }
-        files.push((format!("script-T{number}"), steps.join("\n") + "\n"));
+        let script = steps
+            .join("\n")
+            .replace("wait", &format!("wait T{}", 1 + random.below(size)));
+        files.push((format!("script-T{number}"), script + "\n"));
         files.push((format!("after-T{number}"), earlier.unwrap_or_default()));
     }
 
@@ -148,9 +170,13 @@ fn answer_questions(project: &Project) {
     project.sh("repo", &format!("{TEAM}{script}"));
 }
 
-/// Checks that a completed task is on the target, that the target passes the check, and that nothing written is lost.
+/// Checks that a completed task is on the target, that the target has no broken or unfinished work, and that nothing written is lost.
 fn check_git(project: &Project, journal: &str) {
-    assert_eq!(project.sh("repo", "git ls-tree team/plan bad"), "", "{journal}");
+    assert_eq!(
+        project.sh("repo", "git ls-tree team/plan bad half needs-local"),
+        "",
+        "{journal}"
+    );
 
     for task in tasks(project) {
         let name = task["title"].as_str().unwrap().split(' ').next().unwrap();

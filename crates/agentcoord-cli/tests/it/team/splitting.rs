@@ -147,7 +147,7 @@ fn importer_does_not_pass_over_new_prose_in_a_plan_that_an_agent_has_split() {
 
 #[test]
 fn coding_agent_splits_by_default_but_a_dry_run_only_asks_when_told_to() {
-    let claude = r#"if grep -q 'Divide the plan'; then echo >> $TOP/asked; cat $TOP/result; else touch work-$$; fi"#;
+    let claude = r#"if grep -q 'Divide the plan'; then echo >> $TOP/asked; cat $TOP/result; else touch work-$$; echo '{"type":"result","result":"DONE: work"}'; fi"#;
     let project = project_with(&[]);
     let padded = format!("{ANSWER}{}", " ".repeat(20_000));
     let result = serde_json::json!({"type": "result", "result": padded, "total_cost_usd": 0.5});

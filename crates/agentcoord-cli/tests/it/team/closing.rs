@@ -1,0 +1,155 @@
+//! A coding agent's closing line decides what becomes of its task.
+
+use super::fixture::{landed, project, prompt, run, states, tasks};
+
+#[test]
+fn half_a_task_never_lands_however_the_turn_is_cut_off() {
+    let refused = r#"{"type":"tool_use","sessionID":"s","part":{"state":{"input":{"filePath":".env"},"error":"The user rejected permission to use this specific tool call."}}}"#;
+    let looping = r#"{"type":"error","severity":"warning","message":"Loop detected"}
+{"type":"result","status":"success"}"#;
+    let blocked = r#"{"type":"result","result":"I could not finish.","permission_denials":[{"tool_input":{"command":"npm install zod"}}]}"#;
+
+    for (agent, events, remark) in [
+        ("opencode", refused, "refused: .env"),
+        ("gemini", looping, "without saying that it was done"),
+        ("claude", blocked, "refused: npm install zod"),
+    ] {
+        let project = project(&["Half"], &format!("echo $turn > half; echo '{events}'"));
+
+        let output = run(&project, 8, &format!("crew {agent}"));
+
+        assert!(output.stdout.contains(remark), "{}", output.stdout);
+        assert_eq!(landed(&project), "");
+        // Each try has one reminder.
+        assert_eq!(
+            project.sh("repo", "git show $(git branch --list 'team/plan-*'):half"),
+            "6"
+        );
+    }
+}
+
+#[test]
+fn reminder_resumes_the_session_and_the_message_becomes_the_commit() {
+    let agent = r#"touch work; case $turn$* in
+        1*) say "Added it, but the fallback isn't crash-safe. It uses ghp_0123456789abcdefXYZ, and this line is long.";;
+        2*--resume=One) say '**DONE:** feat: add the work'; exit 1;;
+    esac"#;
+    let project = project(&["One"], agent);
+
+    run(&project, 0, "crew claude");
+
+    let message = project.sh("repo", "git log -1 --format=%B team/plan^");
+    let expected =
+        "feat: add the work\n\nAdded it, but the fallback isn't crash-safe. It uses ***, and this line\nis long.\n";
+    assert!(message.starts_with(expected), "{message}");
+    let shown = project.sh(
+        "repo",
+        &format!("agentcoord tasks show {} --json", tasks(&project)[0]["id"]),
+    );
+    assert!(shown.contains("crash-safe") && !shown.contains("ghp_"), "{shown}");
+}
+
+#[test]
+fn agent_that_lingers_after_its_closing_line_is_done() {
+    let project = project(&["One"], "touch work; say 'DONE: work'; sleep 600");
+
+    run(&project, 0, "crew claude --idle-timeout 2s");
+
+    assert_eq!((landed(&project), project.count_lines("turns-One")), ("work".into(), 1));
+}
+
+#[test]
+fn whole_question_reaches_the_inbox_whatever_follows_it() {
+    let agent = r#"touch half; say "Postgres or SQLite.\\nQUESTION: which?\\n$(seq -s ' ' 5000)"; say 'DONE: the tests have passed'"#;
+    let project = project(&["Ask"], agent);
+
+    let summary = run(&project, 6, "crew claude --json").data();
+
+    let thread = project.sh(
+        "repo",
+        &format!("agentcoord board show {} --json", summary["tasks"][0]["thread"]),
+    );
+    assert!(thread.contains(r"Postgres or SQLite.\nwhich?\n1 2 3"), "{thread}");
+    assert_eq!(landed(&project), "");
+}
+
+#[test]
+fn closing_line_that_contradicts_the_worktree_is_questioned_once() {
+    let agent = r#"case $task$turn in
+        Empty1) say 'DONE: all of it';;
+        Stray* | Meant1) touch $task; say 'NOTHING NEEDED: it exists';;
+        *) touch $task; say 'DONE: it';;
+    esac"#;
+    let project = project(&["Empty", "Stray", "Meant"], agent);
+
+    let output = run(&project, 0, "crew claude --json");
+
+    assert_eq!(states(&output), "landed unchanged landed");
+    assert_eq!(landed(&project), "Empty Meant");
+    project.sh(
+        "repo",
+        &format!("git show {}:Stray", output.data()["tasks"][1]["branches"][0]),
+    );
+}
+
+#[test]
+fn work_that_vanishes_in_a_conflict_is_kept_and_asked_for_again() {
+    let agent = r#"until [ -e $TOP/turns-A -a -e $TOP/turns-B ]; do sleep 0.01; done
+        case $turn in 1) echo $task > f;; 2) grep -q '^> .*<<<<<<<' $prompt; git show team/plan:f > f;; 3) grep -q "^> +$task" $prompt; echo $task >> f;; esac"#;
+    let project = project(&["A", "B"], agent);
+
+    run(&project, 0, "team -j 2").assert_mentions(&["has dropped all of it", "-spare"]);
+
+    assert_eq!(project.sh("repo", "git show team/plan:f | sort | xargs"), "A B");
+}
+
+#[test]
+fn task_waits_for_others_at_no_cost_and_then_has_their_work() {
+    // The notes conflict with what they wait for, which they still get.
+    let agent = r#"case $task$turn in
+        Notes1) echo draft > f; say "WAIT FOR: T2 and $(grep -o '[0-9a-f]* (.*Third' $prompt | cut -c 1-8).";;
+        Notes2) test -e T2; test -e Third; grep -q '<<<<<<<' f; say 'DONE: too early';;
+        Notes3) echo both > f; say 'DONE: notes';;
+        *) touch $task; echo $task > f; say "$task has an API.\\nDONE: $task";;
+    esac"#;
+    let project = project(&["Notes", "T2", "Third (depends on T2)"], agent);
+
+    run(&project, 0, "crew claude").assert_mentions(&["waiting for T2, Third"]);
+
+    assert_eq!(project.sh("repo", "git show team/plan:f"), "both");
+    assert!(prompt(&project, "Notes").contains("> T2 has an API."));
+    assert!(tasks(&project).iter().all(|task| task["attempt"] == 1));
+}
+
+#[test]
+fn wait_is_refused_if_it_could_never_end_and_blocks_if_the_other_task_fails() {
+    let agent = r#"case $task$turn in
+        T11) say 'WAIT FOR: T2';;
+        T21) say 'WAIT FOR: T3';;
+        T22) grep -q 'is waiting for yours' $prompt; touch bad; say 'DONE: it';;
+        T41) say 'WAIT FOR: the network';;
+        T42) grep -q 'names none' $prompt; say 'NOTHING NEEDED: no';;
+        *) touch $task; [ ! -e $TOP/fixed ] || rm -f bad; say 'DONE: it';;
+    esac"#;
+    let project = project(&["T1", "T2", "T3 (depends on T1)", "T4"], agent);
+
+    for _ in 0..2 {
+        assert_eq!(
+            states(&run(&project, 8, "crew claude --json")),
+            "blocked failed blocked unchanged"
+        );
+    }
+    assert_eq!(project.count_lines("turns-T1"), 1);
+
+    run(&project, 0, "touch ../fixed; crew claude --retry");
+    assert_eq!(landed(&project), "T1 T2 T3");
+}
+
+#[test]
+fn command_that_echoes_its_prompt_has_no_closing_line() {
+    let project = project(&["Echo"], "cat $prompt; touch work");
+
+    run(&project, 0, "team");
+
+    assert_eq!(project.sh("repo", "git log -1 --format=%s team/plan^"), "Echo");
+}

@@ -1,0 +1,128 @@
+//! What passes the check is what's committed, and one task leaves nothing behind for the next.
+
+use super::fixture::{landed, project, prompt, run, states};
+
+#[test]
+fn check_sees_the_persons_ignored_files_but_not_the_agents() {
+    let agent = "mkdir -p src/lib build; touch uses-lib src/lib/util build/out
+        if [ $turn = 2 ]; then mv src/lib/util src; touch notes.local; fi";
+    let check = "test -e own.local && { test ! -e uses-lib || test -e src/lib/util || test -e src/util; }";
+    let project = project(&["One"], agent).with_check(check);
+
+    let output = run(
+        &project,
+        0,
+        "change .gitignore lib/ build/ '*.local'; touch own.local; team",
+    );
+
+    assert!(prompt(&project, "One").contains("git ignores them:\n\n> src/lib\n"));
+    assert!(
+        output.stdout.contains("haven't landed: notes.local"),
+        "{}",
+        output.stdout
+    );
+    assert_eq!(landed(&project), "src/util uses-lib");
+}
+
+#[test]
+fn check_gets_the_dependencies_that_an_agent_has_installed() {
+    let agent = r#"echo '{"dependencies": {"zod": "4"}}' > package.json; mkdir -p node_modules/zod; touch node_modules/zod/index.js"#;
+    let project =
+        project(&["One"], agent).with_check("! grep -q zod package.json || test -e node_modules/zod/index.js");
+
+    run(
+        &project,
+        0,
+        "put package.json {}; change .gitignore node_modules; put node_modules/old/index.js x; team",
+    );
+
+    assert_eq!(project.count_lines("turns-One"), 1);
+}
+
+#[test]
+fn nothing_from_the_setup_lands_whatever_becomes_of_the_ignore_file() {
+    // Both tasks that come after the new ignore file change `f`, so one of them stages everything in a conflict.
+    let agent = r#"echo dist > .gitignore; touch $task; echo $task > f; [ $task = T1 ] || git add -A
+        until [ $task = T1 ] || [ -e $TOP/turns-T2 -a -e $TOP/turns-T3 ]; do sleep 0.01; done"#;
+    let project = project(&["T1", "T2 (depends on T1)", "T3 (depends on T1)"], agent).with_variable(
+        "AGENTCOORD_SETUP",
+        "echo key > .env; mkdir -p node_modules/a; touch node_modules/a/b",
+    );
+
+    run(
+        &project,
+        0,
+        "change .gitignore .env node_modules; put node_modules/other x; team -j 2",
+    )
+    .assert_mentions(&["conflicts in f"]);
+
+    assert_eq!(landed(&project), ".gitignore T1 T2 T3 f");
+    assert_eq!(project.sh("repo", "git log --all --oneline -- .env node_modules"), "");
+}
+
+#[test]
+fn agent_gets_the_content_of_lfs_files() {
+    let project = project(&["One"], "echo row >> table");
+    // These filters stand in for Git LFS.
+    let script = r#"git config filter.lfs.clean 'sed s/content/pointer/'
+        git config filter.lfs.smudge 'if [ "$GIT_LFS_SKIP_SMUDGE" = 1 ]; then sed s/pointer/lost/; else sed s/pointer/content/; fi'
+        put .gitattributes 'table filter=lfs'; change table content; team"#;
+
+    run(&project, 0, script);
+
+    assert_eq!(
+        project.sh("repo", "git cat-file --filters team/plan:table"),
+        "content\nrow"
+    );
+}
+
+#[test]
+fn formatter_costs_no_turn_and_a_linter_gets_the_agents_subject() {
+    let agent = r#"echo ugly $turn > $task; case $turn in
+        1) touch bad; echo 'DONE: Add it';;
+        2) echo 'DONE: feat: add it badly';;
+        3) rm bad; printf 'Works now.\nDONE: feat: add it\n';;
+    esac"#;
+    let project = project(&["One"], agent);
+    let hooks = r#"hook pre-commit '! grep -q ugly One || { sed s/ugly/neat/ One > ../new; mv ../new One; exit 1; }'
+        hook commit-msg 'grep -q ^feat: $1 || { echo use a type; exit 1; }'"#;
+
+    run(&project, 0, &format!("{hooks}; team")).assert_mentions(&["try 2 of 3", "try 3 of 3"]);
+
+    let log = project.sh("repo", "git log --format=%s main..team/plan^; git show team/plan:One");
+    assert_eq!(log, "feat: add it\nneat 3");
+}
+
+#[test]
+fn agent_hears_that_the_check_has_timed_out() {
+    let project = project(&["One"], "if [ $turn = 1 ]; then touch slow; else mv slow fast; fi")
+        .with_check("test ! -e slow || sleep 600")
+        .with_variable("AGENTCOORD_LAND_TIMEOUT", "5s");
+
+    run(&project, 0, "team");
+
+    assert!(prompt(&project, "One").contains("did not finish within 5s"));
+}
+
+#[test]
+fn server_and_nested_worktrees_end_with_their_turn() {
+    let agent = r#"touch $task; [ $task = First ] || { ! ps -o stat= -p $(cat $TOP/server) | grep -v Z; exit; }
+        python3 -c 'import subprocess as s; print(s.Popen(["sleep", "600"], start_new_session=True, stdout=s.DEVNULL, stderr=s.DEVNULL).pid)' > $TOP/server
+        git worktree add -q --detach clean; git worktree add -q --detach helpers/busy; touch helpers/busy/draft
+        echo 'QUESTION: which port?'"#;
+    let project = project(&["First", "Second"], agent);
+
+    let output = run(&project, 6, "team --json");
+
+    assert_eq!(
+        (states(&output), landed(&project)),
+        ("asking landed".into(), "Second".into())
+    );
+    let branches = output.data()["tasks"][0]["branches"].take();
+    assert_eq!(branches.as_array().unwrap().len(), 2, "{branches}");
+    project.sh(
+        "repo",
+        &format!("git show {}:draft; git show {}:First", branches[1], branches[0]),
+    );
+    assert_eq!(project.sh("repo", "git worktree list | wc -l | xargs"), "1");
+}

@@ -1,0 +1,126 @@
+//! Masks the secrets in a text that has to stay readable in full, such as an agent's final message or a log.
+
+use super::word::{has_random_case, has_token_prefix, is_label};
+use super::{MASK, Redacted};
+
+/// A shorter value after a label is more likely a word or a number.
+const MIN_LABELLED_LEN: usize = 6;
+/// Without a known prefix or a label, it takes this many random letters and digits.
+const MIN_RANDOM_LEN: usize = 20;
+
+/// Masks what's clearly a secret, and leaves everything else as it is, including commit IDs, URLs and line breaks.
+///
+/// That's a token with a known prefix or in random case, the password in a URL, a private key, and a value that follows
+/// a name such as `API_KEY=` or `password:`.
+#[must_use]
+pub fn secrets(text: &str) -> Redacted {
+    let mut masked = String::with_capacity(text.len());
+    let mut is_in_key = false;
+
+    for line in text.split_inclusive('\n') {
+        let has_key_marker = |marker: &str| line.contains(marker) && line.contains("PRIVATE KEY");
+        if has_key_marker("-----BEGIN") {
+            is_in_key = true;
+            masked.extend([MASK, "\n"]);
+        }
+        if !is_in_key {
+            mask_line(line, &mut masked);
+        }
+        is_in_key &= !has_key_marker("-----END") && !line.trim().is_empty();
+    }
+    Redacted(masked)
+}
+
+fn mask_line(line: &str, masked: &mut String) {
+    let is_in_word = |c: char| c.is_ascii_alphanumeric() || "_-+/".contains(c);
+    let mut previous = "";
+    let mut rest = line;
+
+    while let Some(start) = rest.find(is_in_word) {
+        let (gap, from_word) = rest.split_at(start);
+        let word = &from_word[..from_word.find(|c| !is_in_word(c)).unwrap_or(from_word.len())];
+        // A password can have any characters.
+        let value = from_word
+            .split(|c: char| c.is_whitespace() || "\"'`,;\\".contains(c))
+            .next();
+        let value = value.unwrap_or_default();
+        let login = value
+            .rsplit_once('@')
+            .filter(|_| gap == ":" && previous.starts_with("//"));
+
+        let secret = match login {
+            Some((password, _)) if !password.contains('/') => Some(password),
+            _ if is_labelled(previous, gap, value) => Some(value),
+            _ => is_token(word).then_some(word),
+        };
+        masked.extend([gap, secret.map_or(word, |_| MASK)]);
+        rest = &from_word[secret.unwrap_or(word).len()..];
+        previous = word;
+    }
+    masked.push_str(rest);
+}
+
+/// Code has such labels too, as in `key = user.name`, but its values rarely have digits, and aren't quoted or exported.
+fn is_labelled(label: &str, gap: &str, value: &str) -> bool {
+    let connector = gap.trim_matches([' ', '"', '\'', '`', '\\']);
+    let is_assigned = matches!(connector, "=" | ":") || connector.is_empty() && label == "Bearer";
+    let is_variable = gap.starts_with('=') && !label.contains(char::is_lowercase);
+    let is_opaque = has_digit(value) && !value.contains(['(', '[']);
+    // Go prints this before the name of a test.
+    let is_test_result = label == "PASS" && connector == ":";
+
+    is_assigned && is_label(label) && !is_test_result && value.len() >= MIN_LABELLED_LEN && (is_variable || is_opaque)
+}
+
+fn is_token(word: &str) -> bool {
+    let is_prefixed = |part: &str| has_token_prefix(part) && (has_digit(part) || part.contains(char::is_uppercase));
+    word.split('/').any(is_prefixed) || word.len() >= MIN_RANDOM_LEN && has_digit(word) && has_random_case(word)
+}
+
+fn has_digit(text: &str) -> bool {
+    text.contains(|c: char| c.is_ascii_digit())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_are_masked_in_place() {
+        let token = concat!("ghp", "_0123456789abcdefXYZ0123456789abcdefX");
+        let random = concat!("wJal", "rXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY");
+        let key = concat!(
+            "-----BEGIN RSA PRIV",
+            "ATE KEY-----\nabc\n-----END RSA PRIV",
+            "ATE KEY-----"
+        );
+
+        for (text, expected) in [
+            (&format!("I used `{token}`.\n\n  Then")[..], "I used `***`.\n\n  Then"),
+            (&format!("ä {random} ö"), "ä *** ö"),
+            (&format!("Use\n{key}\nthere"), "Use\n***\nthere"),
+            (
+                "export DB_PASSWORD=swordfish! && make",
+                "export DB_PASSWORD=*** && make",
+            ),
+            (r#"{"api_key": "abc123def", "a": 1}"#, r#"{"api_key": "***", "a": 1}"#),
+            (r#"{\"token\":\"abc123def\"}"#, r#"{\"token\":\"***\"}"#),
+            ("Authorization: Bearer abc123def", "Authorization: Bearer ***"),
+            ("postgres://ann:p@ss@db:5432/shop", "postgres://ann:***@db:5432/shop"),
+        ] {
+            assert_eq!(&*secrets(text), expected);
+        }
+    }
+
+    #[test]
+    fn everything_else_stays() {
+        for text in [
+            "assert 'FF' == 'ff'\n==== 1 failed, 2 passed in 0.12s ====\n",
+            "Reverts 9f86d081884c7d659a2feaa0c55ad0159f86d081; see https://example.org:8080/a@b?page=2",
+            "sorted(items, key=lambda item: item.name); token = tokens[index1]; password: str",
+            "Call hf_hub_download from src/Net2/AbstractConnectionFactory.ts, --- PASS: TestParseUTF8",
+        ] {
+            assert_eq!(&*secrets(text), text);
+        }
+    }
+}

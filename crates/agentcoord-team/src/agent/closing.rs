@@ -1,0 +1,131 @@
+//! Reads the line with which an agent says how its turn has ended.
+
+use agentcoord::core::redact;
+use agentcoord_util::escape::escape_block;
+use serde::{Deserialize, Serialize};
+
+/// The word that starts a closing line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Keyword {
+    Done,
+    NothingNeeded,
+    WaitFor,
+    Question,
+}
+
+const KEYWORDS: [(&str, Keyword); 4] = [
+    ("DONE", Keyword::Done),
+    ("NOTHING NEEDED", Keyword::NothingNeeded),
+    ("WAIT FOR", Keyword::WaitFor),
+    ("QUESTION", Keyword::Question),
+];
+const EMPHASIS: [char; 3] = ['*', '_', '`'];
+
+/// An agent's final message, with its secrets masked.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Closing {
+    pub(crate) keyword: Option<Keyword>,
+    /// What follows the keyword on its line.
+    pub(crate) line: String,
+    /// The rest of the message. For a question it's the whole message, without the keyword.
+    pub(crate) text: String,
+}
+
+impl Closing {
+    /// A question wins, and otherwise the last closing line does.
+    pub(crate) fn parse(message: &str) -> Self {
+        let message = escape_block(&redact::secrets(message).replace("\r\n", "\n"));
+        let mut lines: Vec<&str> = message.trim().lines().collect();
+
+        let parse = |(at, line)| Some((at, parse_line(line, at + 1 == lines.len())?));
+        let found = lines.iter().copied().enumerate().filter_map(parse);
+        let Some((at, (keyword, line))) = found.max_by_key(|(_, (keyword, _))| *keyword == Keyword::Question) else {
+            let text = lines.join("\n");
+            return Self {
+                text,
+                ..Self::default()
+            };
+        };
+
+        if keyword == Keyword::Question {
+            lines[at] = line;
+        } else {
+            lines.remove(at);
+        }
+        Self {
+            keyword: Some(keyword),
+            line: line.to_owned(),
+            text: lines.join("\n").trim().to_owned(),
+        }
+    }
+}
+
+/// A summary may have a heading such as `Done:`, so only the last line counts if it isn't in capitals.
+fn parse_line(line: &str, is_last: bool) -> Option<(Keyword, &str)> {
+    let (start, rest) = line.split_once(':')?;
+    let word = start.trim_matches(|letter: char| !letter.is_alphabetic());
+    let is_match = |known: &str| word == known || is_last && word.eq_ignore_ascii_case(known);
+    let (_, keyword) = KEYWORDS.into_iter().find(|(known, _)| is_match(known))?;
+
+    // Emphasis that's still open at the colon ends right after it, or at the end of the line.
+    let opened = start[..start.find(word)?].rsplit(' ').next().unwrap_or_default();
+    let open = opened.trim_matches(|mark| !EMPHASIS.contains(&mark));
+    let closed = rest.strip_prefix(open).or(rest.trim_end().strip_suffix(open));
+    let rest = closed.filter(|_| !start.ends_with(EMPHASIS)).unwrap_or(rest);
+    Some((keyword, rest.trim()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_keyword_is_read_through_ordinary_markdown() {
+        let forms = [
+            "K: T",
+            "**K:** T",
+            "**K**: T",
+            "**K: T**",
+            "`K: T`",
+            "- K: T",
+            "* K: T",
+            "> K: T",
+            "## K: T",
+            "1. _K:_ T",
+        ];
+
+        for ((word, keyword), form) in KEYWORDS.into_iter().flat_map(|one| forms.map(|form| (one, form))) {
+            let line = form.replace('T', "fix `a_b`").replace('K', word);
+            for message in [
+                format!("Some text.\r\n\r\n{line}\r\n"),
+                format!("```\n{line}\n```\nThanks."),
+            ] {
+                let closing = Closing::parse(&message);
+                assert_eq!(
+                    (closing.keyword, &closing.line[..]),
+                    (Some(keyword), "fix `a_b`"),
+                    "{message}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn question_wins_and_otherwise_the_last_line_does() {
+        for (message, keyword, text) in [
+            (
+                "A or B.\nQUESTION: which?\nDONE: x",
+                Some(Keyword::Question),
+                "A or B.\nwhich?\nDONE: x",
+            ),
+            ("DONE: x\nWAIT FOR: T1", Some(Keyword::WaitFor), "DONE: x"),
+            ("A or B.\nQuestion: which?", Some(Keyword::Question), "A or B.\nwhich?"),
+            ("Done: half\nNOT DONE: the rest", None, "Done: half\nNOT DONE: the rest"),
+            ("I didn't need `QUESTION:`", None, "I didn't need `QUESTION:`"),
+        ] {
+            let closing = Closing::parse(message);
+            assert_eq!((closing.keyword, &closing.text[..]), (keyword, text));
+        }
+    }
+}

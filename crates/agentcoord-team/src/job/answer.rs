@@ -1,0 +1,195 @@
+//! Decides what an agent's final message means for its job.
+
+use std::path::Path;
+
+use agentcoord_util::text::summarize;
+
+use super::state::{Change, State};
+use super::{Job, Next};
+use crate::agent::{Closing, Keyword, Transcript};
+use crate::error::Result;
+use crate::event::Event;
+use crate::marks::mark_of;
+use crate::questions::{ask, until_answered};
+use crate::waits::{find_named, is_open, until_others_are_done};
+
+/// How much of the end of a message is stored. A question is kept whole, unless it's far too long to read.
+const MAX_SUMMARY_BYTES: usize = 8_000;
+const MAX_QUESTION_BYTES: usize = 100_000;
+const MAX_SUBJECT_CHARS: usize = 200;
+/// How many of a task's messages the next agent is shown.
+const MAX_MESSAGES: usize = 3;
+
+/// Why a turn can't end as it has, for the agent and for the person.
+struct Objection {
+    reminder: String,
+    reason: &'static str,
+}
+
+impl Job<'_> {
+    /// A plain command has said that it's done by exiting with 0, and has no session in which to remind it.
+    pub(super) async fn read_answer(&mut self, transcript: &Transcript, is_plain: bool) -> Result<Next> {
+        let closing = transcript.closing();
+        let is_repeated = std::mem::replace(&mut self.record.keyword, closing.keyword) == closing.keyword;
+        self.record.reminder = None;
+        // The reply to a reminder is often just the closing line.
+        let is_bare_reply = closing.text.is_empty() && self.state() == State::Unclear;
+        if !is_bare_reply {
+            let text = if closing.text.is_empty() {
+                &closing.line
+            } else {
+                &closing.text
+            };
+            let messages = &mut self.record.messages;
+            messages.push(keep_end(text, MAX_SUMMARY_BYTES).to_owned());
+            messages.drain(..messages.len().saturating_sub(MAX_MESSAGES));
+        }
+
+        let answer = match closing.keyword {
+            Some(Keyword::Question) => Ok(self.ask(&closing.text).await?),
+            Some(Keyword::WaitFor) => self.wait_for(&closing.line).await?,
+            None if !is_plain => Err(Objection {
+                reminder: "Your turn ended without a closing line. Finish whatever is left, and end with one."
+                    .to_owned(),
+                reason: "its agent stopped without saying that it was done",
+            }),
+            Some(Keyword::Done | Keyword::NothingNeeded) | None => self.accept(&closing, is_plain, is_repeated).await?,
+        };
+        let Objection { mut reminder, reason } = match answer {
+            Ok(next) => return Ok(next),
+            Err(objection) => objection,
+        };
+
+        if !transcript.refusals.is_empty() {
+            reminder += " Something that you tried was refused. Do without it, or ask a question if you can't.";
+        }
+        self.record.reminder = Some(reminder);
+        let change = if is_plain { Change::Fail } else { Change::Remind };
+        self.set_back(change, &format!("{reason}, and said: {}", transcript.last_words()))
+    }
+
+    async fn ask(&mut self, question: &str) -> Result<Next> {
+        let question = match keep_end(question, MAX_QUESTION_BYTES) {
+            "" => "The agent is blocked, but hasn't said why.",
+            question => question,
+        };
+        self.apply(Change::Ask)?;
+        let thread = ask(self.run, &self.task, &self.mark, question).await?;
+
+        let (task, question) = (self.task.clone(), question.to_owned());
+        self.run.report(Event::Asked { task, question, thread });
+        Ok(Next::Release(until_answered()))
+    }
+
+    async fn wait_for(&mut self, line: &str) -> Result<Result<Next, Objection>> {
+        let run = self.run;
+        let mut others = find_named(line, run.list_tasks(&[]).await?);
+        others.retain(|other| mark_of(other) != self.mark);
+        let is_current = self
+            .worktree
+            .git
+            .is_ancestor(&run.find_target()?, &self.worktree.git.resolve_head()?)?;
+
+        let problem = if others.is_empty() {
+            "it names none of the other tasks by its ID"
+        } else if is_current && !others.iter().any(is_open) {
+            "those tasks are finished, and your worktree has their work"
+        } else if !run.start_waiting(&run.find_task(&self.task.id).await?, &others).await? {
+            "one of those tasks is waiting for yours"
+        } else {
+            self.apply(Change::Wait)?;
+            let reason = format!("waiting for {}", summarize(others.iter().map(|other| &other.title), 3));
+            let task = self.task.clone();
+            run.report(Event::PutBack { task, reason });
+            return Ok(Ok(Next::Release(until_others_are_done())));
+        };
+        Ok(Err(Objection {
+            reminder: format!("Your `WAIT FOR:` line can't be followed, because {problem}."),
+            reason: "its agent asked for a wait that isn't possible",
+        }))
+    }
+
+    async fn accept(
+        &mut self,
+        closing: &Closing,
+        is_plain: bool,
+        is_repeated: bool,
+    ) -> Result<Result<Next, Objection>> {
+        let target = self.run.find_target()?;
+        let is_midway = self.is_midway();
+        let has_work = is_midway || self.branch(&target).has_work(self.record.untouched.as_ref())?;
+        let is_needless = closing.keyword == Some(Keyword::NothingNeeded);
+
+        if is_needless && !(has_work && (is_plain || is_midway)) {
+            // It may mean that nothing *more* is needed.
+            if has_work && !(is_repeated && self.state() == State::Unclear) {
+                return Ok(Err(Objection {
+                    reminder:
+                        "You said that nothing is needed, but the worktree has changes. If they should land, end \
+                        with `DONE:`. If you say `NOTHING NEEDED:` again, none of them will."
+                            .to_owned(),
+                    reason: "its agent made changes, but called them needless",
+                }));
+            }
+            if has_work {
+                self.branch(&target).keep_copy()?;
+            }
+            let reason = if closing.line.is_empty() {
+                &closing.text
+            } else {
+                &closing.line
+            };
+            return self.finish_unchanged(keep_end(reason, MAX_SUMMARY_BYTES)).await.map(Ok);
+        }
+        if !has_work {
+            return Ok(Err(Objection {
+                reminder:
+                    "Your turn ended without a change that git can see in the current directory. Make your changes \
+                    there, or say why none is needed."
+                        .to_owned(),
+                reason: "it changed nothing",
+            }));
+        }
+        if self
+            .record
+            .marked
+            .iter()
+            .any(|path| has_markers(&path.under(&self.worktree.root)))
+        {
+            return Ok(Err(Objection {
+                reminder: "Some files still have conflict markers.".to_owned(),
+                reason: "its agent left conflict markers",
+            }));
+        }
+
+        // The words about a conflict add to what was said about the work. Any others replace that.
+        let message = self.record.messages.last().cloned().unwrap_or_default();
+        let earlier = self
+            .record
+            .summary
+            .take()
+            .filter(|earlier| is_midway && *earlier != message);
+        let summary = format!("{}\n\n{message}", earlier.unwrap_or_default());
+        self.record.summary = Some(keep_end(&summary, MAX_SUMMARY_BYTES).to_owned());
+        if closing.keyword == Some(Keyword::Done) && !is_midway {
+            self.record.subject = Some(closing.line.chars().take(MAX_SUBJECT_CHARS).collect());
+        }
+
+        self.record.marked.clear();
+        self.set_feedback(None, None);
+        self.apply(Change::Finish).map(|_| Ok(Next::Work))
+    }
+}
+
+fn has_markers(file: &Path) -> bool {
+    let content = std::fs::read(file).unwrap_or_default();
+    content
+        .split(|byte| *byte == b'\n')
+        .any(|line| line.starts_with(b"<<<<<<< "))
+}
+
+/// A message ends with its conclusion, and a command's output with its result.
+fn keep_end(text: &str, max_bytes: usize) -> &str {
+    let start = (text.len().saturating_sub(max_bytes)..=text.len()).find(|at| text.is_char_boundary(*at));
+    text[start.unwrap_or_default()..].trim()
+}

@@ -1,0 +1,105 @@
+//! Gathers what an agent has to know for its next turn on a job.
+
+use agentcoord::core::task::TaskDetail;
+use agentcoord::task_state::TaskState;
+use agentcoord_check::read_log_end;
+use agentcoord_git::CommitId;
+use agentcoord_util::escape::excerpt;
+use serde_json::Value;
+
+use super::Job;
+use super::leftovers::ATTACHMENTS_DIR;
+use crate::error::Result;
+use crate::marks::mark_of;
+use crate::prompt::{Briefing, quote};
+use crate::questions::list_questions;
+use crate::record::Entry;
+
+const MAX_LOG_BYTES: u64 = 4 << 20;
+
+impl Job<'_> {
+    pub(super) async fn brief(&self, detail: &TaskDetail, target: &CommitId, is_resumed: bool) -> Result<Briefing> {
+        let (run, record) = (self.run, &self.record);
+        let entry = run.team.record.entries.iter().find(|entry| entry.mark == self.mark);
+        let mut entry = entry.cloned().unwrap_or_default();
+        entry.add_answers(list_questions(run, &self.mark).await?);
+
+        let retired = run.team.record.retired.iter().rev();
+        let mut twins = retired.filter(|other| other.part.key == entry.part.key);
+        let mut briefing = Briefing {
+            is_resumed,
+            dir: self.worktree.root.join(ATTACHMENTS_DIR),
+            feedback: record.reminder.iter().chain(&record.feedback).cloned().collect(),
+            log: record
+                .log
+                .as_ref()
+                .and_then(|log| read_log_end(log, MAX_LOG_BYTES).ok()),
+            messages: record.messages.clone(),
+            dependencies: self.list_dependencies(detail, &entry).await?,
+            others: self.list_others().await?,
+            earlier_commit: twins.find_map(Entry::commit).cloned(),
+            answers: entry.answers,
+            ..Briefing::from(detail)
+        };
+
+        let branch = self.branch(target);
+        if self.is_midway() {
+            briefing.conflict = branch.show_conflict()?;
+        } else if !is_resumed {
+            briefing.diff = branch.diff()?;
+            briefing.subjects = branch.list_recent_subjects()?;
+        }
+        if !record.marked.is_empty() {
+            let files: Vec<String> = record.marked.iter().map(|path| quote(&path.to_string())).collect();
+            briefing.feedback.push(format!(
+                "The tasks that you waited for are in your worktree, but they conflict with your work in these files. \
+                 Keep what both sides intended, remove any conflict markers, and finish your task.\n\n{}",
+                files.join("\n")
+            ));
+        }
+        Ok(briefing)
+    }
+
+    async fn list_dependencies(&self, detail: &TaskDetail, entry: &Entry) -> Result<Vec<(String, String)>> {
+        let mut results = Vec::new();
+        for dependency in self.run.connection.dependency_results(detail).await? {
+            results.push((
+                dependency.title.clone().unwrap_or_default(),
+                dependency.result().unwrap_or_default(),
+            ));
+        }
+        for task in self.run.list_awaited(&detail.task).await? {
+            let result = self.run.show_task(&task.key).await?.result.unwrap_or_default();
+            results.extend(result.parse().ok().map(|result| (task.title.clone(), result)));
+        }
+        let summarize =
+            |(title, result): (String, Value)| (title, result["summary"].as_str().unwrap_or("done").to_owned());
+        let mut dependencies: Vec<(String, String)> = results.into_iter().map(summarize).collect();
+
+        // A task doesn't depend on those that were done before it was queued.
+        let entries = self.run.team.record.entries.iter();
+        for other in entries.filter(|other| other.is_done() && entry.part.after.contains(&other.part.key)) {
+            if dependencies.iter().all(|(title, _)| *title != other.part.title) {
+                dependencies.push((other.part.title.clone(), other.summary().unwrap_or("done").to_owned()));
+            }
+        }
+        Ok(dependencies)
+    }
+
+    async fn list_others(&self) -> Result<Vec<String>> {
+        let mut tasks = self.run.list_tasks(&[]).await?;
+        tasks.retain(|task| mark_of(task) != self.mark);
+        tasks.sort_by_key(|task| task.seq);
+
+        let lines = tasks.iter().map(|task| {
+            let state = match TaskState::of(task) {
+                TaskState::Ready => "not started",
+                TaskState::Active => "in progress",
+                TaskState::Scheduled | TaskState::Blocked => "waiting",
+                state => state.word(),
+            };
+            format!("- {} ({state}): {}", task.key, excerpt(&task.title))
+        });
+        Ok(lines.collect())
+    }
+}

@@ -1,0 +1,122 @@
+//! Holds a task back until the tasks that its agent has asked to wait for are done.
+//!
+//! A task's dependencies are fixed, so it's snoozed instead, with a tag for each of the others. Any runner can wake it.
+
+use std::collections::BTreeSet;
+
+use agentcoord::CoordinationClient;
+use agentcoord::core::limits;
+use agentcoord::core::op::Actor;
+use agentcoord::core::task::{EditTask, Task, TaskStatus, WakeTask};
+use agentcoord_plan::TaskLabel;
+
+use crate::error::Result;
+use crate::marks::mark_of;
+use crate::questions::MAX_WAIT;
+use crate::record::CATCH_UP;
+use crate::run::{Release, Run};
+
+const TAG_PREFIX: &str = "waits-for:";
+const NOTE: &str = "its agent is waiting for other tasks";
+
+/// Returns the way to end the claim on a task that's waiting for others.
+pub(crate) fn until_others_are_done() -> Release {
+    Release::Snooze(MAX_WAIT, NOTE.to_owned())
+}
+
+/// Returns whether a task is snoozed for one of `tasks` that isn't finished, or has failed.
+pub(crate) fn is_waiting_for_others<'a>(task: &Task, tasks: impl IntoIterator<Item = &'a Task>) -> bool {
+    task.status == TaskStatus::Scheduled && tasks.into_iter().any(|other| waits_for(task, other) && is_open(other))
+}
+
+pub(crate) fn is_open(task: &Task) -> bool {
+    !matches!(task.status, TaskStatus::Completed | TaskStatus::Cancelled)
+}
+
+fn waits_for(task: &Task, other: &Task) -> bool {
+    let mut marks = task.tags.iter().filter_map(|tag| tag.strip_prefix(TAG_PREFIX));
+    marks.any(|mark| mark == mark_of(other))
+}
+
+/// Finds the tasks that a closing line names by their IDs or labels.
+pub(crate) fn find_named(line: &str, mut tasks: Vec<Task>) -> Vec<Task> {
+    // A label such as `Task 2` has a space.
+    let words = line.split(',').chain(line.split([',', ' ', '/', '&']));
+    let words: Vec<&str> = words
+        .map(|word| word.trim_matches(|letter: char| !letter.is_alphanumeric()))
+        .collect();
+    let labels: Vec<TaskLabel> = words.iter().filter_map(|word| TaskLabel::parse(word)).collect();
+
+    tasks.retain(|task| words.contains(&task.key.as_str()) || labels.iter().any(|label| label.starts(&task.title)));
+    tasks.sort_by_key(|task| task.seq);
+    tasks
+}
+
+impl Run {
+    /// Lists the tasks that a task's agent has waited for, or is still waiting for.
+    pub(crate) async fn list_awaited(&self, task: &Task) -> Result<Vec<Task>> {
+        if !task.tags.iter().any(|tag| tag.starts_with(TAG_PREFIX)) {
+            return Ok(Vec::new());
+        }
+        let mut tasks = self.list_tasks(&[]).await?;
+        tasks.retain(|other| waits_for(task, other));
+        Ok(tasks)
+    }
+
+    /// Makes a task wait for `others`, and returns whether it can. It can't if they're waiting for it.
+    pub(crate) async fn start_waiting(&self, task: &Task, others: &[Task]) -> Result<bool> {
+        // Tagging it first shows the cycle to at least one of two agents that ask at once.
+        self.tag_awaited(task, others).await?;
+        let has_cycle = task.tags.iter().any(|tag| tag == CATCH_UP) || self.leads_to(task, others).await?;
+        if has_cycle {
+            self.tag_awaited(task, &[]).await?;
+        }
+        Ok(!has_cycle)
+    }
+
+    /// If there's no room for all of them, the last are the likeliest to finish last. The agent can then ask again.
+    async fn tag_awaited(&self, task: &Task, others: &[Task]) -> Result<()> {
+        let kept = task.tags.iter().filter(|tag| !tag.starts_with(TAG_PREFIX)).cloned();
+        let (open, done): (Vec<&Task>, Vec<&Task>) = others.iter().rev().partition(|other| is_open(other));
+        let new = open
+            .into_iter()
+            .chain(done)
+            .map(|other| format!("{TAG_PREFIX}{}", mark_of(other)));
+        let tags: BTreeSet<String> = kept.chain(new).take(limits::TAGS).collect();
+
+        let request = EditTask::new(task.id.clone()).tags(tags.into_iter().collect());
+        self.connection.run(&Actor::System, request).await?;
+        Ok(())
+    }
+
+    /// Returns whether any of `others` waits for `goal`, directly or not, by the plan or by its agent's choice.
+    async fn leads_to(&self, goal: &Task, others: &[Task]) -> Result<bool> {
+        let store = self.connection.store().await?;
+        let tasks = self.list_tasks(&[]).await?;
+        let mut pending: Vec<String> = others.iter().map(|other| other.key.clone()).collect();
+        let mut seen = BTreeSet::new();
+
+        while let Some(key) = pending.pop() {
+            let task = tasks.iter().find(|task| task.key == key && is_open(task));
+            let Some(task) = task.filter(|_| seen.insert(key)) else {
+                continue;
+            };
+            let awaited = tasks.iter().filter(|other| waits_for(task, other));
+            pending.extend(awaited.map(|other| other.key.clone()));
+            if task.status == TaskStatus::Blocked {
+                pending.extend(store.dependencies(&task.key).await?.into_iter().map(|other| other.key));
+            }
+        }
+        Ok(seen.contains(&goal.key))
+    }
+
+    /// Wakes the tasks that have nothing left to wait for.
+    pub(crate) async fn wake_waiting(&self, client: &CoordinationClient) -> Result<()> {
+        for task in self.list_tasks(&[TaskStatus::Scheduled]).await? {
+            if task.note.as_deref() == Some(NOTE) && !self.list_awaited(&task).await?.iter().any(is_open) {
+                client.run(WakeTask { key: task.key }).await?;
+            }
+        }
+        Ok(())
+    }
+}
