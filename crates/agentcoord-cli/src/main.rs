@@ -37,6 +37,7 @@ mod output;
 mod process;
 #[cfg(test)]
 mod released;
+mod run_report;
 mod story;
 mod synonyms;
 mod ui;

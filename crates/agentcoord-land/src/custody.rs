@@ -162,6 +162,7 @@ impl Custody<'_> {
         let mut result = json!({"commit": commit});
         if let Some(summary) = &self.submission.options.summary {
             result["summary"] = summary.as_str().into();
+            result["onto"] = json!(self.submission.landed_on);
         }
         let request = CompleteTask::new(task.key.clone(), task.record.id, token, Some(result.to_string()));
         let connection = self.context.connection().await?;

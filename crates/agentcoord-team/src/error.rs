@@ -27,8 +27,17 @@ pub enum TeamError {
     #[error("git doesn't know your name and email address, which it needs for the agents' commits")]
     NoIdentity,
 
-    #[error("another `agentcoord team` is already working on this plan in this clone")]
+    #[error("`agentcoord team` is working on this plan, or its branch is being landed")]
     AlreadyRunning,
+
+    #[error("{branch} isn't the branch of a team's run")]
+    NoSuchRun { branch: String, known: Vec<String> },
+
+    #[error("{0} has been landed or deleted")]
+    BranchGone(String),
+
+    #[error("{branch} is checked out in {}", root.display())]
+    BranchInUse { branch: String, root: PathBuf },
 
     #[error("another machine is running this plan, with tasks that this start would remove or start over")]
     RunningElsewhere,

@@ -1,9 +1,9 @@
 //! What a run reports while it's going.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Identifies a task to a person.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TaskName {
     /// Its short ID.
     pub id: String,
@@ -57,7 +57,7 @@ pub enum Event {
 }
 
 /// Why a run ended while there was still work to do.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "reason", content = "message", rename_all = "snake_case")]
 pub enum Stop {
     /// The caller asked it to.

@@ -32,10 +32,17 @@ impl Run {
             drop(session.close().await);
         }
 
-        Ok(Summary {
+        let summary = Summary {
             stopped: self.stop.borrow().clone().flatten(),
-            ..team.summarize(&store, &self.pool, record).await?
-        })
+            ..team.summarize(&store, &self.pool, record.clone()).await?
+        };
+        if !team.is_over
+            && let Err(error) = self.ask_for_review(&summary, &record).await
+        {
+            let text = format!("the report on the run may not have been saved, or put in your inbox: {error}");
+            self.report(Event::Note { text });
+        }
+        Ok(summary)
     }
 
     /// Records an outcome that has no trailer, in case the runner is killed and the task is then pruned.
@@ -87,7 +94,7 @@ impl Run {
         let (Some(plan), Some(tip), true) = (team.tracked_plan(), &position.tip, is_own_branch) else {
             return Ok(());
         };
-        let absent = team.list_absent(record.list_landed().collect(), tip)?;
+        let absent = team.refs.list_absent(record.list_landed().collect(), tip)?;
         let is_done = |entry: &&Entry| entry.is_done() && absent.iter().all(|(other, _)| other.mark != entry.mark);
         let done: Vec<&Part> = record.entries.iter().filter(is_done).map(|entry| &entry.part).collect();
 
@@ -110,7 +117,11 @@ impl Run {
         let store = self.connection.store().await?;
 
         let _guard = self.recording.lock().await;
+        let efforts = std::mem::take(&mut *self.efforts.lock());
         let change = async |record: &mut RunRecord| {
+            for entry in &mut record.entries {
+                entry.effort.add(efforts.get(&entry.mark).copied().unwrap_or_default());
+            }
             record.tip = tip.cloned().or(record.tip.take());
             record.copy_outcomes(&store, refs.git(), tip).await.map(drop)
         };

@@ -16,11 +16,13 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod agent;
+mod changes;
 mod crew;
 mod errand;
 mod error;
 mod event;
 mod finish;
+mod handover;
 mod job;
 mod marks;
 mod naming;
@@ -28,6 +30,7 @@ mod prompt;
 mod questions;
 mod record;
 mod refs;
+mod review;
 mod run;
 mod runner;
 pub mod scripted;
@@ -42,10 +45,13 @@ mod waits;
 mod worktrees;
 
 pub use agent::{Agent, Cost, Grant, PRODUCTS, Product};
+pub use changes::{Changes, FileChange};
 pub use error::{Result, TeamError};
 pub use event::{Event, Stop, TaskName};
+pub use handover::{Handover, Landing};
 pub use marks::is_part_of_run;
-pub use record::{list_tracked_parts, save_outcomes};
+pub use record::{Effort, list_tracked_parts, save_outcomes};
+pub use review::{close_review, find_reviewed_branch, is_awaiting_review, list_summaries};
 pub use runner::run;
 pub use start::{Outlook, PlannedTask};
 pub use summary::{LeftOutItem, Summary, TaskState, TaskSummary};

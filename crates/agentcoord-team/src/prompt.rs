@@ -16,12 +16,12 @@ const MAX_SECTION_BYTES: usize = 8_000;
 
 /// No line starts with a keyword, or a command that echoes its prompt would seem to have given all four.
 const CLOSING_RULES: &str = "\
-Nobody reads anything but your last message. Summarize your work on the whole task there, for the commit's body, and say \
-what's unfinished, unverified or refused. Then end with exactly one of these lines:
+Nobody reads anything but your last message. Summarize your work on the whole task there, for the commit's body. If \
+something is unfinished, unverified or unsafe, say so on a line that starts with `CAVEAT:`. Then end with exactly one of these lines:
 
 - If the task is finished: `DONE: <commit subject for the whole task>`
 - If it needs no change at all: `NOTHING NEEDED: <why>`
-- If it builds on other tasks that aren't done yet: `WAIT FOR: <their IDs>`. Prefer that to doing their work, or guessing \
+- If it builds on other tasks that aren't done yet: `WAIT FOR: <their IDs, with commas>`. Prefer that to doing their work, or guessing \
 what they'll do. You'll be called again once they've landed, with their code in your worktree.
 - If you're blocked, or need a person's decision: `QUESTION: <what you need>`. They get your whole message.
 

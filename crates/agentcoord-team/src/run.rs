@@ -1,6 +1,6 @@
 //! What the seats and the landings of one run share.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
@@ -22,6 +22,7 @@ use tokio::sync::{Notify, mpsc, watch};
 use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop, TaskName};
 use crate::marks::{Trailers, mark_tag};
+use crate::record::Effort;
 use crate::tasks::{list_tasks, to_note};
 use crate::team::Team;
 use crate::worktrees::Pool;
@@ -60,6 +61,8 @@ pub(crate) struct Run {
     pub(crate) tag: watch::Sender<String>,
     /// Held while the record is being updated.
     pub(crate) recording: tokio::sync::Mutex<()>,
+    /// What each task has taken since the record was last updated, by mark.
+    pub(crate) efforts: Mutex<BTreeMap<String, Effort>>,
     landed: Mutex<Trailers>,
     /// How many landings in a row have ended without a verdict.
     pub(crate) landing_errors: AtomicU32,
@@ -80,6 +83,7 @@ impl Run {
             supervisor: Supervisor::for_commands(seats.fold(0, u16::saturating_add).saturating_mul(10)),
             stop: watch::Sender::new(None),
             changed: Notify::new(),
+            efforts: Mutex::default(),
             landed: Mutex::default(),
             tag: watch::Sender::new(catch_up.unwrap_or_else(|| team.record.tags().swap_remove(0))),
             recording: tokio::sync::Mutex::default(),
@@ -158,6 +162,10 @@ impl Run {
 
     pub(crate) fn has_jobs(&self) -> bool {
         !self.jobs.lock().is_empty()
+    }
+
+    pub(crate) fn add_effort(&self, mark: &str, effort: Effort) {
+        self.efforts.lock().entry(mark.to_owned()).or_default().add(effort);
     }
 
     pub(crate) fn is_over_budget(&self) -> bool {

@@ -21,6 +21,7 @@ use crate::job::Job;
 use crate::job::Next;
 use crate::marks::{mark_of, mark_tag};
 use crate::questions::{is_waiting_for_answer, wake_answered};
+use crate::review::close_review;
 use crate::run::{Release, Run, pause_after};
 use crate::seat::occupy_seat;
 use crate::summary::Summary;
@@ -77,6 +78,7 @@ async fn lead<'scope, 'run>(
     scope: &'scope Scope<'scope, '_>,
     interrupted: impl Future<Output = ()>,
 ) -> Result<Option<Stop>> {
+    close_review(&run.connection, &run.team.target).await?;
     let client = run.open_own_session().await?;
     let landings = recover(run, &client).await?;
     client.close().await?;

@@ -4,24 +4,28 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
 
 use agentcoord::Store;
+use agentcoord::core::redact;
 use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord_check::last_lines;
 use agentcoord_git::{CommitId, branch_ref};
 use agentcoord_plan::Part;
-use serde::Serialize;
+use agentcoord_util::duration::now_millis;
+use serde::{Deserialize, Serialize};
 
-use crate::agent::Cost;
+use crate::agent::{Cost, find_caveats};
+use crate::changes::Changes;
 use crate::error::Result;
 use crate::event::{Stop, TaskName};
 use crate::marks::mark_of;
 use crate::questions::is_waiting_for_answer;
-use crate::record::{CATCH_UP, Entry, Outcome, RunRecord};
+use crate::record::{CATCH_UP, Effort, Entry, Outcome, RunRecord};
 use crate::team::Team;
 use crate::threads::Threads;
 use crate::waits::is_waiting_for_others;
 use crate::worktrees::Pool;
 
 /// How a run has ended.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Summary {
     /// The branch that has the landed work.
     pub target: String,
@@ -43,10 +47,14 @@ pub struct Summary {
     /// What this run has cost.
     #[serde(flatten)]
     pub cost: Cost,
+    /// What the target has changed, if any task has landed.
+    pub changes: Option<Changes>,
+    /// When it ended, as a Unix time in milliseconds.
+    pub finished_at: u64,
 }
 
 /// A part of the plan that has no task.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct LeftOutItem {
     /// How it begins.
     pub title: String,
@@ -58,7 +66,7 @@ pub struct LeftOutItem {
 }
 
 /// What has become of one task.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct TaskSummary {
     /// Which task.
     #[serde(flatten)]
@@ -72,10 +80,35 @@ pub struct TaskSummary {
     pub worktree: Option<PathBuf>,
     /// What the person should know, such as the commands that its agents were refused.
     pub remarks: Vec<String>,
+    /// What its agent said when it was done.
+    pub summary: Option<String>,
+    /// What it has taken.
+    #[serde(flatten)]
+    pub effort: Effort,
+    /// What has landed for it.
+    pub changes: Option<Changes>,
+    /// What's on its branch, if it hasn't landed.
+    pub unlanded: Option<Changes>,
+    /// The log that explains its failure.
+    pub log: Option<PathBuf>,
+    /// The end of that log, if it's a check's or a review's.
+    pub output: String,
+}
+
+impl TaskSummary {
+    /// Lists what its agent has admitted to be unfinished or unverified.
+    pub fn list_caveats(&self) -> Vec<String> {
+        let is_landed = matches!(self.state, TaskState::Landed { .. });
+        self.summary
+            .as_deref()
+            .filter(|_| is_landed)
+            .map(find_caveats)
+            .unwrap_or_default()
+    }
 }
 
 /// How far a task has come.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 #[serde(tag = "state", rename_all = "snake_case")]
 #[expect(missing_docs, reason = "the variants explain their fields")]
 pub enum TaskState {
@@ -129,20 +162,33 @@ impl Team {
         let threads = Threads::list(store).await?;
         self.add_loose_tasks(store, &mut record, &tasks).await?;
         let absent = match &tip {
-            Some(tip) => self.list_absent(record.list_landed().collect(), tip)?,
+            Some(tip) => self.refs.list_absent(record.list_landed().collect(), tip)?,
             None => Vec::new(),
         };
 
+        // A remote that has just gone away is no reason to withhold the rest.
+        let changes = self.measure_run(&record, tip.as_ref()).unwrap_or_default();
         let describe = |entry: &Entry, state: TaskState| -> Result<TaskSummary> {
             let own = self.branch_of(&entry.mark);
             let names = branches.iter().map(|name| name.trim_start_matches("refs/heads/"));
+            let branches: Vec<String> = names.filter(|name| name.starts_with(&own)).map(str::to_owned).collect();
             let job = self.read_job(&entry.mark)?;
+
+            let check_log = job.log.filter(|log| entry.has_failed() && log.exists());
+            let output = check_log.as_deref().map(last_lines).unwrap_or_default().join("\n");
+            let agent_log = Some(self.log_dir().join(format!("{}.log", entry.id)));
             Ok(TaskSummary {
                 task: entry.into(),
                 state,
-                branches: names.filter(|name| name.starts_with(&own)).map(str::to_owned).collect(),
+                unlanded: self.measure_branch(branches.first(), tip.as_ref())?,
+                branches,
                 worktree: job.worktree.map(|number| pool.root_of(number)),
                 remarks: entry.remarks.clone(),
+                summary: entry.summary().map(str::to_owned),
+                effort: entry.effort,
+                changes: entry.commit().and_then(|commit| changes.by_commit.get(commit).cloned()),
+                log: check_log.or(agent_log.filter(|log| entry.has_failed() && log.exists())),
+                output: redact::secrets(&output).to_string(),
             })
         };
 
@@ -156,6 +202,8 @@ impl Team {
             abandoned: Vec::new(),
             stopped: None,
             cost: self.cost.lock().clone(),
+            changes: changes.whole.clone(),
+            finished_at: now_millis(),
         };
         for entry in record
             .entries

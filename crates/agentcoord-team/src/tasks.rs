@@ -4,7 +4,7 @@ use agentcoord::Store;
 use agentcoord::core::redact;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
-use agentcoord_util::escape::escape_line;
+use agentcoord_util::escape::excerpt;
 
 use crate::error::Result;
 
@@ -40,5 +40,11 @@ pub async fn list_open_tasks(store: &Store) -> Result<Vec<Task>> {
 
 /// Makes any text fit into a task's one-line fields.
 pub(crate) fn to_note(text: &str) -> String {
-    escape_line(&redact::message(text))
+    excerpt(&redact::secrets(text))
+}
+
+/// A message ends with its conclusion, and a command's output with its result.
+pub(crate) fn keep_end(text: &str, max_bytes: usize) -> &str {
+    let start = (text.len().saturating_sub(max_bytes)..=text.len()).find(|at| text.is_char_boundary(*at));
+    text[start.unwrap_or_default()..].trim()
 }

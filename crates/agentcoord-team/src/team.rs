@@ -14,7 +14,7 @@ use agentcoord_git::{TreeId, branch_ref};
 use agentcoord_land::{LandContext, LandError, Queue, TeamRunner, target_of};
 use agentcoord_plan::PlanFile;
 use agentcoord_system::files;
-use agentcoord_system::locks::LockFile;
+use agentcoord_system::locks::{self, LockFile};
 use agentcoord_util::digest::short_digest;
 use agentcoord_util::duration::now_millis;
 use parking_lot::Mutex;
@@ -26,7 +26,7 @@ use crate::record::{Records, RunRecord};
 use crate::refs::Refs;
 
 /// Where each run has a directory, inside the shared git directory.
-const RUNS_DIR: &str = "agentcoord/team";
+pub(crate) const RUNS_DIR: &str = "agentcoord/team";
 
 /// What the caller wants.
 #[derive(Clone, Debug)]
@@ -266,7 +266,8 @@ impl Team {
         format!("team/{}-{mark}", self.name)
     }
 
-    pub(crate) fn dir(&self) -> PathBuf {
+    /// Returns the directory with the run's files on this machine.
+    pub fn dir(&self) -> PathBuf {
         self.refs.checkout.common_dir.join(RUNS_DIR).join(&self.name)
     }
 
@@ -314,6 +315,15 @@ impl Team {
             }
         }
     }
+}
+
+/// Becomes the only command in this clone that works on the run with this directory.
+pub(crate) fn lock_runner(dir: &Path) -> Result<LockFile> {
+    files::create_private_directories(dir).map_err(TeamError::io("create", dir))?;
+    let path = dir.join("runner.lock");
+    let lock = LockFile::open(|| fs::File::create(&path)).map_err(TeamError::io("create", &path))?;
+    locks::try_lock(&lock).map_err(|_| TeamError::AlreadyRunning)?;
+    Ok(lock)
 }
 
 /// Finds the output of a task's agents. Returns the directory with all runs, and the log's path inside it.

@@ -136,6 +136,11 @@ impl Pool {
         }
     }
 
+    /// Returns the directory for files that have been taken out of worktrees, on the same file system.
+    pub(crate) fn aside_dir(&self) -> PathBuf {
+        self.dir.with_extension("aside")
+    }
+
     pub(crate) fn root_of(&self, number: usize) -> PathBuf {
         self.dir.join(number.to_string())
     }

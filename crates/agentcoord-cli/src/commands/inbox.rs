@@ -10,6 +10,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::blocked::{find_blocks, view_needs};
+use crate::operations::runs::settle_reviews;
 use crate::output::needs::{self, NeedView};
 use crate::output::{Page, Render, items};
 
@@ -55,7 +56,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     let omitted = backlog.omitted();
     let stuck_after = context.settings().duration(STUCK_AFTER);
-    let needs = backlog.into_needs(&store, &agents, stuck_after).await?;
+    let needs = settle_reviews(context, backlog.into_needs(&store, &agents, stuck_after).await?).await?;
     let blocks = find_blocks(&store, &agents).await?;
 
     Ok(View {

@@ -27,6 +27,7 @@ use crate::events::{self, Detail};
 use crate::exit::Exit;
 use crate::operations::agents::is_merge_queue;
 use crate::operations::blocked::{find_blocks, view_needs};
+use crate::operations::runs::settle_reviews;
 use crate::output::needs::{self, NeedView};
 use crate::output::text::{brief_list, join_nonempty};
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, render, stdout_is_terminal, write};
@@ -258,7 +259,7 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
 
     let stuck_after = context.settings().duration(STUCK_AFTER);
     let omitted = backlog.omitted();
-    let needs = backlog.into_needs(&store, &agents, stuck_after).await?;
+    let needs = settle_reviews(context, backlog.into_needs(&store, &agents, stuck_after).await?).await?;
     let blocks = find_blocks(&store, &agents).await?;
 
     let held_paths = || agents.iter().flat_map(|agent| &agent.locks);

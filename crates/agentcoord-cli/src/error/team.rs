@@ -37,6 +37,21 @@ impl From<TeamError> for CliError {
                     .next("leave that branch there", leave)
                     .next("or accept that, by adding", format!("--onto {}", shell_quote(&branch)))
             }
+            TeamError::NoSuchRun { known, .. } => {
+                let error = Self::new(Exit::NotFound, "NOT_FOUND", message);
+                let suggest = |error: Self, run: &String| {
+                    error.next("to land a run", format!("agentcoord land {}", shell_quote(run)))
+                };
+                known
+                    .iter()
+                    .fold(error, suggest)
+                    .next("to land any other branch, check it out and run", "agentcoord land")
+            }
+            TeamError::BranchGone(_) => Self::new(Exit::NotFound, "NOT_FOUND", message),
+            TeamError::BranchInUse { root, .. } => refused.next(
+                "leave that branch there",
+                format!("git -C {} switch -", shell_quote(&root.to_string_lossy())),
+            ),
             TeamError::BranchInTheWay => refused.next("rename that branch", "git branch --move team NAME"),
             TeamError::SubmoduleChanged(_) | TeamError::UncheckedCommit { .. } => refused,
             TeamError::NoRemote => refused.next("name the remote", "export AGENTCOORD_LAND_REMOTE=origin"),

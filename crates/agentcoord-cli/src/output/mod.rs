@@ -8,6 +8,7 @@ mod fact;
 mod fitting;
 pub(crate) mod grid;
 pub(crate) mod json;
+pub(crate) mod live;
 pub(crate) mod logging;
 pub(crate) mod markdown;
 pub(crate) mod needs;
@@ -268,7 +269,7 @@ pub(crate) fn stdout_is_terminal() -> bool {
 /// Writes text to stderr, ignoring errors. Control characters other than newlines and tabs are escaped, so untrusted
 /// text is safe.
 pub(crate) fn write_stderr(text: &str) {
-    draw(&escape_block(text));
+    live::write_above(|| draw(&escape_block(text)));
 }
 
 /// Writes text to stderr without escaping it, so that it can move the cursor. Never pass untrusted text.

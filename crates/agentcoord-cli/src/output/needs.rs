@@ -2,6 +2,8 @@
 
 use agentcoord::attention::{BlockedTask, HungAgent, Need, NeedKind, Omitted, Reason, UnfinishedTask};
 use agentcoord::core::lock::LockPath;
+use agentcoord_system::quote::shell_quote;
+use agentcoord_team::find_reviewed_branch;
 use serde::{Serialize, Serializer};
 
 use super::grid::Grid;
@@ -20,6 +22,9 @@ pub(crate) struct NeedView {
     pub(crate) id: String,
     #[serde(serialize_with = "serialize_kind")]
     kind: NeedKind,
+    /// The branch of a team's run, if the question is whether to land it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) branch: Option<String>,
     #[serde(rename = "what")]
     pub(crate) description: String,
     agent: Option<String>,
@@ -40,6 +45,15 @@ pub(crate) struct NeedView {
 }
 
 impl NeedView {
+    /// The name that people see for its kind.
+    pub(crate) fn label(&self) -> &'static str {
+        match self.kind {
+            _ if self.branch.is_some() => "review",
+            NeedKind::TurnOver => "your turn",
+            kind => json_name(kind),
+        }
+    }
+
     /// Builds the view of a need. If it's about an agent, the view names those that it's blocking, and its own block.
     pub(crate) fn with_blocks(need: &Need, mut blocked_agents: Vec<String>, own_block: Option<String>) -> Self {
         let mut view = Self::from(need);
@@ -79,12 +93,14 @@ impl From<&Need> for NeedView {
             Reason::OrphanedTask { dependents, .. } => dependents.clone(),
             _ => Vec::new(),
         };
+        let branch = find_reviewed_branch(need).map(str::to_owned);
 
         Self {
             id: need.id.clone(),
             kind: need.kind(),
             description: describe_reason(&need.reason),
-            agent: need.agent.clone(),
+            agent: need.agent.clone().filter(|_| branch.is_none()),
+            branch,
             state: subject_state(&need.reason),
             since: Stamp(need.since),
             location: location.map(ToString::to_string),
@@ -125,13 +141,23 @@ pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, m
     }
 
     // Needs are sorted by kind, so any duplicates are next to each other.
-    let mut kinds: Vec<NeedKind> = needs.iter().take(max_rows).map(|need| need.kind).collect();
+    let (reviews, others): (Vec<_>, Vec<_>) = needs.iter().take(max_rows).partition(|need| need.branch.is_some());
+    let mut kinds: Vec<NeedKind> = others.iter().map(|need| need.kind).collect();
     kinds.dedup_by_key(|kind| resolution_hint(*kind));
     // A model tends to run whichever command it's shown, and only people may vote.
     kinds.retain(|kind| !(is_for_agent && *kind == NeedKind::Approval));
 
-    if !kinds.is_empty() {
+    if !kinds.is_empty() || !reviews.is_empty() {
         page.gap();
+    }
+    for branch in reviews
+        .iter()
+        .filter_map(|need| need.branch.as_deref().map(shell_quote))
+    {
+        page.hint(
+            "To review",
+            &format!("agentcoord report {branch}, and then agentcoord land {branch}"),
+        );
     }
     for kind in kinds {
         page.hint(hint_label(kind), resolution_hint(kind));
@@ -151,7 +177,7 @@ fn add_row(grid: &mut Grid, need: &NeedView) {
     );
     let cells = [
         if is_about_agent { String::new() } else { need.id.clone() },
-        label(need.kind).to_owned(),
+        need.label().to_owned(),
         need.agent.clone().unwrap_or_default(),
         need.description.clone(),
         ago(need.since),
@@ -159,20 +185,13 @@ fn add_row(grid: &mut Grid, need: &NeedView) {
         need.location.clone().unwrap_or_default(),
     ];
     let tone = match need.kind {
+        _ if need.branch.is_some() => Tone::Warn,
         NeedKind::Approval => Tone::Warn,
         _ => Tone::Bad,
     };
 
     grid.row(tone, cells)
         .about(show_command(need.kind), &need.id, need.state);
-}
-
-/// The name that people see for a kind of need.
-pub(crate) fn label(kind: NeedKind) -> &'static str {
-    match kind {
-        NeedKind::TurnOver => "your turn",
-        _ => json_name(kind),
-    }
 }
 
 fn json_name(kind: NeedKind) -> &'static str {

@@ -143,6 +143,22 @@ impl Page {
         }
     }
 
+    /// Adds a line after `prefix`, and breaks it between words if it's too long.
+    pub(crate) fn wrapped(&mut self, tone: Tone, prefix: &str, line: &str) {
+        let indent = if prefix.contains('|') {
+            prefix.to_owned()
+        } else {
+            " ".repeat(prefix.chars().count())
+        };
+        let options = textwrap::Options::new(self.width)
+            .initial_indent(prefix)
+            .subsequent_indent(&indent);
+
+        for part in textwrap::wrap(&escape_line(line), options.break_words(false)) {
+            self.parts.push(Part::Line(tone, part.into_owned()));
+        }
+    }
+
     /// Adds a hint about what to do. In a terminal, its label says which rows it's for.
     pub(crate) fn hint(&mut self, label: &str, hint: &str) {
         match self.translate_command {

@@ -120,7 +120,13 @@ impl Entry {
             }
             LandingResult::CheckFailed { reason } => (Kind::Failure, format!("didn't pass the check: {reason}")),
             LandingResult::Error { reason } => (Kind::Failure, format!("couldn't land: {reason}")),
-            LandingResult::Withdrawn { reason } => (Kind::Routine, format!("withdrew {}: {reason}", landing.branch)),
+            LandingResult::Withdrawn { reason } => (
+                Kind::Routine,
+                format!(
+                    "left the merge queue with {} before it landed ({reason})",
+                    landing.branch
+                ),
+            ),
         };
         Self {
             log,

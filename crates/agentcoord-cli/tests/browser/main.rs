@@ -13,6 +13,7 @@ mod pictures;
 mod project;
 #[path = "../it/recorder.rs"]
 mod recorder;
+mod run;
 mod story;
 #[path = "../it/terminal.rs"]
 #[allow(dead_code)]

@@ -36,6 +36,28 @@ fn a_branch_lands_through_a_new_pull_request() {
 }
 
 #[test]
+fn a_teams_run_lands_with_its_report_as_the_description() {
+    let project = Project::new("");
+    let team =
+        "echo '- [ ] Add it' > PLAN.md; agentcoord team PLAN.md --yes -- sh -c 'touch work; echo CAVEAT: untested'";
+
+    project.sh("repo", &format!("{team}; agentcoord land team/plan --pr"));
+
+    let body = project.github.state().pull_requests[0].body.clone();
+    assert!(
+        body.starts_with("**team/plan: 1 landed.**") && body.contains("its agent says: untested"),
+        "{body}"
+    );
+    assert_eq!(
+        project.sh(
+            "repo",
+            "git branch --list 'team/*'; git ls-tree --name-only origin/main work"
+        ),
+        "work"
+    );
+}
+
+#[test]
 fn a_second_landing_of_a_branch_gets_its_own_pull_request() {
     let project = Project::new(TOPIC);
     project.sh("topic", "land --pr; append ours two; land --pr");

@@ -39,17 +39,26 @@ fn mask_line(line: &str, masked: &mut String) {
     while let Some(start) = rest.find(is_in_word) {
         let (gap, from_word) = rest.split_at(start);
         let word = &from_word[..from_word.find(|c| !is_in_word(c)).unwrap_or(from_word.len())];
-        // A password can have any characters.
-        let value = from_word
-            .split(|c: char| c.is_whitespace() || "\"'`,;\\".contains(c))
-            .next();
-        let value = value.unwrap_or_default();
+        // A password can have any characters. Only looking for one where it can be keeps this linear.
+        let may_be_value = gap.starts_with(':') || is_label(previous);
+        let mut values = from_word.split(|c: char| c.is_whitespace() || "\"'`,;\\".contains(c));
+        let value = if may_be_value {
+            values.next().unwrap_or_default()
+        } else {
+            word
+        };
+        let before = || {
+            line[..line.len() - from_word.len()]
+                .rsplit(' ')
+                .next()
+                .unwrap_or_default()
+        };
         let login = value
             .rsplit_once('@')
-            .filter(|_| gap == ":" && previous.starts_with("//"));
+            .filter(|_| gap.starts_with(':') && is_user_of_url(before()));
 
         let secret = match login {
-            Some((password, _)) if !password.contains('/') => Some(password),
+            Some((password, _)) if !password.contains(['/', '?']) => Some(password),
             _ if is_labelled(previous, gap, value) => Some(value),
             _ => is_token(word).then_some(word),
         };
@@ -60,21 +69,38 @@ fn mask_line(line: &str, masked: &mut String) {
     masked.push_str(rest);
 }
 
-/// Code has such labels too, as in `key = user.name`, but its values rarely have digits, and aren't quoted or exported.
-fn is_labelled(label: &str, gap: &str, value: &str) -> bool {
-    let connector = gap.trim_matches([' ', '"', '\'', '`', '\\']);
-    let is_assigned = matches!(connector, "=" | ":") || connector.is_empty() && label == "Bearer";
-    let is_variable = gap.starts_with('=') && !label.contains(char::is_lowercase);
-    let is_opaque = has_digit(value) && !value.contains(['(', '[']);
-    // Go prints this before the name of a test.
-    let is_test_result = label == "PASS" && connector == ":";
+fn is_user_of_url(text: &str) -> bool {
+    text.split_once("://")
+        .is_some_and(|(_, user)| !user.is_empty() && !user.contains(['/', '@']))
+}
 
-    is_assigned && is_label(label) && !is_test_result && value.len() >= MIN_LABELLED_LEN && (is_variable || is_opaque)
+/// Code has such labels too, as in `key = user.name`, but its values rarely have digits, and aren't exported.
+fn is_labelled(label: &str, gap: &str, value: &str) -> bool {
+    let connector = gap.trim_matches([' ', '"', '\'', '`', '\\', '*']);
+    let is_variable = gap.starts_with('=') && !label.contains(char::is_lowercase);
+    let is_prefix = label.starts_with("--") || ["Bearer", "Basic"].contains(&label);
+    let is_assigned = is_variable || matches!(connector, "=" | ":") || connector.is_empty() && is_prefix;
+
+    // These words have other meanings, and Go prints `PASS:` before the name of a test.
+    let is_vague = ["key", "auth", "pass"]
+        .iter()
+        .any(|word| label.eq_ignore_ascii_case(word));
+    let is_opaque = match is_vague {
+        true => value.len() >= MIN_RANDOM_LEN && value.bytes().all(|digit| digit.is_ascii_hexdigit()),
+        false => value.len() >= MIN_LABELLED_LEN && (is_variable || has_digit(value)),
+    };
+    is_assigned && is_label(label) && is_opaque && !value.contains(['(', '['])
 }
 
 fn is_token(word: &str) -> bool {
     let is_prefixed = |part: &str| has_token_prefix(part) && (has_digit(part) || part.contains(char::is_uppercase));
-    word.split('/').any(is_prefixed) || word.len() >= MIN_RANDOM_LEN && has_digit(word) && has_random_case(word)
+    let is_random = word.len() >= MIN_RANDOM_LEN && has_digit(word) && has_random_case(word);
+    // A name such as `testParseISO8601DateWithTZ` consists of words, which have few of these changes.
+    let changes = word
+        .as_bytes()
+        .windows(2)
+        .filter(|pair| !pair[0].is_ascii_uppercase() && pair[1].is_ascii_uppercase());
+    word.split('/').any(is_prefixed) || is_random && (word.len() >= 32 || changes.count() * 5 > word.len())
 }
 
 fn has_digit(text: &str) -> bool {
@@ -106,7 +132,12 @@ mod tests {
             (r#"{"api_key": "abc123def", "a": 1}"#, r#"{"api_key": "***", "a": 1}"#),
             (r#"{\"token\":\"abc123def\"}"#, r#"{\"token\":\"***\"}"#),
             ("Authorization: Bearer abc123def", "Authorization: Bearer ***"),
-            ("postgres://ann:p@ss@db:5432/shop", "postgres://ann:***@db:5432/shop"),
+            ("postgres://a.b:p@ss@db:5432/shop", "postgres://a.b:***@db:5432/shop"),
+            (
+                "**Password:** abc123def, or --password abc123def",
+                "**Password:** ***, or --password ***",
+            ),
+            ("DB_PASSWORD=\"@abcdef\"", "DB_PASSWORD=\"@***\""),
         ] {
             assert_eq!(&*secrets(text), expected);
         }
@@ -117,6 +148,8 @@ mod tests {
         for text in [
             "assert 'FF' == 'ff'\n==== 1 failed, 2 passed in 0.12s ====\n",
             "Reverts 9f86d081884c7d659a2feaa0c55ad0159f86d081; see https://example.org:8080/a@b?page=2",
+            "Auth: OAuth2; sort key: created_at_v2; testParseISO8601DateWithTZ at http://localhost:3000?to=a@b.com",
+            r#"SECRET_KEY=os.environ["X"]"#,
             "sorted(items, key=lambda item: item.name); token = tokens[index1]; password: str",
             "Call hf_hub_download from src/Net2/AbstractConnectionFactory.ts, --- PASS: TestParseUTF8",
         ] {

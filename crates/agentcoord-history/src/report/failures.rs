@@ -49,15 +49,20 @@ pub enum FailureKind {
 }
 
 /// What a later success has to be about in order to make up for a failure.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-enum Subject<'a> {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Subject<'a> {
+    /// A task, by its ID.
     Task(&'a str),
+    /// A branch.
     Branch(&'a str),
+    /// The checks that an agent runs for itself.
     ChecksBy(&'a str),
 }
 
 impl Failure {
-    fn subject(&self) -> Option<Subject<'_>> {
+    /// Returns the work that has failed.
+    #[must_use]
+    pub fn subject(&self) -> Option<Subject<'_>> {
         // Agents reuse branch names, so the task comes first.
         match (&self.task, &self.branch) {
             (Some(task), _) => Some(Subject::Task(&task.id)),

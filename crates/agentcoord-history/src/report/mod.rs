@@ -8,7 +8,7 @@ mod time;
 use agentcoord::core::time::WallMs;
 
 pub use self::collisions::{Collision, CollisionKind, ContestedFile};
-pub use self::failures::{Failure, FailureKind};
+pub use self::failures::{Failure, FailureKind, Subject};
 use self::results::Titles;
 pub use self::results::{FinishedTask, LandedBranch, TaskName};
 pub use self::time::{AgentTime, WaitCause};

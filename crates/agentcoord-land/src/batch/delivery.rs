@@ -231,6 +231,7 @@ impl Deliverer<'_> {
             branch,
             tip,
             commit,
+            description: one.submission.options.description.as_deref(),
             interrupt,
         };
         let Some(merged) = request.land(self.state)? else {

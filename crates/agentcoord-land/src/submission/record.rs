@@ -41,6 +41,9 @@ pub struct Options {
     /// someone else has landed the same work, and the submission is withdrawn.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unique_trailer: Option<(String, CommitId)>,
+    /// The description of its pull request, instead of one that's made from its commits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub description: Option<String>,
     /// Whether untracked files have been left out on purpose.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub leaves_untracked: bool,

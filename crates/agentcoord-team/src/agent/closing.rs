@@ -21,6 +21,11 @@ const KEYWORDS: [(&str, Keyword); 4] = [
     ("QUESTION", Keyword::Question),
 ];
 const EMPHASIS: [char; 3] = ['*', '_', '`'];
+#[rustfmt::skip]
+const ADMISSIONS: [&str; 12] = [
+    "unfinished", "unverified", "untested", "not finish", "not implement", "not test", "not done", "todo", "couldn't",
+    "could not", "didn't", "isn't",
+];
 
 /// An agent's final message, with its secrets masked.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -30,6 +35,8 @@ pub(crate) struct Closing {
     pub(crate) line: String,
     /// The rest of the message. For a question it's the whole message, without the keyword.
     pub(crate) text: String,
+    /// Whether anything but caveats follows the closing line.
+    pub(crate) is_buried: bool,
 }
 
 impl Closing {
@@ -39,7 +46,7 @@ impl Closing {
         let mut lines: Vec<&str> = message.trim().lines().collect();
 
         let parse = |(at, line)| Some((at, parse_line(line, at + 1 == lines.len())?));
-        let found = lines.iter().copied().enumerate().filter_map(parse);
+        let found = list_prose(&lines).into_iter().filter_map(parse);
         let Some((at, (keyword, line))) = found.max_by_key(|(_, (keyword, _))| *keyword == Keyword::Question) else {
             let text = lines.join("\n");
             return Self {
@@ -48,6 +55,8 @@ impl Closing {
             };
         };
 
+        let is_afterword = |line: &&str| line.contains(char::is_alphanumeric) && !line.contains("CAVEAT");
+        let is_buried = lines[at + 1..].iter().any(is_afterword);
         if keyword == Keyword::Question {
             lines[at] = line;
         } else {
@@ -57,8 +66,44 @@ impl Closing {
             keyword: Some(keyword),
             line: line.to_owned(),
             text: lines.join("\n").trim().to_owned(),
+            is_buried,
         }
     }
+}
+
+/// Lists the lines outside code blocks, with their indices. A block of one line may just be a closing line's Markdown.
+fn list_prose<'a>(lines: &[&'a str]) -> Vec<(usize, &'a str)> {
+    let lines: Vec<(usize, &str)> = lines.iter().copied().enumerate().collect();
+    let blocks = lines
+        .split(|(_, line)| line.trim_start().starts_with("```"))
+        .enumerate();
+    let prose = blocks.filter(|(number, block)| number % 2 == 0 || block.len() == 1);
+    prose.flat_map(|(_, block)| block.iter().copied()).collect()
+}
+
+/// Lists the lines of a summary that start with `CAVEAT:`, as the prompt asks. If there are none, any sentence that
+/// sounds like an admission is better shown than missed.
+pub(crate) fn find_caveats(summary: &str) -> Vec<String> {
+    let marked = summary.lines().filter_map(|line| {
+        let (start, rest) = line.split_once(':')?;
+        let word = start.trim_matches(|letter: char| !letter.is_alphabetic());
+        word.eq_ignore_ascii_case("CAVEAT")
+            .then(|| rest.trim_start_matches(['*', ' ']).to_owned())
+    });
+    let marked: Vec<String> = marked.collect();
+    if !marked.is_empty() {
+        return marked;
+    }
+
+    let is_admission = |sentence: &&str| {
+        let sentence = sentence.to_lowercase();
+        ADMISSIONS.iter().any(|words| sentence.contains(words)) && !sentence.contains("nothing")
+    };
+    let sentences = summary.lines().flat_map(|line| line.split_inclusive(". "));
+    sentences
+        .filter(is_admission)
+        .map(|sentence| sentence.trim().to_owned())
+        .collect()
 }
 
 /// A summary may have a heading such as `Done:`, so only the last line counts if it isn't in capitals.
@@ -73,7 +118,13 @@ fn parse_line(line: &str, is_last: bool) -> Option<(Keyword, &str)> {
     let open = opened.trim_matches(|mark| !EMPHASIS.contains(&mark));
     let closed = rest.strip_prefix(open).or(rest.trim_end().strip_suffix(open));
     let rest = closed.filter(|_| !start.ends_with(EMPHASIS)).unwrap_or(rest);
-    Some((keyword, rest.trim()))
+    let rest = rest.trim();
+    let unquoted = rest.strip_prefix('`').and_then(|rest| rest.strip_suffix('`'));
+    let rest = unquoted.filter(|inside| !inside.contains('`')).unwrap_or(rest);
+
+    let is_diff = line.starts_with('+');
+    let is_no_question = keyword == Keyword::Question && rest.trim_end_matches('.').eq_ignore_ascii_case("none");
+    (!is_diff && !is_no_question).then_some((keyword, rest))
 }
 
 #[cfg(test)]
@@ -122,6 +173,12 @@ mod tests {
             ("DONE: x\nWAIT FOR: T1", Some(Keyword::WaitFor), "DONE: x"),
             ("A or B.\nQuestion: which?", Some(Keyword::Question), "A or B.\nwhich?"),
             ("Done: half\nNOT DONE: the rest", None, "Done: half\nNOT DONE: the rest"),
+            (
+                "```\nQUESTION: 1,\nDONE: 2,\n```",
+                None,
+                "```\nQUESTION: 1,\nDONE: 2,\n```",
+            ),
+            ("QUESTION: none\nDONE: `x`", Some(Keyword::Done), "QUESTION: none"),
             ("I didn't need `QUESTION:`", None, "I didn't need `QUESTION:`"),
         ] {
             let closing = Closing::parse(message);

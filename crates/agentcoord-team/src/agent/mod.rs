@@ -10,7 +10,7 @@ mod transcript;
 
 use agentcoord_util::environment::Environment;
 
-pub(crate) use self::closing::{Closing, Keyword};
+pub(crate) use self::closing::{Closing, Keyword, find_caveats};
 pub use self::cost::Cost;
 pub(crate) use self::health::Health;
 pub(crate) use self::log::Log;

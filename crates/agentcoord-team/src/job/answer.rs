@@ -1,16 +1,15 @@
 //! Decides what an agent's final message means for its job.
 
-use std::path::Path;
-
 use agentcoord_util::text::summarize;
 
 use super::state::{Change, State};
 use super::{Job, Next};
-use crate::agent::{Closing, Keyword, Transcript};
+use crate::agent::{Closing, Keyword, Transcript, find_caveats};
 use crate::error::Result;
 use crate::event::Event;
 use crate::marks::mark_of;
 use crate::questions::{ask, until_answered};
+use crate::tasks::keep_end;
 use crate::waits::{find_named, is_open, until_others_are_done};
 
 /// How much of the end of a message is stored. A question is kept whole, unless it's far too long to read.
@@ -34,7 +33,8 @@ impl Job<'_> {
         self.record.reminder = None;
         // The reply to a reminder is often just the closing line.
         let is_bare_reply = closing.text.is_empty() && self.state() == State::Unclear;
-        if !is_bare_reply {
+        // A question comes back with its answer.
+        if !is_bare_reply && closing.keyword != Some(Keyword::Question) {
             let text = if closing.text.is_empty() {
                 &closing.line
             } else {
@@ -52,6 +52,13 @@ impl Job<'_> {
                 reminder: "Your turn ended without a closing line. Finish whatever is left, and end with one."
                     .to_owned(),
                 reason: "its agent stopped without saying that it was done",
+            }),
+            Some(Keyword::Done) if closing.is_buried && !is_plain && !is_repeated => Err(Objection {
+                reminder:
+                    "Your message goes on after `DONE:`. If all of the task is finished, say so on the last line. \
+                    Otherwise finish it, or ask a question."
+                        .to_owned(),
+                reason: "its agent had more to say after `DONE:`",
             }),
             Some(Keyword::Done | Keyword::NothingNeeded) | None => self.accept(&closing, is_plain, is_repeated).await?,
         };
@@ -93,12 +100,12 @@ impl Job<'_> {
         let problem = if others.is_empty() {
             "it names none of the other tasks by its ID"
         } else if is_current && !others.iter().any(is_open) {
-            "those tasks are finished, and your worktree has their work"
+            "those tasks are done or cancelled, and your worktree has all that has landed"
         } else if !run.start_waiting(&run.find_task(&self.task.id).await?, &others).await? {
             "one of those tasks is waiting for yours"
         } else {
             self.apply(Change::Wait)?;
-            let reason = format!("waiting for {}", summarize(others.iter().map(|other| &other.title), 3));
+            let reason = format!("waiting for {}", summarize(others.iter().map(|other| &other.key), 10));
             let task = self.task.clone();
             run.report(Event::PutBack { task, reason });
             return Ok(Ok(Next::Release(until_others_are_done())));
@@ -117,7 +124,7 @@ impl Job<'_> {
     ) -> Result<Result<Next, Objection>> {
         let target = self.run.find_target()?;
         let is_midway = self.is_midway();
-        let has_work = is_midway || self.branch(&target).has_work(self.record.untouched.as_ref())?;
+        let has_work = is_midway || self.branch(&target).has_work()?;
         let is_needless = closing.keyword == Some(Keyword::NothingNeeded);
 
         if is_needless && !(has_work && (is_plain || is_midway)) {
@@ -150,27 +157,23 @@ impl Job<'_> {
                 reason: "it changed nothing",
             }));
         }
-        if self
-            .record
-            .marked
-            .iter()
-            .any(|path| has_markers(&path.under(&self.worktree.root)))
-        {
+        // The merge queue looks for markers itself, but only while the agent leaves git to it.
+        let has_had_conflict = self.record.progress.conflicts > 0 || !self.record.marked.is_empty();
+        if has_had_conflict && !is_midway && self.branch(&target).has_new_markers()? {
             return Ok(Err(Objection {
                 reminder: "Some files still have conflict markers.".to_owned(),
                 reason: "its agent left conflict markers",
             }));
         }
 
-        // The words about a conflict add to what was said about the work. Any others replace that.
+        // Resolving a conflict changes neither the commit's message nor the summary, unless it adds a caveat.
         let message = self.record.messages.last().cloned().unwrap_or_default();
-        let earlier = self
-            .record
-            .summary
-            .take()
-            .filter(|earlier| is_midway && *earlier != message);
-        let summary = format!("{}\n\n{message}", earlier.unwrap_or_default());
-        self.record.summary = Some(keep_end(&summary, MAX_SUMMARY_BYTES).to_owned());
+        self.record.summary = Some(match self.record.summary.take().filter(|_| is_midway) {
+            Some(earlier) => find_caveats(&message)
+                .iter()
+                .fold(earlier, |all, one| format!("{all}\nCAVEAT: {one}")),
+            None => message,
+        });
         if closing.keyword == Some(Keyword::Done) && !is_midway {
             self.record.subject = Some(closing.line.chars().take(MAX_SUBJECT_CHARS).collect());
         }
@@ -179,17 +182,4 @@ impl Job<'_> {
         self.set_feedback(None, None);
         self.apply(Change::Finish).map(|_| Ok(Next::Work))
     }
-}
-
-fn has_markers(file: &Path) -> bool {
-    let content = std::fs::read(file).unwrap_or_default();
-    content
-        .split(|byte| *byte == b'\n')
-        .any(|line| line.starts_with(b"<<<<<<< "))
-}
-
-/// A message ends with its conclusion, and a command's output with its result.
-fn keep_end(text: &str, max_bytes: usize) -> &str {
-    let start = (text.len().saturating_sub(max_bytes)..=text.len()).find(|at| text.is_char_boundary(*at));
-    text[start.unwrap_or_default()..].trim()
 }

@@ -115,10 +115,18 @@ impl Branch<'_> {
         Ok(CommitId::parse(commit.text()?.as_bytes())?)
     }
 
-    /// Stages what the agent has done while resolving a conflict. The merge queue examines the conflicted files itself.
-    pub(crate) fn stage_resolution(&self) -> Result<()> {
+    /// Stages what the agent has done while resolving a conflict. The merge queue examines the conflicted files itself,
+    /// but can't tell whether a binary or deleted file is meant to stay as it is. So those count if the agent `is_sure`.
+    pub(crate) fn stage_resolution(&self, is_sure: bool) -> Result<()> {
         let git = self.git();
-        let conflicted: Vec<RepoPath> = git.unmerged_files()?.into_iter().map(|file| file.path).collect();
+        let has_markers = |path: &RepoPath| {
+            let content = std::fs::read(path.under(&self.worktree.root)).unwrap_or_default();
+            content
+                .split(|byte| *byte == b'\n')
+                .any(|line| line.starts_with(b"<<<<<<<") || line.starts_with(b">>>>>>>"))
+        };
+        let conflicted = git.unmerged_files()?.into_iter().map(|file| file.path);
+        let conflicted: Vec<RepoPath> = conflicted.filter(|path| !is_sure || has_markers(path)).collect();
         let changes = git.status(&["--untracked-files=all", "--ignore-submodules=all"], &[])?;
 
         let (mut own, mut provided) = (Vec::new(), Vec::new());
@@ -133,12 +141,22 @@ impl Branch<'_> {
         Ok(git.add(&own)?)
     }
 
-    /// Returns whether the agent has changed anything, whether or not it has committed that. `untouched` is how the
-    /// setup left the files.
-    pub(crate) fn has_work(&self, untouched: Option<&TreeId>) -> Result<bool> {
+    /// Returns whether the agent has changed anything, whether or not it has committed that.
+    pub(crate) fn has_work(&self) -> Result<bool> {
         let (tree, fork) = (self.snapshot()?, self.fork()?);
-        let has_changed = tree != self.git().tree_of(&fork)? && Some(&tree) != untouched;
+        let has_changed = tree != self.git().tree_of(&fork)?;
         Ok(has_changed || find_changed_submodule(self.worktree, &fork)?.is_some())
+    }
+
+    /// Returns whether the staged files have conflict markers that the target lacks.
+    pub(crate) fn has_new_markers(&self) -> Result<bool> {
+        let diff = self
+            .git()
+            .command(["diff", "--cached", "--no-color", "--no-ext-diff", "-G^<<<<<<< "]);
+        let diff = diff.arg(self.fork()?).arg("--").run()?;
+        Ok(diff
+            .split(|byte| *byte == b'\n')
+            .any(|line| line.starts_with(b"+<<<<<<< ")))
     }
 
     /// Stages the files, and returns them as a tree.
@@ -250,8 +268,14 @@ impl Branch<'_> {
         absorb_new_repositories(self.worktree, &self.fork()?)?;
         git.command(["add", "--all", "--sparse"]).run()?;
 
+        // A file such as `.env` may have moved along with its directory.
+        let foreign = self.provided.iter().chain(self.installed);
+        let has_moved =
+            |path: &&RepoPath| path.file_name().starts_with(".env") && !path.under(&self.worktree.root).exists();
+        let moved: Vec<String> = foreign.filter(has_moved).map(RepoPath::file_name).collect();
+
         let mut staged = git.changed_paths("HEAD", git.write_tree()?)?;
-        staged.retain(|path| self.is_provided(path));
+        staged.retain(|path| self.is_provided(path) || moved.contains(&path.file_name()));
         Ok(git.reset_index("HEAD", &staged)?)
     }
 

@@ -95,6 +95,7 @@ impl Job<'_> {
             let state = match TaskState::of(task) {
                 TaskState::Ready => "not started",
                 TaskState::Active => "in progress",
+                TaskState::Waiting => "waiting for a person",
                 TaskState::Scheduled | TaskState::Blocked => "waiting",
                 state => state.word(),
             };

@@ -19,16 +19,20 @@ impl Job<'_> {
         let mut refusal = None;
         let mut refused_tree = None;
 
-        for _ in 0..MAX_HOOK_RUNS {
+        for runs in 0..=MAX_HOOK_RUNS {
             let tree = self.branch(target).snapshot()?;
-            if refused_tree.as_ref() == Some(&tree) {
+            if refused_tree
+                .as_ref()
+                .is_some_and(|refused| *refused == tree || runs == MAX_HOOK_RUNS)
+            {
                 break;
             }
             if tree == self.worktree.git.tree_of(&self.worktree.git.resolve_head()?)? {
                 refusal = None;
                 break;
             }
-            refusal = self.commit_staged(target)?;
+            // A hook that passes, but stages everything each time, would commit files that have to stay out.
+            refusal = self.commit_staged(target, runs < MAX_HOOK_RUNS)?;
             refused_tree = refusal.as_ref().map(|_| tree);
         }
 
@@ -51,7 +55,7 @@ impl Job<'_> {
         self.save().map(|()| refusal)
     }
 
-    fn commit_staged(&mut self, target: &CommitId) -> Result<Option<String>> {
+    fn commit_staged(&mut self, target: &CommitId, runs_hooks: bool) -> Result<Option<String>> {
         // A task has one commit, however many tries it takes.
         if self.record.has_own_commit && self.has_trailer()? && self.branch(target).has_changes()? {
             self.record.has_own_commit = false;
@@ -61,6 +65,9 @@ impl Job<'_> {
         }
 
         let mut git = self.worktree.git.with_env(OWN_COMMIT_VARIABLE, "1");
+        if !runs_hooks {
+            git = git.without_hooks();
+        }
         for (name, value) in self.run.team.runner().variables() {
             git = git.with_env(name, value);
         }

@@ -1,10 +1,9 @@
 //! Gets a job's worktree ready: its branch, the latest landings, its dependencies, and the setup.
 
-use agentcoord_check::{Contents, PreparedWorktree, ScratchSettings, Verdict, find_shell, is_generated};
-use agentcoord_git::{CommitId, RepoPath, StatusEntry, branch_ref};
+use agentcoord_check::{Contents, PreparedWorktree, ScratchSettings, Verdict, find_shell};
+use agentcoord_git::{CommitId, branch_ref};
 use agentcoord_land::LandError;
 
-use super::leftovers::ATTACHMENTS_DIR;
 use super::{Job, State, WORKTREE_NUMBER};
 use crate::error::{Result, TeamError};
 use crate::marks::mark_trailer;
@@ -53,9 +52,7 @@ impl Job<'_> {
 
         self.variables = prepared.variables();
         self.record_foreign_files(&prepared)?;
-        if is_new && team.recipe.setup.is_some() {
-            self.record.untouched = Some(self.branch(target).snapshot()?);
-        }
+        self.restore_ignored_work();
         self.record.worktree = Some(self.number);
         self.save()
     }
@@ -96,39 +93,6 @@ impl Job<'_> {
             &scratch,
             &team.refs.limit,
         )?)
-    }
-
-    /// Records what the worktree has besides the branch. That's never committed, whatever becomes of `.gitignore`.
-    fn record_foreign_files(&mut self, prepared: &PreparedWorktree) -> Result<()> {
-        let copied = prepared.provided_paths();
-        let status = self
-            .worktree
-            .git
-            .status(&["--ignored=matching", "--untracked-files=all"], &[])?;
-        let foreign = status
-            .into_iter()
-            .filter(|entry| entry.is_ignored() || entry.is_untracked());
-        let is_copied =
-            |entry: &StatusEntry| entry.is_ignored() && copied.iter().any(|copy| entry.path.starts_with(copy));
-
-        self.record.installed = foreign
-            .filter(|entry| !is_copied(entry))
-            .map(|entry| entry.path)
-            .collect();
-        self.record.installed.insert(RepoPath::new(ATTACHMENTS_DIR));
-        self.record.provided = prepared.provided_files().into_iter().collect();
-        Ok(())
-    }
-
-    /// Lists the ignored files and directories that the agent has added, apart from the usual output of tools.
-    pub(super) fn list_new_ignored_files(&self) -> Result<Vec<RepoPath>> {
-        let scratch = ScratchSettings::from_settings(&self.run.team.settings);
-        let known = || self.record.installed.iter().chain(&self.record.provided);
-        let is_known = |path: &RepoPath| known().any(|other| other.starts_with(path) || path.starts_with(other));
-
-        let mut paths = self.worktree.git.ignored_paths()?;
-        paths.retain(|path| !is_generated(&scratch, &self.worktree.root, path) && !is_known(path));
-        Ok(paths)
     }
 
     /// Returns a commit with the base's files, to be submitted as it is. It's a merge, so the merge queue merges the

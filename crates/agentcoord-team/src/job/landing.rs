@@ -11,8 +11,8 @@ use agentcoord_caller::Caller;
 use agentcoord_check::last_lines;
 use agentcoord_git::CommitId;
 use agentcoord_land::{
-    AutoMergeScope, Conflicts, FailedCheck, Failure, LandError, Options, Plan, Request, State, Submission, TaskChoice,
-    Withdrawal, Worker, WorkerError, describe_outcome,
+    AutoMergeScope, ConflictKind, ConflictedFile, Conflicts, FailedCheck, Failure, LandError, Options, Plan, Request,
+    State, Submission, TaskChoice, Withdrawal, WorkerError, describe_outcome,
 };
 use agentcoord_util::escape::excerpt;
 use agentcoord_util::text::summarize_paths;
@@ -20,10 +20,13 @@ use serde_json::json;
 
 use super::state::Change;
 use super::{Job, Next};
+use crate::agent::Keyword;
 use crate::error::Result;
 use crate::event::{Event, Stop};
+use crate::handover::work_on;
 use crate::marks::mark_trailer;
 use crate::prompt::quote;
+use crate::record::Effort;
 use crate::run::Release;
 
 /// After this many landings in a row without a verdict, something needs a person.
@@ -32,7 +35,8 @@ const LANDING_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 const CONFLICT_ADVICE: &str = "Your finished work conflicts with what others have landed, and the worktree is in the \
     middle of merging the two. Edit these files so that they keep what both sides intended, and remove the conflict \
-    markers. Don't run git; the rest is done for you. End with `DONE:`, and only summarize the resolution.";
+    markers. Don't run git; the rest is done for you. The commit keeps its message, so `DONE:` and any new caveats \
+    are all you need to say.";
 
 impl Job<'_> {
     /// Commits the agent's work and submits it under the seat's claim.
@@ -42,10 +46,12 @@ impl Job<'_> {
             return self.finish_without_landing().await;
         }
         let is_midway = self.is_midway();
+        self.undo_setup_edits()?;
 
         // The merge queue commits the resolution of a conflict itself.
         if is_midway {
-            self.branch(&target).stage_resolution()?;
+            self.branch(&target)
+                .stage_resolution(self.record.keyword == Some(Keyword::Done))?;
         } else if let Some(output) = self.commit(&target)? {
             let advice = "If it's about the commit message, give a better one with your `DONE:` line.";
             return self.reject("a git hook rejected the commit", &output, advice, None);
@@ -132,22 +138,12 @@ impl Job<'_> {
             message: error.to_string(),
             next: Vec::new(),
         };
-        let withdraw_on_stop = async {
-            self.run.stopped().await;
-            context.withdraw(id, Withdrawal::Cancelled).await?;
-            std::future::pending().await
-        };
+        let submission = work_on(context, id, explain, self.run.stopped()).await?;
 
-        let worker = Worker::start(context, id.clone())?;
-        tokio::select! {
-            biased;
-            result = withdraw_on_stop => result,
-            result = worker.run(explain) => result,
-        }?;
-        drop(worker);
-
-        let submission = context.queue.get(id)?;
-        context.acknowledge(&submission)?;
+        // Submitting it again shows the conflict, which would otherwise be recorded twice.
+        if !matches!(submission.state, State::Failed(Failure::Conflict(_))) {
+            context.acknowledge(&submission)?;
+        }
         self.judge(&submission).await
     }
 
@@ -160,10 +156,10 @@ impl Job<'_> {
             State::Landed { commit, .. } => {
                 let (commit, seconds) = (commit.to_string(), self.started.elapsed().as_secs());
                 // The backend may have been away when the merge queue tried this.
-                let result = json!({"commit": commit, "summary": self.record.summary});
+                let result = json!({"commit": commit, "onto": submission.landed_on, "summary": self.record.summary});
                 run.complete(&task.id, result).await?;
                 run.report(Event::Landed { task, commit, seconds });
-                self.remark_on_ignored_files().await;
+                self.remark_on_uncommitted_work().await;
                 for text in submission.notes.iter().cloned() {
                     run.report(Event::Note { text });
                 }
@@ -226,16 +222,16 @@ impl Job<'_> {
 
         let (task, reason) = (self.task.clone(), reason.to_owned());
         self.run.report(Event::Unchanged { task, reason });
-        self.remark_on_ignored_files().await;
+        self.remark_on_uncommitted_work().await;
         Ok(Next::Finish)
     }
 
     /// The check can only notice a missing file if it needs it.
-    async fn remark_on_ignored_files(&self) {
-        let ignored = self.list_new_ignored_files().unwrap_or_default();
+    async fn remark_on_uncommitted_work(&self) {
+        let ignored = self.list_uncommitted_work().unwrap_or_default();
         if !ignored.is_empty() {
             let remark = format!(
-                "git ignores these new files, so they haven't landed: {}",
+                "these haven't landed, because git ignores them or they were untracked before: {}",
                 summarize_paths(&ignored)
             );
             self.run.remark_on(&self.task, &self.mark, vec![remark]).await;
@@ -253,10 +249,11 @@ impl Job<'_> {
             "That's from `{}`, on your work merged with what others have landed.",
             failure.command
         );
-        let ignored = self.list_new_ignored_files()?;
+        let ignored = self.list_uncommitted_work()?;
         if !ignored.is_empty() {
             let paths = quote(&summarize_paths(&ignored));
-            advice += &format!(" It didn't have these, because git ignores them:\n\n{paths}");
+            advice +=
+                &format!(" It didn't have these, because git ignores them or they were untracked before:\n\n{paths}");
         }
         self.reject(&format!("the check failed ({})", failure.why), &output, &advice, log)
     }
@@ -268,6 +265,13 @@ impl Job<'_> {
             quote(output)
         );
         self.set_feedback(Some(feedback), log);
+        self.run.add_effort(
+            &self.mark,
+            Effort {
+                dollars: None,
+                fixes: 1,
+            },
+        );
 
         Ok(match self.set_back(Change::Reject, why)? {
             Next::Release(Release::Fail(why)) => {
@@ -283,8 +287,13 @@ impl Job<'_> {
 }
 
 fn list_conflicts(conflicts: &Conflicts) -> String {
-    let files = conflicts.files.iter();
-    files
-        .map(|file| format!("{}, last changed by {}\n", file.path, file.last_change))
-        .collect()
+    let describe = |file: &ConflictedFile| {
+        let kind = match file.kind {
+            ConflictKind::Deleted => " (one side has deleted it; delete it, or leave it to keep it)",
+            ConflictKind::WholeFile => " (it has no markers, and shows one side; replace it, or leave it to keep that)",
+            ConflictKind::Markers | ConflictKind::Submodule => "",
+        };
+        format!("{}{kind}, last changed by {}\n", file.path, file.last_change)
+    };
+    conflicts.files.iter().map(describe).collect()
 }

@@ -19,7 +19,8 @@ pub(super) const ATTACHMENTS_DIR: &str = ".agentcoord-prompt";
 const MAX_EXIT_TIME: Duration = Duration::from_secs(10);
 
 impl Job<'_> {
-    pub(super) fn clear_leftovers(&self, target: &CommitId) -> Result<()> {
+    pub(super) fn clear_leftovers(&mut self, target: &CommitId) -> Result<()> {
+        self.undo_setup_edits()?;
         let root = &self.worktree.root;
 
         // A server that has left its agent's process group would keep its port, and write into the next task's files.

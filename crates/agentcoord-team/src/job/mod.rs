@@ -5,6 +5,7 @@ mod branch;
 mod briefing;
 mod commit;
 mod filling;
+mod foreign;
 mod landing;
 mod leftovers;
 mod nested;
@@ -241,10 +242,9 @@ impl<'a> Job<'a> {
             self.set_feedback(None, None);
         }
 
-        // The setup's changes aren't work.
         let git = self.run.team.refs.git();
-        let tip = git.resolve(&branch_ref(&self.branch))?;
-        let is_empty = git.is_ancestor(&tip, &target)? || self.record.untouched == Some(git.tree_of(&tip)?);
+        let is_empty = git.is_ancestor(&git.resolve(&branch_ref(&self.branch))?, &target)?;
+        self.set_ignored_work_aside()?;
 
         self.record.worktree = None;
         self.save()?;

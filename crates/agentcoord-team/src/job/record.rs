@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::task::TaskDetail;
-use agentcoord_git::{CommitId, RepoPath, TreeId};
+use agentcoord_git::{CommitId, RepoPath};
 use agentcoord_util::digest::short_digest;
 use agentcoord_util::state_file::DurableFile;
 use serde::{Deserialize, Serialize};
@@ -25,12 +25,17 @@ pub(crate) struct JobRecord {
 
     /// The worktree that has its work. Without one, the work is on its branch.
     pub(crate) worktree: Option<usize>,
-    /// The files as the setup left them, before any agent had started.
-    pub(super) untouched: Option<TreeId>,
+    /// The tracked files that the setup has changed, with a digest of each, and the commit that has the originals.
+    pub(super) setup_edits: Vec<(RepoPath, String)>,
+    pub(super) filled_from: Option<CommitId>,
     /// The ignored files that were copied there.
     pub(super) provided: BTreeSet<RepoPath>,
     /// The files and ignored directories that the setup has added.
     pub(super) installed: BTreeSet<RepoPath>,
+    /// Those that git didn't ignore even then, with a digest of each.
+    pub(super) loose: Vec<(RepoPath, String)>,
+    /// The ignored files that its agent has written, which are set aside while it's parked.
+    pub(super) set_aside: Vec<RepoPath>,
     /// The files that got conflict markers when the tasks that it has waited for were merged in.
     pub(super) marked: Vec<RepoPath>,
     /// Whether the last commit with its trailer was made by the runner, which may therefore replace it.
@@ -51,7 +56,7 @@ pub(crate) struct JobRecord {
     pub(super) subject: Option<String>,
     /// Why the work hasn't landed, and the log with the details.
     pub(super) feedback: Option<String>,
-    pub(super) log: Option<PathBuf>,
+    pub(crate) log: Option<PathBuf>,
     /// How the last turn ended, and what was wrong with that.
     pub(super) keyword: Option<Keyword>,
     pub(super) reminder: Option<String>,

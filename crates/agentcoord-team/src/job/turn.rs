@@ -27,6 +27,7 @@ use crate::crew::Crew;
 use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop};
 use crate::prompt::{Prompt, shorten};
+use crate::record::Effort;
 use crate::run::{Release, Run, SEAT_ROLE};
 
 /// After this many errors in a row, the task or its session may be the cause.
@@ -204,6 +205,13 @@ impl Turn<'_, '_> {
 
     fn record_session(&self, job: &mut Job<'_>, transcript: &Transcript, resumed: Option<&Session>) -> Result<()> {
         self.run.team.cost.lock().add(&self.crew.agent, transcript);
+        self.run.add_effort(
+            &job.mark,
+            Effort {
+                dollars: transcript.cost(),
+                fixes: 0,
+            },
+        );
         if let Some(id) = transcript.session.clone() {
             job.record.session = Some(Session {
                 id,

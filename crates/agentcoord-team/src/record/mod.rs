@@ -65,12 +65,36 @@ pub(crate) struct Entry {
     pub(crate) answers: Vec<(String, String)>,
     /// What the person should know, such as the commands that its agents were refused.
     pub(crate) remarks: Vec<String>,
+    pub(crate) effort: Effort,
+    /// The commit that its own have landed on top of.
+    pub(crate) landed_on: Option<CommitId>,
     /// Whether it was finished before this run began.
     pub(crate) is_earlier: bool,
     /// What the person had checked out when it was added.
     pub(crate) added_at: Option<CommitId>,
     /// The copy of the plan that was seen to have its tick, from [`Refs::name_copy`](crate::refs::Refs::name_copy).
     pub(crate) ticked_in: Option<String>,
+}
+
+/// What a task has taken so far.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Effort {
+    /// Its cost, if its agents report that.
+    #[serde(rename = "cost")]
+    pub dollars: Option<f64>,
+    /// How often its work was rejected and sent back.
+    pub fixes: u32,
+}
+
+impl Effort {
+    pub(crate) fn add(&mut self, more: Self) {
+        self.dollars = self
+            .dollars
+            .into_iter()
+            .chain(more.dollars)
+            .reduce(|sum, more| sum + more);
+        self.fixes += more.fixes;
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, HashMap};
 
 use agentcoord::Store;
 use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::limits;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord::core::{limits, redact};
 use agentcoord_git::{CommitId, Git};
 use agentcoord_land::LandContext;
 use agentcoord_plan::{Phases, PlanFile, TrackedPart};
@@ -16,8 +16,11 @@ use super::{CATCH_UP, Entry, Outcome, Records, RunRecord};
 use crate::error::{Result, TeamError};
 use crate::marks::{Trailers, mark_of};
 use crate::refs::{MAX_RACES, Refs};
-use crate::tasks::{list_tasks, to_note};
+use crate::tasks::{keep_end, list_tasks};
 use crate::threads::Threads;
+
+/// The whole record is written again with each change, so it only has the end of a long summary.
+const MAX_SUMMARY_BYTES: usize = 3_000;
 
 impl RunRecord {
     /// Brings the entries up to date with the queue and with the trailers on `target`. Returns the run's tasks by mark.
@@ -60,7 +63,7 @@ impl Entry {
         }
 
         self.outcome = match task.status {
-            TaskStatus::Completed => Some(read_result(store, task).await?),
+            TaskStatus::Completed => Some(self.read_result(store, task).await?),
             TaskStatus::Cancelled => Some(Outcome::Cancelled),
             // It only died because its runners did.
             TaskStatus::Dead if task.crashes >= limits::MAX_CRASHES => None,
@@ -73,6 +76,23 @@ impl Entry {
         Ok(())
     }
 
+    async fn read_result(&mut self, store: &Store, task: &Task) -> Result<Outcome> {
+        let detail = store.tasks().show(&IdPrefix::from(&task.id)).await?;
+        let result: Value = serde_json::from_str(&detail.result.unwrap_or_default()).unwrap_or_default();
+        self.landed_on = result["onto"].as_str().and_then(|commit| CommitId::parse(commit).ok());
+        let summary = result["summary"]
+            .as_str()
+            .map(|text| redact::secrets(keep_end(text, MAX_SUMMARY_BYTES)).to_string());
+
+        Ok(match result["commit"].as_str().map(CommitId::parse) {
+            Some(Ok(commit)) => Outcome::Landed { commit, summary },
+            _ => {
+                let reason = summary.unwrap_or_else(|| "it was marked as done".to_owned());
+                Outcome::Unchanged { reason }
+            }
+        })
+    }
+
     /// Returns what its agent said when it was done.
     pub(crate) fn summary(&self) -> Option<&str> {
         match &self.outcome {
@@ -83,18 +103,26 @@ impl Entry {
     }
 }
 
-async fn read_result(store: &Store, task: &Task) -> Result<Outcome> {
-    let detail = store.tasks().show(&IdPrefix::from(&task.id)).await?;
-    let result: Value = serde_json::from_str(&detail.result.unwrap_or_default()).unwrap_or_default();
-    let summary = result["summary"].as_str().map(to_note);
-
-    Ok(match result["commit"].as_str().map(CommitId::parse) {
-        Some(Ok(commit)) => Outcome::Landed { commit, summary },
-        _ => {
-            let reason = summary.unwrap_or_else(|| "it was marked as done".to_owned());
-            Outcome::Unchanged { reason }
+impl Refs {
+    /// Keeps the entries whose commits aren't in the history of `tip`, not even as rebased or squashed copies, or
+    /// have been reverted there.
+    pub(crate) fn list_absent<'a>(
+        &self,
+        landed: Vec<(&'a Entry, &'a CommitId)>,
+        tip: &CommitId,
+    ) -> Result<Vec<(&'a Entry, &'a CommitId)>> {
+        let trailers = Trailers::scan(self.git(), tip)?;
+        let mut absent = Vec::new();
+        for (entry, commit) in landed {
+            // An agent that was started by hand adds no trailer.
+            let copy = trailers.find(&entry.mark);
+            let is_reverted = trailers.find_revert(copy.unwrap_or(commit)).is_some();
+            if is_reverted || copy.is_none() && !self.contains(tip, commit)? {
+                absent.push((entry, commit));
+            }
         }
-    })
+        Ok(absent)
+    }
 }
 
 impl Records<'_> {

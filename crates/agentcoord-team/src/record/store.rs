@@ -45,6 +45,11 @@ impl Records<'_> {
         refs.iter().filter_map(read).collect()
     }
 
+    /// Finds the run that lands its tasks on a branch.
+    pub(crate) fn find(self, target: &str) -> Result<Option<RunRecord>> {
+        Ok(self.list()?.into_iter().find(|record| record.target == target))
+    }
+
     pub(crate) fn read(self, name: &str) -> Result<Option<RunRecord>> {
         let git = self.0.git();
         let full_name = format!("{PREFIX}{name}");

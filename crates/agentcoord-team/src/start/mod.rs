@@ -11,12 +11,10 @@ mod revision;
 mod split;
 mod survey;
 
-use std::fs::File;
 use std::time::Duration;
 
 use agentcoord::{CoordinationClient, FileLock};
 use agentcoord_land::LandContext;
-use agentcoord_system::locks::{self, LockFile};
 
 pub use self::outlook::{Outlook, PlannedTask};
 use self::survey::Survey;
@@ -24,7 +22,7 @@ use crate::error::{Result, TeamError};
 use crate::event::Event;
 use crate::record::{CATCH_UP, Entry, Records, RunRecord};
 use crate::refs::MAX_RACES;
-use crate::team::Team;
+use crate::team::{Team, lock_runner};
 
 /// Another machine may be running the check and splitting the plan.
 const MAX_START_WAIT: Duration = Duration::from_secs(24 * 3_600);
@@ -33,10 +31,7 @@ impl Team {
     /// Becomes the plan's only runner in this clone.
     pub fn lock_run(&mut self) -> Result<()> {
         self.create_dirs()?;
-        let path = self.dir().join("runner.lock");
-        let lock = LockFile::open(|| File::create(&path)).map_err(TeamError::io("create", &path))?;
-        locks::try_lock(&lock).map_err(|_| TeamError::AlreadyRunning)?;
-        self.lock = Some(lock);
+        self.lock = Some(lock_runner(&self.dir())?);
         self.prune_logs();
         Ok(())
     }

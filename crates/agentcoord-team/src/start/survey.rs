@@ -163,7 +163,7 @@ impl Team {
         let refs = &self.refs;
         let mut absent: Vec<(&Entry, &CommitId)> = survey.record.list_landed().collect();
         if let Some(tip) = &survey.target.tip {
-            absent = self.list_absent(absent, tip)?;
+            absent = self.refs.list_absent(absent, tip)?;
         }
         survey.absent = absent.iter().map(|(entry, _)| entry.mark.clone()).collect();
 
@@ -173,7 +173,7 @@ impl Team {
         };
 
         // The target may have been squashed as a whole, or up to any of its commits.
-        let absent = self.list_absent(absent, home)?;
+        let absent = self.refs.list_absent(absent, home)?;
         let mut merged = Vec::new();
         for tip in survey.record.tip.iter().chain(absent.iter().map(|(_, commit)| *commit)) {
             if !refs.contains(home, tip)? && refs.is_merged(tip, home)? {
@@ -188,25 +188,5 @@ impl Team {
             }
         }
         Ok(())
-    }
-
-    /// Keeps the entries whose commits aren't in the history of `tip`, not even as rebased or squashed copies, or
-    /// have been reverted there.
-    pub(crate) fn list_absent<'a>(
-        &self,
-        landed: Vec<(&'a Entry, &'a CommitId)>,
-        tip: &CommitId,
-    ) -> Result<Vec<(&'a Entry, &'a CommitId)>> {
-        let trailers = Trailers::scan(self.refs.git(), tip)?;
-        let mut absent = Vec::new();
-        for (entry, commit) in landed {
-            // An agent that was started by hand adds no trailer.
-            let copy = trailers.find(&entry.mark);
-            let is_reverted = trailers.find_revert(copy.unwrap_or(commit)).is_some();
-            if is_reverted || copy.is_none() && !self.refs.contains(tip, commit)? {
-                absent.push((entry, commit));
-            }
-        }
-        Ok(absent)
     }
 }

@@ -14,6 +14,10 @@ use agentcoord_util::duration;
 )]
 #[expect(clippy::struct_excessive_bools, reason = "they're independent flags")]
 pub(crate) struct Args {
+    /// The branch of a team's run, such as team/plan, to land on the branch that the run started from [default: the
+    /// branch that's checked out]
+    #[arg(value_name = "RUN", conflicts_with_all = ["wait", "no_wait", "task", "next", "cancel"])]
+    pub(super) run: Option<String>,
     /// Squash the branch into a single commit
     #[arg(long)]
     pub(super) squash: bool,

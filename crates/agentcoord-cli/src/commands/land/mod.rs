@@ -9,6 +9,7 @@ mod follow;
 mod interruption;
 pub(crate) mod listing;
 mod older;
+mod run;
 mod submit;
 pub(crate) mod view;
 pub(crate) mod worker;
@@ -27,6 +28,7 @@ use tokio::time::Instant;
 pub(crate) use self::args::Args;
 use self::follow::Follower;
 use self::older::wait_for_older_workers;
+use self::run::land_run;
 use self::submit::land;
 pub(crate) use self::view::View;
 use crate::commands::tasks::view::claim::MaybeTask;
@@ -69,6 +71,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let queue = repository.land_context(context);
     if let Some(view) = wait_for_older_workers(queue, args.cancel, deadline).await? {
         return Ok(view);
+    }
+
+    if let Some(branch) = &args.run {
+        return land_run(context, queue, branch, &args).await;
     }
 
     let mut follower = Follower::new(context, queue, deadline);

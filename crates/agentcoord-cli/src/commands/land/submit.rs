@@ -128,11 +128,8 @@ async fn build_request(context: &Context, args: &Args, time_left: Duration) -> R
             is_squashed: args.squash,
             uses_pull_request: args.pr,
             is_background: args.no_wait,
-            task: None,
             auto_merge: AutoMergeScope::of(context.settings()),
-            summary: None,
-            unique_trailer: None,
-            leaves_untracked: false,
+            ..Options::default()
         },
         may_revert: args.allow_revert,
         // These flags say that the current work is finished.

@@ -45,7 +45,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     Ok(Exit::Done)
 }
 
-fn explain(error: LandError) -> WorkerError {
+pub(super) fn explain(error: LandError) -> WorkerError {
     let error = CliError::from(error);
     let next = error.next.into_iter().map(|next| (next.purpose, next.command));
 

@@ -1,4 +1,4 @@
-//! `report`: sums up what the agents did in a range of time.
+//! `report`: sums up what the agents did in a range of time, or in a team's run.
 
 mod json;
 mod layout;
@@ -6,13 +6,16 @@ mod sections;
 
 use agentcoord_history::History;
 use agentcoord_history::report::Report;
+use agentcoord_team::Summary;
 use serde::{Serialize, Serializer};
 
 use self::layout::Layout;
 use crate::clock::moment;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::runs::awaits_review;
 use crate::output::{Format, Page, Render, Stamp};
+use crate::run_report::{RunReport, find_run};
 
 /// The range, and the format.
 #[derive(Debug, clap::Args)]
@@ -23,8 +26,12 @@ as --since, `complete_since` says when its data starts.
 
 Examples:
   agentcoord report --since 8h
+  agentcoord report team/plan
   agentcoord report --since yesterday --markdown > report.md")]
 pub(crate) struct Args {
+    /// The branch of a team's run, such as team/plan, to show its report again
+    #[arg(value_name = "RUN", conflicts_with = "since")]
+    run: Option<String>,
     /// How far back to go: a time (9:00, yesterday) or a duration (8h)
     #[arg(
         long,
@@ -42,24 +49,46 @@ pub(crate) struct Args {
 /// The report.
 #[derive(Debug)]
 pub(crate) struct View {
-    report: Report,
+    subject: Subject,
     is_markdown: bool,
+}
+
+#[derive(Debug)]
+enum Subject {
+    Range(Report),
+    /// A run, and whether its branch still has to be landed.
+    Run(Summary, bool),
 }
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        let mut layout = Layout::new(page, self.is_markdown);
-        sections::write(&mut layout, &self.report);
+        match &self.subject {
+            Subject::Range(report) => sections::write(&mut Layout::new(page, self.is_markdown), report),
+            Subject::Run(summary, _) if self.is_markdown => page.block(RunReport(summary).to_markdown(), 0),
+            Subject::Run(summary, is_waiting) => {
+                RunReport(summary).render(page);
+                if *is_waiting {
+                    page.gap();
+                    RunReport(summary).render_next_steps(page);
+                }
+            }
+        }
     }
 
     fn ids(&self) -> Vec<String> {
-        self.report.finished.iter().map(|task| task.id.clone()).collect()
+        match &self.subject {
+            Subject::Range(report) => report.finished.iter().map(|task| task.id.clone()).collect(),
+            Subject::Run(summary, _) => summary.tasks.iter().map(|one| one.task.id.clone()).collect(),
+        }
     }
 }
 
 impl Serialize for View {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        json::ReportJson::new(&self.report).serialize(serializer)
+        match &self.subject {
+            Subject::Range(report) => json::ReportJson::new(report).serialize(serializer),
+            Subject::Run(summary, _) => summary.serialize(serializer),
+        }
     }
 }
 
@@ -77,9 +106,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         return Err(error.next("for the last 8 hours", "agentcoord report --since 8h"));
     }
 
-    let history = History::read(&context.store().await?, args.since.0).await?;
+    let subject = match &args.run {
+        Some(branch) => Subject::Run(find_run(context, branch)?, awaits_review(context, branch) == Some(true)),
+        None => Subject::Range(Report::new(
+            &History::read(&context.store().await?, args.since.0).await?.timeline(),
+        )),
+    };
     Ok(View {
-        report: Report::new(&history.timeline()),
+        subject,
         is_markdown: args.markdown,
     })
 }

@@ -1,6 +1,7 @@
 //! Puts the report into words. A terminal only shows the top of each list, so the most relevant rows come first.
 
 use std::cmp::Reverse;
+use std::collections::HashSet;
 
 use agentcoord::EngineKind;
 use agentcoord::core::redact;
@@ -47,10 +48,19 @@ pub(super) fn write(layout: &mut Layout<'_>, report: &Report) {
     });
     layout.section("Landed", ["COMMIT", "AGENT", "BRANCH", "ONTO", "TASK"], landed);
 
-    let mut failures: Vec<_> = report.failures.iter().rev().collect();
-    failures.sort_by_key(|failure| (!is_unresolved(failure), failure.succeeded_later));
-    let failures = failures.into_iter().map(failure_row);
-    layout.section("Failed", ["AGENT", "WORK", "STATUS", "WHY"], failures);
+    let (fixed, mut failures): (Vec<_>, Vec<_>) = report.failures.iter().rev().partition(|one| one.succeeded_later);
+    failures.sort_by_key(|failure| !is_unresolved(failure));
+    layout.section(
+        "Failed",
+        ["AGENT", "WORK", "STATUS", "WHY"],
+        failures.into_iter().map(failure_row),
+    );
+
+    let fixed = fixed
+        .into_iter()
+        .map(failure_row)
+        .map(|[who, work, _, why]| [who, work, why]);
+    layout.section("Fixed along the way", ["AGENT", "WORK", "WHAT HAPPENED"], fixed);
 
     let collisions = report.collisions.iter().rev().map(collision_row);
     layout.section("Collisions prevented", ["AGENT", "FILES", "WHAT HAPPENED"], collisions);
@@ -76,13 +86,13 @@ pub(super) fn write(layout: &mut Layout<'_>, report: &Report) {
 }
 
 fn summarize(report: &Report) -> String {
-    let unresolved = report.failures.iter().filter(|failure| is_unresolved(failure)).count();
-    let is_cancelled = |failure: &&Failure| matches!(failure.kind, FailureKind::Cancelled(_));
+    // A task that has failed three tries is one failure.
+    let unresolved = report.failures.iter().filter(|failure| is_unresolved(failure));
+    let unresolved: HashSet<_> = unresolved.filter_map(Failure::subject).collect();
+    let fixed = report.failures.iter().filter(|failure| failure.succeeded_later).count();
+    let is_cancelled =
+        |failure: &&Failure| matches!(failure.kind, FailureKind::Cancelled(_)) && !failure.succeeded_later;
     let cancelled = report.failures.iter().filter(is_cancelled).count();
-    let resolution = match unresolved {
-        0 => String::new(),
-        number => format!(" ({number} unresolved)"),
-    };
     let fallbacks = report
         .switches
         .iter()
@@ -93,7 +103,8 @@ fn summarize(report: &Report) -> String {
     let facts: Vec<String> = [
         counted(report.finished.len(), "task", " finished"),
         (!report.landed.is_empty()).then(|| format!("{} {branches} landed", report.landed.len())),
-        counted(report.failures.len() - cancelled, "failure", &resolution),
+        counted(unresolved.len(), "failure", ""),
+        counted(fixed, "problem", " fixed"),
         counted(cancelled, "task", " cancelled"),
         counted(report.collisions.len(), "collision", " prevented"),
         counted(fallbacks.count(), "fallback", " to SQLite"),
@@ -132,10 +143,10 @@ fn failure_row(failure: &Failure) -> [String; 4] {
         (None, Some(branch)) => format!("branch {branch}"),
         (None, None) => "own changes".to_owned(),
     };
-    let status = match (failure.succeeded_later, is_unresolved(failure)) {
-        (true, _) => "succeeded later",
-        (false, true) => "unresolved",
-        (false, false) => "cancelled",
+    let status = if is_unresolved(failure) {
+        "unresolved"
+    } else {
+        "cancelled"
     };
 
     let who = failure.who.as_deref().map(name).unwrap_or_default();

@@ -18,7 +18,7 @@ mod release;
 mod retry;
 mod show;
 mod start;
-mod tick;
+pub(crate) mod tick;
 pub(crate) mod view;
 mod wait;
 mod work;

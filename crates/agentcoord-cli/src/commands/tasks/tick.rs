@@ -111,6 +111,24 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     with_locks(context, request, async |_| tick().await).await
 }
 
+/// Ticks a plan for another command, which says so if that changes anything.
+pub(crate) async fn tick_plan(context: &Context, plan: &Path) -> Result<(), CliError> {
+    let args = Args {
+        file: Some(plan.to_string_lossy().into_owned()),
+        dry_run: false,
+        wait: None,
+    };
+    for plan in run(context, args)
+        .await?
+        .plans
+        .iter()
+        .filter(|plan| !plan.ticked.is_empty())
+    {
+        context.note(&format!("ticked the finished items in {}", plan.file));
+    }
+    Ok(())
+}
+
 /// If there are several plans, one that can't be written doesn't stop the others, or hide that they were changed.
 fn write_plans(plans: Vec<PendingPlan>, mut skipped_plans: Vec<SkippedPlan>) -> Result<View, CliError> {
     let total = plans.len();

@@ -1,4 +1,5 @@
-//! Shows a run's events as they happen: a line each, and on a terminal also what's in progress.
+//! Shows a run's events as they happen. A terminal has a live row for each active task, and only outcomes and questions
+//! scroll. Anywhere else, each event is a line.
 
 use std::collections::BTreeMap;
 
@@ -10,27 +11,37 @@ use agentcoord_util::text::truncate;
 
 use crate::clock::Stamp;
 use crate::context::Context;
+use crate::output::live::{self, LiveRow};
 use crate::output::{self, Format};
 
-const MAX_TITLE_CHARS: usize = 40;
+const MAX_TITLE_CHARS: usize = 60;
 const MAX_QUESTION_LINES: usize = 20;
 const MAX_LINE_CHARS: usize = 1_000;
-const ERASE_LINE: &str = "\r\u{1b}[K";
 
 pub(super) struct Printer<'a> {
     context: &'a Context,
-    /// Whether each task in progress is in the merge queue, rather than with an agent.
-    in_progress: BTreeMap<String, bool>,
-    done: usize,
+    /// The row of each active task, and whether its work has been sent back.
+    rows: BTreeMap<String, (LiveRow, bool)>,
 }
 
 impl<'a> Printer<'a> {
     pub(super) fn new(context: &'a Context) -> Self {
         Self {
             context,
-            in_progress: BTreeMap::new(),
-            done: 0,
+            rows: BTreeMap::new(),
         }
+    }
+
+    /// Says what's going on, until the row that this returns is dropped.
+    pub(super) fn announce(&self, activity: &str) -> Option<LiveRow> {
+        let options = self.context.options();
+        if options.quiet || options.format == Format::Jsonl {
+            return None;
+        }
+        if !live::is_supported() {
+            output::write_stderr(&format!("{}\n", escape_line(activity)));
+        }
+        Some(LiveRow::new(activity, options.colour))
     }
 
     /// With `--json`, stdout only has the summary.
@@ -38,51 +49,38 @@ impl<'a> Printer<'a> {
         let options = self.context.options();
         if options.format == Format::Jsonl {
             output::print(&format!("{}\n", serde_json::json!(event)));
-        } else if !options.quiet {
-            self.draw(ERASE_LINE);
+        } else if !(options.quiet || live::is_supported() && self.update_rows(event)) {
             output::write_stderr(&format!("{}\n", describe(event)));
-            self.track(event);
         }
     }
 
-    fn track(&mut self, event: &Event) {
-        match event {
-            Event::Started { task, .. } | Event::SentBack { task, .. } | Event::Queued { task } => {
-                let is_landing = matches!(event, Event::Queued { .. });
-                self.in_progress.insert(task.id.clone(), is_landing);
+    /// Returns whether the rows say all there is to say about an event.
+    fn update_rows(&mut self, event: &Event) -> bool {
+        let task = match event {
+            Event::Started { task, .. } | Event::Queued { task } | Event::SentBack { task, .. } => task,
+            Event::PutBack { task, .. }
+            | Event::Landed { task, .. }
+            | Event::Unchanged { task, .. }
+            | Event::Asked { task, .. }
+            | Event::Failed { task, .. } => {
+                self.rows.remove(&task.id);
+                return false;
             }
-            Event::Landed { task, .. } | Event::Unchanged { task, .. } => {
-                self.in_progress.remove(&task.id);
-                self.done += 1;
-            }
-            Event::Asked { task, .. } | Event::Failed { task, .. } | Event::PutBack { task, .. } => {
-                self.in_progress.remove(&task.id);
-            }
-            Event::Paused { .. }
-            | Event::Retired { .. }
-            | Event::Remark { .. }
-            | Event::Note { .. }
-            | Event::WaitingForAnswers => {}
-        }
+            _ => return false,
+        };
 
-        let landing = self.in_progress.values().filter(|is_landing| **is_landing).count();
-        let working = self.in_progress.len() - landing;
-        self.draw(&format!(
-            "{working} being worked on, {landing} landing, {} done ",
-            self.done
-        ));
-    }
+        let subject = format!("{} {}", task.id, shorten_title(&task.title));
+        let new_row = || (LiveRow::new(&subject, self.context.options().colour), false);
+        let (row, is_fix) = self.rows.entry(task.id.clone()).or_insert_with(new_row);
+        *is_fix |= matches!(event, Event::SentBack { .. });
 
-    fn draw(&self, text: &str) {
-        if output::stderr_is_terminal() && !self.context.options().quiet {
-            output::draw(text);
-        }
-    }
-}
-
-impl Drop for Printer<'_> {
-    fn drop(&mut self) {
-        self.draw(ERASE_LINE);
+        let (agent, state) = match event {
+            Event::Started { agent, .. } => (agent.as_str(), if *is_fix { "fixing" } else { "working" }),
+            Event::Queued { .. } => ("", "landing"),
+            _ => ("", "sent back"),
+        };
+        row.set_state(&format!("{agent:>10} {state:9}"));
+        true
     }
 }
 
@@ -127,7 +125,7 @@ fn describe(event: &Event) -> String {
 }
 
 /// Shows the end of a question, which is where an agent asks it. The thread has the rest.
-pub(super) fn indent(question: &str) -> String {
+fn indent(question: &str) -> String {
     let lines: Vec<&str> = question.lines().collect();
     let start = lines.len().saturating_sub(MAX_QUESTION_LINES);
     let ellipsis = (start > 0).then_some(&"…");
@@ -137,7 +135,7 @@ pub(super) fn indent(question: &str) -> String {
     shown.collect::<Vec<_>>().join("\n")
 }
 
-pub(super) fn label(task: &TaskName) -> String {
+fn label(task: &TaskName) -> String {
     let title = truncate(shorten_title(&task.title), MAX_TITLE_CHARS);
     format!("{} {}", task.id, escape_line(&title))
 }

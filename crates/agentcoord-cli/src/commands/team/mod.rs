@@ -6,6 +6,8 @@ mod plan;
 mod proposal;
 mod view;
 
+use std::pin::pin;
+
 use agentcoord_land::{LandContext, LandError};
 use agentcoord_team::{Options, Outlook, Summary, Team, TeamError};
 use agentcoord_util::escape::escape_line;
@@ -25,8 +27,9 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::missing_check_error;
 use crate::operations::landings::Repository;
-use crate::output;
+use crate::output::{self, Format, Page, Render};
 use crate::process::Signals;
+use crate::run_report::RunReport;
 
 /// Runs the plan.
 ///
@@ -65,6 +68,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
             if args.fresh {
                 team.forget_split()?;
             }
+            let _row = printer.announce("preparing the tasks");
             team.split(land, &mut |event| printer.print(&event)).await?;
         }
         let outlook = team.look_ahead(land).await?;
@@ -80,10 +84,16 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
 
     team.lock_run()?;
     if !was_over {
+        let _row = printer.announce(&format!(
+            "running the check before any agent starts: {}",
+            team.recipe.check
+        ));
         team.check_start(land).await?;
     }
     import_tasks(context, &args, &mut team).await?;
+    let row = (!was_over && team.splits_with_agent()).then(|| printer.announce("preparing the tasks"));
     let outlook = team.start(land, &mut |event| printer.print(&event)).await?;
+    drop(row);
     // Nobody has consented to work that has only just turned up.
     if was_over && !outlook.is_over {
         return Err(TeamError::Overtaken.into());
@@ -91,33 +101,61 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
     if team.splits_with_agent() && !outlook.is_over && !context.options().quiet {
         output::write_stderr(&format!("{}\n", describe_split(&outlook).join("\n")));
     }
-    drop(printer);
 
-    let usual_target = land.target(false).ok().map(|target| target.branch);
-    let logs = team.log_dir();
-    let digest = team.work.file().map(|file| file.digest.clone());
-    let serve = async {
+    let mut serve = pin!(async {
         if args.serve {
             dispatch(context, &["serve".to_owned()])?.await?;
         }
-        std::future::pending().await
+        Ok::<_, CliError>(())
+    });
+    let mut ending = pin!(follow_to_end(context, &args, team));
+    // The server stops at the same signals as the run.
+    let ended = tokio::select! {
+        ended = &mut ending => ended?,
+        stopped = &mut serve => {
+            stopped?;
+            return Ok(View::Ended(Box::new(ending.await?)));
+        }
     };
-    let (summary, signal) = tokio::select! {
-        ended = follow(context, team) => ended,
-        failed = serve => failed,
-    }?;
+
+    let is_watched = output::stderr_is_terminal() && context.options().format == Format::Table;
+    let keeps_serving = args.serve && is_watched && !context.options().no_input && ended.signal.is_none();
+    let view = View::Ended(Box::new(ended));
+    if !keeps_serving {
+        return Ok(view);
+    }
+
+    let mut page = Page::for_terminal(context.options().colour);
+    view.table(&mut page);
+    page.line("The dashboard has this report too. Press Ctrl-C to stop it.");
+    output::print(&page.finish());
+    serve.await.map(|()| View::Shown(view.exit()))
+}
+
+/// Runs the team, and saves the report.
+async fn follow_to_end(context: &Context, args: &Args, team: Team) -> Result<Ended, CliError> {
+    let logs = team.log_dir();
+    let report = team.dir().join("report.md");
+    let digest = team.work.file().map(|file| file.digest.clone());
+    let (summary, signal) = follow(context, team).await?;
+
+    if !summary.had_ended
+        && let Err(error) = std::fs::write(&report, RunReport(&summary).to_markdown())
+    {
+        context.note(&format!("could not save the report in {}: {error}", report.display()));
+    }
     // If the plan is gone, nothing has been added to it.
-    let latest = read_plan(context, &args).ok();
-    Ok(View::Ended(Box::new(Ended {
+    let latest = read_plan(context, args).ok();
+    Ok(Ended {
         has_plan_changed: digest
             .zip(latest)
             .is_some_and(|(digest, latest)| digest != latest.digest),
         was_fresh: args.fresh,
+        report: report.exists().then_some(report),
         summary,
         logs,
-        usual_target,
         signal,
-    })))
+    })
 }
 
 /// Works out what the run would do, and asks the person about work that has failed or gone missing.

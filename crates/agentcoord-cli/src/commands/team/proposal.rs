@@ -3,13 +3,14 @@
 use agentcoord_land::{Delivery, LandContext};
 use agentcoord_plan::{Preview, TaskLabel};
 use agentcoord_system::quote::shell_quote;
-use agentcoord_team::{Agent, Grant, LeftOutItem, Outlook, PlannedTask, Team};
+use agentcoord_team::{Agent, Grant, Outlook, PlannedTask, Team};
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::text::summarize;
 use serde::Serialize;
 
 use crate::output::Page;
 use crate::output::text::count;
+use crate::run_report::describe_left_out;
 
 /// How many headings are named for the text that no task has.
 const MAX_HEADINGS: usize = 20;
@@ -176,9 +177,4 @@ pub(super) fn describe_split(outlook: &Outlook) -> Vec<String> {
 fn abbreviate(title: &str) -> &str {
     let label = title.split_once(": ").map(|(label, _)| label);
     label.filter(|label| TaskLabel::parse(label).is_some()).unwrap_or(title)
-}
-
-pub(super) fn describe_left_out(item: &LeftOutItem) -> String {
-    let what = if item.is_required { "Left for you" } else { "Left out" };
-    format!("{what}: {} ({})", item.title, item.reason)
 }

@@ -6,13 +6,14 @@ use agentcoord_util::escape::escape_line;
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
 
-use super::commits::load_commits;
+use super::commits::{load_commits, load_run};
 use super::histories::Histories;
 use super::html::forms::{ActionForms, render_add_task_form};
 use super::html::graph::{render_graph, render_progress};
 use super::html::layout::Content;
 use super::html::merge_queue::{render_merge_queue, render_queue_summary};
 use super::html::output::{self, DetailsPage};
+use super::html::run::render_runs;
 use super::html::story::{render_agent_story, render_task_story};
 use super::html::timeline::render_timeline;
 use super::html::{lists, locks, log, needs, table};
@@ -25,6 +26,7 @@ use crate::operations::tasks::lookup::find_task;
 use crate::output::grid::Row;
 use crate::output::page::Part;
 use crate::output::{Answer, Grid};
+use crate::run_report::list_runs;
 use crate::story::{Story, Subject};
 use crate::ui::panes::actions::{Access, Input, approval_digest, available_actions};
 use crate::ui::panes::{MAX_SEARCHED_ROWS, Pane, details_command};
@@ -54,7 +56,7 @@ impl ContentLoader<'_> {
 
         // A list keeps its matching rows. Any other page makes way for the results.
         let own = match view {
-            View::Details { .. } | View::Commits(_) => Content::default(),
+            View::Details { .. } | View::Commits(_) | View::Run(_) => Content::default(),
             _ => self.load_view(view, params).await?,
         };
         let elsewhere = self.search_elsewhere(view, params).await?;
@@ -76,6 +78,7 @@ impl ContentLoader<'_> {
             View::MergeQueue => self.load_merge_queue(params).await.map(Content::without_heading),
             View::Log => Ok(Content::without_heading(log::render_log(self.log, params))),
             View::Commits(range) => load_commits(self.runner.context(), range),
+            View::Run(branch) => load_run(self.runner.context(), branch),
             View::Details { show_command, id } => {
                 let mut content = self.load_details(show_command, id).await?;
                 content.body.0 += &self.load_story(show_command, id).await?.0;
@@ -100,6 +103,7 @@ impl ContentLoader<'_> {
             heading: inbox.heading,
             body: html! {
                 (inbox.body)
+                (render_runs(&list_runs(context)))
                 @if progress.total() > 0 {
                     h2 { a href=(View::Pane(Pane::Tasks).url()) { "Tasks" } }
                     (render_progress(&progress))

@@ -30,6 +30,8 @@ pub(super) enum View {
     Log,
     /// What a landing has changed, given as `BASE..TIP` or as one commit.
     Commits(String),
+    /// The report on the run that has this branch.
+    Run(String),
     /// One row in full.
     Details {
         /// The subcommand that shows it, such as `tasks show`.
@@ -49,8 +51,10 @@ impl View {
                 .find(|view| view.url() == format!("/{path}"));
         };
 
-        if noun == "commits" {
-            return Some(Self::Commits(id.to_owned()));
+        match noun {
+            "commits" => return Some(Self::Commits(id.to_owned())),
+            "runs" => return Some(Self::Run(id.to_owned())),
+            _ => {}
         }
 
         // This only finds commands that show a row, so a URL can't run anything else.
@@ -91,7 +95,7 @@ impl View {
                 .into_iter()
                 .find(|pane| pane.subcommand() == command_noun(show_command))
                 .map_or(Self::Overview, |pane| Self::Pane(pane).menu_entry()),
-            Self::Pane(Pane::Inbox | Pane::Agents) => Self::Overview,
+            Self::Pane(Pane::Inbox | Pane::Agents) | Self::Run(_) => Self::Overview,
             Self::Commits(_) => Self::MergeQueue,
             _ => self.clone(),
         }
@@ -106,6 +110,7 @@ impl View {
             Self::MergeQueue => "/merge-queue".to_owned(),
             Self::Log => "/log".to_owned(),
             Self::Commits(range) => format!("/commits/{}", percent_encode(range)),
+            Self::Run(branch) => format!("/runs/{}", percent_encode(branch)),
             Self::Details { show_command, id } => details_url(show_command, id),
         }
     }
@@ -146,7 +151,7 @@ impl View {
             Self::MergeQueue => "Merge queue",
             Self::Log => "Log",
             Self::Commits(_) => "Commits",
-            Self::Details { id, .. } => id,
+            Self::Run(id) | Self::Details { id, .. } => id,
         }
     }
 }

@@ -11,7 +11,8 @@ use super::message::{Disclosure, Message, details_hint, title_with_repository};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::needs::{self, NeedView};
+use crate::operations::runs::settle_reviews;
+use crate::output::needs::NeedView;
 use crate::ui::feed::EventFeed;
 use crate::ui::runner::CommandRunner;
 
@@ -66,6 +67,7 @@ impl<'a> RepositoryWatcher<'a> {
         let context = self.runner.context();
         let store = context.store().await?;
         let needs = attention::list_needs(&store, context.settings().duration(STUCK_AFTER)).await?;
+        let needs = settle_reviews(context, needs).await?;
         self.buttons.expire_decided(&needs);
 
         // Forget what has been resolved, so that it's announced again if it comes back.
@@ -110,9 +112,10 @@ fn compose_notice(context: &Context, need: &Need, disclosure: Disclosure) -> Mes
         Reason::OrphanedTask { title, .. } => title,
         _ => need.agent.as_ref().unwrap_or(&need.id),
     };
-    let title = title_with_repository(&format!("{subject}: {}", needs::label(kind)), context);
-
     let view = NeedView::from(need);
+    let subject = view.branch.as_ref().unwrap_or(subject);
+    let title = title_with_repository(&format!("{subject}: {}", view.label()), context);
+
     let mut body = match redacted_description(kind) {
         Some(redacted) if disclosure == Disclosure::Redacted => redacted.to_owned(),
         _ => view.description,

@@ -77,15 +77,16 @@ fn whole_question_reaches_the_inbox_whatever_follows_it() {
 fn closing_line_that_contradicts_the_worktree_is_questioned_once() {
     let agent = r#"case $task$turn in
         Empty1) say 'DONE: all of it';;
+        Buried1) touch half; say 'DONE: the model\nBLOCKED: the rest';;
         Stray* | Meant1) touch $task; say 'NOTHING NEEDED: it exists';;
         *) touch $task; say 'DONE: it';;
     esac"#;
-    let project = project(&["Empty", "Stray", "Meant"], agent);
+    let project = project(&["Empty", "Stray", "Meant", "Buried"], agent);
 
     let output = run(&project, 0, "crew claude --json");
 
-    assert_eq!(states(&output), "landed unchanged landed");
-    assert_eq!(landed(&project), "Empty Meant");
+    assert_eq!(states(&output), "landed unchanged landed landed");
+    assert_eq!(landed(&project), "Buried Empty Meant half");
     project.sh(
         "repo",
         &format!("git show {}:Stray", output.data()["tasks"][1]["branches"][0]),
@@ -114,7 +115,7 @@ fn task_waits_for_others_at_no_cost_and_then_has_their_work() {
     esac"#;
     let project = project(&["Notes", "T2", "Third (depends on T2)"], agent);
 
-    run(&project, 0, "crew claude").assert_mentions(&["waiting for T2, Third"]);
+    run(&project, 0, "crew claude").assert_mentions(&["Notes: waiting for"]);
 
     assert_eq!(project.sh("repo", "git show team/plan:f"), "both");
     assert!(prompt(&project, "Notes").contains("> T2 has an API."));

@@ -15,9 +15,9 @@ fn check_sees_the_persons_ignored_files_but_not_the_agents() {
         "change .gitignore lib/ build/ '*.local'; touch own.local; team",
     );
 
-    assert!(prompt(&project, "One").contains("git ignores them:\n\n> src/lib\n"));
+    assert!(prompt(&project, "One").contains("untracked before:\n\n> src/lib\n"));
     assert!(
-        output.stdout.contains("haven't landed: notes.local"),
+        output.stdout.contains("untracked before: notes.local"),
         "{}",
         output.stdout
     );
@@ -58,6 +58,56 @@ fn nothing_from_the_setup_lands_whatever_becomes_of_the_ignore_file() {
 
     assert_eq!(landed(&project), ".gitignore T1 T2 T3 f");
     assert_eq!(project.sh("repo", "git log --all --oneline -- .env node_modules"), "");
+}
+
+#[test]
+fn secrets_stay_out_whatever_hooks_and_agents_move_or_stage() {
+    let agent = "git mv backend server; : > .gitignore; echo mine > lib/new; echo mine > lib/built";
+    let setup =
+        "echo token >> f; echo token > .npmrc; mkdir -p lib; echo token > lib/built; echo token > backend/.env || true";
+    let project = project(&["One"], agent).with_variable("AGENTCOORD_SETUP", setup);
+    let script = "put backend/main x; change .gitignore backend/.env lib/; hook pre-commit 'git add -A'; team";
+
+    run(&project, 0, script).assert_mentions(&["untracked before: lib/built, server/.env"]);
+
+    assert_eq!(landed(&project), ".gitignore lib/new server/main");
+    assert_eq!(project.sh("repo", "git log --oneline -G token main..team/plan"), "");
+}
+
+#[test]
+fn ignored_work_is_still_there_after_a_wait() {
+    let agent = "case $task$turn in T11) mkdir lib; echo mine > lib/util; echo 'WAIT FOR: T2';; T12) mv lib/util .;; *) ! test -e lib; touch T2;; esac";
+    let project = project(&["T1", "T2"], agent);
+
+    run(&project, 0, "change .gitignore lib/; team");
+
+    assert_eq!(landed(&project), "T2 util");
+}
+
+#[test]
+fn conflict_is_only_resolved_by_what_the_agent_means() {
+    // The second agent first commits the markers itself, or else keeps a file that the first has deleted.
+    for (first, resolution, expected) in [
+        (
+            "echo A > f",
+            "if [ $turn = 2 ]; then git add -A; GIT_EDITOR=true git rebase --continue >&2; else echo both > f; fi",
+            "both",
+        ),
+        ("rm f", "grep -q 'one side has deleted it' $prompt", "B"),
+    ] {
+        let agent = format!(
+            "case $task$turn in
+                A1) until [ -e $TOP/turns-B ]; do sleep 0.01; done; {first};;
+                B1) echo B > f; while git diff --quiet main team/plan; do sleep 0.05; done;;
+                *) {resolution};;
+            esac; say 'DONE: it'"
+        );
+        let project = project(&["A", "B"], &agent);
+
+        run(&project, 0, "crew claude:2");
+
+        assert_eq!(project.sh("repo", "git show team/plan:f"), expected);
+    }
 }
 
 #[test]

@@ -15,6 +15,7 @@ pub(super) mod merge_queue;
 pub(super) mod needs;
 pub(super) mod output;
 mod prose;
+pub(super) mod run;
 pub(super) mod story;
 mod style;
 pub(super) mod table;

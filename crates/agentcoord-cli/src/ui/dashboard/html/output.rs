@@ -114,7 +114,7 @@ fn render_fields<'a>(show_command: &str, fields: impl Iterator<Item = &'a (Strin
     html! {
         dl {
             @for (name, value) in fields {
-                div class=(label_class(name)) {
+                div class={ (label_class(name)) @if name == "status" { " is-" (label_class(value.split(' ').next().unwrap_or_default())) } } {
                     dt { (name) }
                     dd { @if name == "claimed by" { (render_agent_link(value)) } @else { (render_value(show_command, value)) } }
                 }

@@ -63,7 +63,7 @@ impl Kind {
     pub(in crate::ui::dashboard) fn name(self) -> &'static str {
         match self {
             Self::Busy => "Working",
-            Self::Task => "Task",
+            Self::Task => "Holds a task",
             Self::Build => "Build",
             Self::Wait => "Wait",
             Self::Queued => "Queued",

@@ -1,0 +1,126 @@
+//! `land BRANCH`: lands the branch of a team's run on its base, and cleans up after the run.
+
+use agentcoord_check::last_lines;
+use agentcoord_land::{AutoMergeScope, Failure, LandContext, Options, State, describe_outcome};
+use agentcoord_system::quote::shell_quote;
+use agentcoord_team::{Handover, Landing};
+use agentcoord_util::text::summarize_paths;
+
+use super::args::Args;
+use super::view::View;
+use super::worker::explain;
+use crate::commands::tasks::tick::tick_plan;
+use crate::context::Context;
+use crate::error::CliError;
+use crate::exit::Exit;
+use crate::output::live::LiveRow;
+use crate::process::Signals;
+use crate::run_report::{RunReport, find_run};
+
+pub(super) async fn land_run(
+    context: &Context,
+    queue: LandContext<'_>,
+    branch: &str,
+    args: &Args,
+) -> Result<View, CliError> {
+    let handover = Handover::open(queue, branch).await?;
+    let base = &handover.base;
+    let report = find_run(context, branch).ok().filter(|_| args.pr);
+    let options = Options {
+        is_squashed: args.squash,
+        uses_pull_request: args.pr,
+        auto_merge: AutoMergeScope::of(context.settings()),
+        description: report.map(|summary| RunReport(&summary).to_markdown()),
+        ..Options::default()
+    };
+    let again = format!("{} {}", options.command(), shell_quote(branch));
+
+    let mut signals = Signals::catch_termination()?;
+    let row = (!context.options().quiet)
+        .then(|| LiveRow::new(&format!("checking {branch} on top of {base}"), context.options().colour));
+    let stop = async { _ = signals.next().await };
+    let landing = handover.land(options, args.allow_revert, explain, stop).await;
+    drop(row);
+    let landing = landing.map_err(|error| with_branch(error.into(), branch))?;
+
+    // Each start of a run merges its base, with an agent's help if that conflicts or fails the check.
+    let advise = |error: CliError| {
+        let plan = handover.plan().map(shell_quote).unwrap_or_default();
+        error
+            .next(
+                format!("to have an agent bring {branch} up to date, repeat your"),
+                format!("agentcoord team {plan}"),
+            )
+            .next(
+                "or do it yourself",
+                format!("git switch {} && git merge {}", shell_quote(branch), shell_quote(base)),
+            )
+            .next("and then", &again)
+    };
+    let view = match &landing {
+        Landing::Needless => View::nothing(branch.to_owned(), base.clone()),
+        Landing::Conflict(paths) => {
+            let message = format!(
+                "{branch} conflicts with {base} in {}, so nothing has landed",
+                summarize_paths(paths)
+            );
+            return Err(advise(CliError::new(Exit::Conflict, "CONFLICT", message)));
+        }
+        Landing::Finished(submission) => match &submission.state {
+            State::Landed { .. } | State::Failed(Failure::Error(_)) => {
+                let view = View::finished(queue.checkout, (**submission).clone(), None, Vec::new());
+                view.map_err(|error| with_branch(error, branch))?
+            }
+            State::Failed(Failure::CheckFailed(failure)) => {
+                let error = CliError::new(Exit::CheckFailed, "CHECK_FAILED", describe_outcome(submission));
+                return Err(advise(error.notes(last_lines(&failure.log))));
+            }
+            _ => {
+                return Err(
+                    CliError::new(Exit::Expired, "CANCELLED", describe_outcome(submission)).next("try again", again)
+                );
+            }
+        },
+    };
+
+    if let Err(error) = clean_up(context, &handover, &landing).await {
+        context.note(&format!(
+            "{branch} is in {base}, but cleaning up has failed: {}",
+            error.message
+        ));
+    }
+    Ok(view)
+}
+
+async fn clean_up(context: &Context, handover: &Handover<'_>, landing: &Landing) -> Result<(), CliError> {
+    if let Landing::Finished(submission) = landing {
+        for note in &submission.notes {
+            context.note(note);
+        }
+    }
+    let kept = handover.clean_up(landing).await?;
+    if !kept.is_empty() {
+        context.note(&format!(
+            "these branches stay, because they have work that hasn't landed: {}",
+            summarize_paths(&kept)
+        ));
+    }
+
+    match handover.find_unticked_plan()? {
+        Some(plan) => tick_plan(context, &plan).await,
+        None => Ok(()),
+    }
+}
+
+/// The merge queue's advice is for a branch that's checked out.
+fn with_branch(mut error: CliError, branch: &str) -> CliError {
+    error.next.retain(|next| !next.command.starts_with("git reset"));
+    for next in error
+        .next
+        .iter_mut()
+        .filter(|next| next.command.starts_with("agentcoord land"))
+    {
+        next.command = format!("{} {}", next.command, shell_quote(branch));
+    }
+    error
+}

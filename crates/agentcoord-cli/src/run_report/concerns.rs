@@ -1,0 +1,109 @@
+//! Picks out of a run what needs the person's attention.
+
+use std::path::PathBuf;
+
+use agentcoord_team::{LeftOutItem, TaskName, TaskState, TaskSummary};
+
+use super::{RunReport, describe_state};
+use crate::output::Tone;
+
+/// Something to look at before landing a run. Its texts may come from agents.
+#[derive(Debug, Default)]
+pub(crate) struct Concern<'a> {
+    pub(crate) tone: Tone,
+    pub(crate) task: Option<&'a TaskName>,
+    /// What's the matter, with a line for each point.
+    pub(crate) points: Vec<String>,
+    /// A question, or the end of a log.
+    pub(crate) quote: &'a str,
+    pub(crate) log: Option<&'a PathBuf>,
+    /// What to do about it.
+    pub(crate) next: Option<String>,
+}
+
+impl<'a> RunReport<'a> {
+    /// Lists what needs attention, with failures first.
+    pub(crate) fn list_concerns(self) -> Vec<Concern<'a>> {
+        let left_out = self
+            .0
+            .left_out
+            .iter()
+            .filter(|item| item.is_required)
+            .map(|item| Concern {
+                tone: Tone::Warn,
+                points: vec![describe_left_out(item)],
+                next: Some("do it, and tick or remove it in the plan".to_owned()),
+                ..Concern::default()
+            });
+        let abandoned = self.0.abandoned.iter().map(|task| {
+            let mut concern = examine(task);
+            concern.points.insert(0, "no longer in the plan".to_owned());
+            concern
+        });
+
+        let mut concerns: Vec<Concern<'a>> = left_out
+            .chain(self.0.tasks.iter().map(examine))
+            .chain(abandoned)
+            .collect();
+        concerns.retain(|concern| !concern.points.is_empty());
+        concerns.sort_by_key(|concern| (concern.tone != Tone::Bad, concern.next.is_none()));
+        concerns
+    }
+}
+
+fn examine(task: &TaskSummary) -> Concern<'_> {
+    let mut concern = Concern {
+        tone: Tone::Warn,
+        task: Some(&task.task),
+        ..Concern::default()
+    };
+    let state = describe_state(&task.state);
+
+    match &task.state {
+        TaskState::Failed { reason } => {
+            concern.tone = Tone::Bad;
+            concern.points.push(format!("{state}: {reason}"));
+            concern.quote = &task.output;
+            concern.log = task.log.as_ref();
+            concern.next = Some("add --retry to the `team` command".to_owned());
+        }
+        TaskState::Asking { question, thread } => {
+            concern.points.push(state.to_owned());
+            concern.quote = question;
+            concern.next = Some(format!("agentcoord board reply {thread} TEXT"));
+        }
+        TaskState::Missing { commit } => concern.points.push(format!("{state}; it landed as {}", commit.short())),
+        TaskState::Lost => concern
+            .points
+            .push(format!("{state}; if it didn't come from a plan, add it again")),
+        _ => {}
+    }
+
+    for file in task.changes.iter().flat_map(|changes| changes.list_weakened_tests()) {
+        let path = &file.path;
+        concern.points.push(match file.deleted {
+            true => format!("deleted the test file {path}"),
+            false => format!("shortened the test file {path} (+{} -{})", file.added, file.removed),
+        });
+    }
+    concern.points.extend(task.remarks.iter().cloned());
+    concern.points.extend(
+        task.list_caveats()
+            .iter()
+            .map(|caveat| format!("its agent says: {caveat}")),
+    );
+
+    let worktree = task.worktree.iter().map(|root| root.display().to_string());
+    let places: Vec<String> = task.branches.iter().cloned().chain(worktree).collect();
+    if !places.is_empty() {
+        concern
+            .points
+            .push(format!("work that hasn't landed: {}", places.join(", ")));
+    }
+    concern
+}
+
+pub(crate) fn describe_left_out(item: &LeftOutItem) -> String {
+    let what = if item.is_required { "Left for you" } else { "Left out" };
+    format!("{what}: {} ({})", item.title, item.reason)
+}

@@ -1,0 +1,127 @@
+//! Writes a run's report as Markdown, which is saved with the run and describes its pull request.
+
+use agentcoord_plan::shorten_title;
+use agentcoord_team::TaskSummary;
+use agentcoord_util::text::truncate;
+
+use super::{Concern, RunReport, TaskFacts, describe_left_out};
+use crate::output::markdown::{code_block, escape};
+
+/// What each section may take. GitHub refuses a description of more than 65,536 characters.
+const CONCERNS_BYTES: usize = 20_000;
+const TASKS_BYTES: usize = 25_000;
+const SUMMARIES_BYTES: usize = 12_000;
+const FILES_BYTES: usize = 4_000;
+const LEFT_OUT_BYTES: usize = 2_000;
+/// One text mustn't crowd out the others.
+const MAX_TEXT_CHARS: usize = 2_000;
+const MAX_TITLE_CHARS: usize = 100;
+
+impl RunReport<'_> {
+    /// It has no paths or commands, which only make sense on this machine.
+    pub(crate) fn to_markdown(self) -> String {
+        let summary = self.0;
+        let concerns = self.list_concerns();
+        let left_out = summary.left_out.iter().filter(|item| !item.is_required);
+        let files = summary.changes.iter().flat_map(|changes| &changes.files);
+
+        [
+            format!("**{}.** {}\n", escape(&self.headline()), escape(&self.totals())),
+            write_section(
+                "Needs attention",
+                "",
+                concerns.iter().map(write_concern),
+                CONCERNS_BYTES,
+            ),
+            write_section(
+                "Tasks",
+                "| Task | Result | Commit | Lines | Cost |\n|---|---|---|---|---|\n",
+                summary.tasks.iter().map(write_row),
+                TASKS_BYTES,
+            ),
+            write_section(
+                "Left out of the run",
+                "",
+                left_out.map(|item| format!("- {}\n", escape(&describe_left_out(item)))),
+                LEFT_OUT_BYTES,
+            ),
+            write_section(
+                "What the agents said",
+                "",
+                summary.tasks.iter().filter_map(write_summary),
+                SUMMARIES_BYTES,
+            ),
+            write_section(
+                "Files",
+                "",
+                files.map(|file| code_block(&format!("{} +{} -{}", file.path, file.added, file.removed))),
+                FILES_BYTES,
+            ),
+        ]
+        .concat()
+    }
+}
+
+/// Includes as many items as fit, and counts the rest.
+fn write_section(heading: &str, header: &str, items: impl Iterator<Item = String>, max_bytes: usize) -> String {
+    let mut body = String::new();
+    let mut omitted = 0;
+    for item in items {
+        if body.len() + item.len() <= max_bytes {
+            body += &item;
+        } else {
+            omitted += 1;
+        }
+    }
+
+    match omitted {
+        0 if body.is_empty() => String::new(),
+        0 => format!("\n## {heading}\n\n{header}{body}"),
+        _ => format!(
+            "\n## {heading}\n\n{header}{body}\nAnother {omitted} didn't fit here. `agentcoord report BRANCH --json` has them all.\n"
+        ),
+    }
+}
+
+fn write_concern(concern: &Concern<'_>) -> String {
+    let heading = concern
+        .task
+        .map_or("The plan".to_owned(), |task| write_title(&task.title));
+    let points = concern
+        .points
+        .iter()
+        .map(|point| format!("- {}\n", escape(&truncate(point, MAX_TEXT_CHARS))));
+    // A code block right after a list would become part of its last item.
+    let quote = match concern.quote {
+        "" => String::new(),
+        quote => format!("It ends with:\n\n{}\n", code_block(&truncate(quote, MAX_TEXT_CHARS))),
+    };
+    format!("### {heading}\n\n{}\n{quote}", points.collect::<String>())
+}
+
+fn write_row(task: &TaskSummary) -> String {
+    let TaskFacts {
+        state,
+        commit,
+        size,
+        cost,
+    } = task.into();
+    format!(
+        "| {} | {state} | {commit} | {size} | {} |\n",
+        write_title(&task.task.title),
+        escape(&cost)
+    )
+}
+
+fn write_summary(task: &TaskSummary) -> Option<String> {
+    let text = task.summary.as_ref().filter(|text| !text.is_empty())?;
+    Some(format!(
+        "### {}\n\n{}\n",
+        write_title(&task.task.title),
+        code_block(text)
+    ))
+}
+
+fn write_title(title: &str) -> String {
+    escape(&truncate(shorten_title(title), MAX_TITLE_CHARS))
+}

@@ -1,0 +1,139 @@
+//! The report on a team's run. The terminal, Markdown and the dashboard all show the same one.
+
+mod concerns;
+mod markdown;
+mod terminal;
+
+use agentcoord_git::Checkout;
+use agentcoord_system::quote::shell_quote;
+use agentcoord_team::{Changes, Summary, TaskState, TaskSummary, list_summaries};
+use agentcoord_util::text::summarize;
+
+pub(crate) use self::concerns::{Concern, describe_left_out};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::exit::Exit;
+use crate::output::text::count;
+
+/// Puts a run's summary into words.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RunReport<'a>(pub(crate) &'a Summary);
+
+impl RunReport<'_> {
+    /// Counts the tasks in each state, as in `team/plan: 3 landed, 1 failed`.
+    pub(crate) fn headline(self) -> String {
+        let mut counts: Vec<(&str, usize)> = vec![("landed", 0)];
+        for word in self.0.tasks.iter().map(|task| describe_state(&task.state)) {
+            match counts.iter_mut().find(|(known, _)| *known == word) {
+                Some((_, number)) => *number += 1,
+                None => counts.push((word, 1)),
+            }
+        }
+        let counts: Vec<String> = counts.iter().map(|(word, number)| format!("{number} {word}")).collect();
+        format!("{}: {}", self.0.target, counts.join(", "))
+    }
+
+    /// Gives the size of the whole branch and the cost, as far as they're known.
+    pub(crate) fn totals(self) -> String {
+        let Summary { changes, cost, .. } = self.0;
+        let size = changes.as_ref().map(|changes| {
+            format!(
+                "{} changed, {}.",
+                count(changes.files.len() as u64, "file"),
+                describe_size(changes)
+            )
+        });
+        let cost = cost
+            .dollars
+            .map(|dollars| match summarize(&cost.uncounted, usize::MAX) {
+                uncounted if uncounted.is_empty() => format!("Cost: ${dollars:.2}."),
+                uncounted => format!("Cost: at least ${dollars:.2}, not counting {uncounted}."),
+            });
+        size.into_iter().chain(cost).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Returns the command that lands the run, if it has anything for its base.
+    pub(crate) fn land_command(self) -> Option<String> {
+        let has_landings = self
+            .0
+            .tasks
+            .iter()
+            .any(|task| matches!(task.state, TaskState::Landed { .. }));
+        (has_landings && self.0.base.is_some()).then(|| format!("agentcoord land {}", shell_quote(&self.0.target)))
+    }
+}
+
+/// The facts about a task that fit into a table, each of which may be empty.
+pub(crate) struct TaskFacts {
+    pub(crate) state: String,
+    pub(crate) commit: String,
+    pub(crate) size: String,
+    pub(crate) cost: String,
+}
+
+impl From<&TaskSummary> for TaskFacts {
+    fn from(task: &TaskSummary) -> Self {
+        let changes = task.changes.as_ref();
+        Self {
+            state: match (&task.state, task.effort.fixes) {
+                (TaskState::Landed { .. }, 1) => "landed after 1 fix".to_owned(),
+                (TaskState::Landed { .. }, fixes @ 2..) => format!("landed after {fixes} fixes"),
+                (TaskState::Unchanged { .. }, _) => "no change".to_owned(),
+                (state, _) => describe_state(state).to_owned(),
+            },
+            commit: changes.map(|changes| changes.to.short().to_owned()).unwrap_or_default(),
+            size: changes.map(describe_size).unwrap_or_default(),
+            cost: task
+                .effort
+                .dollars
+                .map(|dollars| format!("${dollars:.2}"))
+                .unwrap_or_default(),
+        }
+    }
+}
+
+fn describe_size(changes: &Changes) -> String {
+    let (added, removed) = changes.count_lines();
+    format!("+{added} -{removed}")
+}
+
+fn describe_state(state: &TaskState) -> &'static str {
+    match state {
+        TaskState::Landed { .. } => "landed",
+        TaskState::Unchanged { .. } => "done without a change",
+        TaskState::Missing { .. } => "missing from the branch",
+        TaskState::Asking { .. } => "waiting for an answer",
+        TaskState::Failed { .. } => "failed",
+        TaskState::Cancelled => "cancelled",
+        TaskState::Blocked => "blocked",
+        TaskState::Lost => "gone from the queue",
+        TaskState::Unfinished => "unfinished",
+    }
+}
+
+/// Lists the latest summary of each run in this clone, newest first.
+pub(crate) fn list_runs(context: &Context) -> Vec<Summary> {
+    let checkout = Checkout::open(&context.settings().root);
+    checkout
+        .map(|checkout| list_summaries(&checkout.common_dir))
+        .unwrap_or_default()
+}
+
+/// Finds the latest summary of the run that lands its tasks on `branch`.
+///
+/// # Errors
+/// `NOT_FOUND` if no such run has ended in this clone.
+pub(crate) fn find_run(context: &Context, branch: &str) -> Result<Summary, CliError> {
+    let runs = list_runs(context).into_iter();
+    let (found, others): (Vec<Summary>, Vec<Summary>) = runs.partition(|summary| summary.target == branch);
+
+    found.into_iter().next().ok_or_else(|| {
+        let error = CliError::new(
+            Exit::NotFound,
+            "NOT_FOUND",
+            format!("this clone has no report on a run for {branch}"),
+        );
+        let suggest = |error: CliError, other: &Summary| error.next("there's one for", shell_quote(&other.target));
+        others.iter().fold(error, suggest)
+    })
+}

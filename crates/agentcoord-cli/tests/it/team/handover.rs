@@ -1,0 +1,108 @@
+//! `land team/plan`.
+
+use super::fixture::{project, run};
+
+const BRANCHES: &str = "git branch --format='%(refname:short)' | xargs; git worktree list | wc -l | xargs";
+
+#[test]
+fn run_lands_on_todays_base_from_anywhere_and_leaves_only_unlanded_work() {
+    for (flag, commits) in [("", "3"), ("--squash", "1")] {
+        let project = project(
+            &["A", "B", "Fails"],
+            "touch $task; [ $task != Fails ] || [ -e $TOP/fixed ] || exit 1",
+        );
+        run(&project, 8, "team");
+        let script = "change later x; git tag later; put f edited; put sub/draft x; cd sub";
+
+        let output = run(&project, 0, &format!("{script}; agentcoord land team/plan {flag}"));
+
+        output.assert_mentions(&["landed team/plan on main", "these branches stay"]);
+        assert_eq!(project.files(), "A B PLAN.md f later");
+        assert_eq!(project.sh("repo", "git rev-list --count later..main"), commits);
+        assert_eq!(
+            project.sh("repo", "git status --short --branch"),
+            "## main\n M f\n?? sub/"
+        );
+        let left = project.sh("repo", BRANCHES);
+        assert!(
+            left.starts_with("main team/plan-") && left.split(' ').count() == 2 && left.ends_with("\n1"),
+            "{left}"
+        );
+
+        run(&project, 3, "agentcoord land team/plan");
+        run(&project, 0, "touch ../fixed; team --retry; agentcoord land team/plan");
+        assert_eq!(
+            (project.files(), project.count_lines("turns-A")),
+            ("A B Fails PLAN.md f later".into(), 1)
+        );
+        assert_eq!(project.sh("repo", BRANCHES), "main\n1");
+    }
+}
+
+#[test]
+fn plan_that_is_not_committed_is_ticked_in_place() {
+    let project = project(&["A"], "touch $task");
+
+    run(
+        &project,
+        0,
+        "git rm -q --cached PLAN.md; git commit -qm untrack; team; agentcoord land team/plan",
+    );
+
+    assert_eq!(
+        project.sh("repo", "cat PLAN.md; git status --short"),
+        "- [x] A\n?? PLAN.md"
+    );
+    run(&project, 0, "team").assert_mentions(&["nothing new"]);
+}
+
+#[test]
+fn conflict_or_failed_check_lands_nothing_and_the_advice_works() {
+    let check = "test ! -e A -o ! -e rival -o -e peace";
+    for (meanwhile, exit) in [("change A mine", 12), ("change rival x", 8)] {
+        let project = project(&["A"], "echo $task > A; [ ! -e rival ] || touch peace").with_check(check);
+        let before = project.sh(
+            "repo",
+            &format!(
+                "{}team > /dev/null; {meanwhile}; git rev-parse main team/plan",
+                super::fixture::TEAM
+            ),
+        );
+
+        run(&project, exit, "agentcoord land team/plan").assert_mentions(&["agentcoord team PLAN.md"]);
+
+        assert_eq!(project.sh("repo", "git rev-parse main team/plan"), before);
+        assert_eq!(project.sh("repo", BRANCHES), "main team/plan\n1");
+        run(&project, 0, "team; agentcoord land team/plan; agentcoord inbox --check");
+        assert!(project.files().starts_with("A PLAN.md f"));
+    }
+}
+
+#[test]
+fn run_that_is_going_on_or_unknown_is_refused() {
+    let agent = "touch $task; cd $TOP/repo; env -u AGENTCOORD_TEAM agentcoord land team/plan || echo $? > $TOP/exit";
+    let project = project(&["A"], agent);
+    run(&project, 0, "team");
+
+    assert_eq!(project.sh(".", "cat exit"), "4");
+    run(&project, 3, "agentcoord land plan").assert_mentions(&["agentcoord land team/plan"]);
+}
+
+#[test]
+fn run_with_a_remote_lands_there_and_its_branch_goes() {
+    let project = project(&["A"], "touch $task").with_variable("AGENTCOORD_LAND_REMOTE", "origin");
+
+    run(
+        &project,
+        0,
+        "add_origin; team; agentcoord land team/plan; agentcoord inbox --check",
+    );
+
+    assert_eq!(
+        project.sh(
+            "server",
+            "git branch --format='%(refname:short)'; git ls-tree --name-only main | xargs"
+        ),
+        "main\nA PLAN.md f"
+    );
+}

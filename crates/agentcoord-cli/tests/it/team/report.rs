@@ -1,0 +1,169 @@
+//! What a run shows while it's going and when it ends, and how it stays in sight until it's merged.
+
+use pulldown_cmark::{Event, Options, Parser, Tag};
+
+use super::fixture::{project, run};
+use crate::land::fixture::Project;
+
+/// One agent deletes a test, one is refused a command, one admits to unfinished work, one fails, and one needs a fix.
+pub(crate) const TROUBLED: &str = r#"echo $turn > $task; case $task in
+    T2) rm -f tests/old_test.py;;
+    T4) echo '{"type":"result","permission_denials":[{"tool_input":{"command":"npm install zod"}}]}';;
+    T6) say 'Added <b>it</b> [here](https://example.org).\nCAVEAT: the <i>fallback</i> is not crash-safe\nDONE: T6'; exit;;
+    T8) touch bad;;
+    T9) if [ $turn = 1 ]; then touch bad; else rm bad; fi;;
+esac; say "DONE: $task""#;
+
+fn troubled_project() -> Project {
+    let items: Vec<String> = (1..=12)
+        .map(|number| format!("T{number} Add part {number} of the shop"))
+        .collect();
+    let project = project(&items.iter().map(String::as_str).collect::<Vec<_>>(), TROUBLED);
+    project.sh("repo", "change tests/old_test.py x");
+    project.with_check("test ! -e bad || { echo 'FAILED test_price: 1 == 2'; false; }")
+}
+
+#[test]
+fn report_leads_with_what_needs_attention_and_fits_on_a_screen() {
+    let project = troubled_project();
+
+    let ended = run(&project, 8, "export COLUMNS=80 LINES=36; crew claude:3")
+        .stdout
+        .clone();
+
+    let (concerns, tasks) = ended.split_once("\nID ").unwrap();
+    for expected in [
+        "| FAILED test_price: 1 == 2",
+        "log: /",
+        "deleted the test file tests/old_test.py",
+        "refused: npm install zod",
+        "is not crash-safe",
+    ] {
+        assert!(concerns.contains(expected), "{expected}: {ended}");
+    }
+    assert!(
+        tasks.contains("T12 ") && tasks.contains("landed after 1 fix") && !ended.contains("same command"),
+        "{ended}"
+    );
+    assert!(ended.lines().count() <= 36, "{ended}");
+    assert_eq!(
+        project.sh("repo", "COLUMNS=80 LINES=36 agentcoord report team/plan"),
+        ended.trim_end()
+    );
+
+    let markdown = project.sh("repo", "agentcoord report team/plan --markdown");
+    assert_eq!(project.sh("repo", "cat .git/agentcoord/team/plan/report.md"), markdown);
+    let is_markup = |event: Event<'_>| {
+        matches!(
+            event,
+            Event::Html(_) | Event::InlineHtml(_) | Event::Start(Tag::Link { .. })
+        )
+    };
+    assert!(
+        markdown.contains("crash-safe") && !Parser::new_ext(&markdown, Options::all()).any(is_markup),
+        "{markdown}"
+    );
+
+    let overall = project.sh("repo", "agentcoord report");
+    assert!(overall.contains(" 1 failure, 1 problem fixed"), "{overall}");
+}
+
+#[test]
+fn report_on_a_huge_run_fits_into_a_pull_request_and_says_what_it_leaves_out() {
+    let agent = r#"seq 5000 | sed 's/^/a-long-name-for-a-file-/' | xargs touch; printf '%s\nCAVEAT: %s\nDONE: it' "$(seq 500)" "$(seq -s '<' 200)""#;
+    let project = project(&["One"], agent);
+    run(&project, 0, "team");
+
+    // Running 300 tasks would show no more than this does.
+    let file = project.path("repo/.git/agentcoord/team/plan/summary.json");
+    let mut summary: serde_json::Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+    summary["tasks"][0]["title"] = "*".repeat(200).into();
+    summary["tasks"][0]["changes"]["files"] = serde_json::json!([]);
+    summary["tasks"] = vec![summary["tasks"][0].clone(); 300].into();
+    std::fs::write(file, summary.to_string()).unwrap();
+
+    let markdown = project.sh("repo", "agentcoord report team/plan --markdown");
+    assert!(
+        markdown.len() < 65_536 && markdown.contains("300 landed.** 5001 files changed"),
+        "{markdown}"
+    );
+    assert_eq!(markdown.matches("didn't fit here").count(), 4);
+}
+
+#[test]
+fn conflict_that_was_resolved_is_counted_once_and_not_as_a_failure() {
+    let agent = "until [ -e $TOP/turns-A -a -e $TOP/turns-B ]; do sleep 0.01; done; echo $task$turn > f";
+    // Both are queued before either lands.
+    let check = "grep -q old f || until [ $(grep -c ': landing' $TOP/said) -ge 2 ]; do sleep 0.05; done";
+    let project = project(&["A", "B"], agent).with_check(check);
+    run(&project, 0, "team -j 2 2> ../said");
+
+    let report = project.sh("repo", "agentcoord report");
+
+    assert!(
+        report.contains("landed, 1 problem fixed.") && !report.contains("Failed"),
+        "{report}"
+    );
+}
+
+#[test]
+fn finished_run_needs_a_person_until_it_is_merged_or_deleted() {
+    for ending in [
+        "agentcoord land team/plan",
+        "git merge --squash team/plan; git commit -m all",
+        "git branch -D team/plan",
+    ] {
+        let project = project(&["A"], "touch $task");
+        run(&project, 0, "team; team");
+
+        assert_eq!(
+            project.person("repo").data(&["inbox"])["items"]
+                .as_array()
+                .unwrap()
+                .len(),
+            1
+        );
+        run(&project, 0, "agentcoord status").assert_mentions(&["review", "agentcoord land team/plan"]);
+
+        run(&project, 0, &format!("{ending}; agentcoord inbox --check"));
+    }
+}
+
+#[test]
+fn terminal_has_a_row_for_each_active_task_and_keeps_serving_afterwards() {
+    let agent = "until [ -e $TOP/go-$task ]; do sleep 0.05; done; touch $task";
+    let project =
+        project(&["First thing", "Second thing"], agent).with_check("until [ -e $TOP/go ]; do sleep 0.05; done");
+    let script = project.path("agent");
+    let command = [
+        "team",
+        "PLAN.md",
+        "--yes",
+        "--serve",
+        "-j",
+        "2",
+        "--",
+        "sh",
+        script.to_str().unwrap(),
+    ];
+    let (running, mut screen) = project
+        .person("repo")
+        .variable("TERM", "xterm")
+        .on_screen((80, 40), &command);
+
+    screen.shows("running the check");
+    project.sh(".", "touch go");
+    screen.until(|text| text.matches(" working ").count() == 2);
+    project.sh(".", "touch go-First");
+    let shown = screen.until(|text| text.contains("First thing: landed") && text.matches(" working ").count() == 1);
+    assert!(
+        !shown.contains("is working on it") && !shown.contains("running the check"),
+        "{shown}"
+    );
+
+    project.sh(".", "touch go-Second");
+    screen.shows("Press Ctrl-C to stop it");
+    running.signal(rustix::process::Signal::INT);
+    screen.drain();
+    assert_eq!(running.finish().exit, 0);
+}

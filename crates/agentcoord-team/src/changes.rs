@@ -1,0 +1,145 @@
+//! Measures what a run has changed, as a whole and task by task.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentcoord_git::{CommitId, Git, branch_ref};
+use serde::{Deserialize, Serialize};
+
+use crate::error::Result;
+use crate::record::RunRecord;
+use crate::team::Team;
+
+/// What a branch or a task has changed.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Changes {
+    /// The commit before them.
+    pub from: CommitId,
+    /// The last commit.
+    pub to: CommitId,
+    /// Each file, in the order of their paths.
+    pub files: Vec<FileChange>,
+}
+
+/// What has happened to one file. A binary file has no lines.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct FileChange {
+    /// Its path, as git prints it.
+    pub path: String,
+    /// How many lines were added.
+    pub added: u64,
+    /// How many were removed.
+    pub removed: u64,
+    /// Whether the file is gone.
+    pub deleted: bool,
+}
+
+impl Changes {
+    pub(crate) fn between(git: &Git, from: &CommitId, to: &CommitId) -> Result<Self> {
+        let diff = git.with_config(&["core.quotePath=false"]).command([
+            "diff-tree",
+            "-r",
+            "--no-renames",
+            "--numstat",
+            "--summary",
+        ]);
+        let output = diff.args([from, to]).run()?;
+        let output = String::from_utf8_lossy(&output);
+
+        let deletions = output
+            .lines()
+            .filter_map(|line| line.strip_prefix(" delete mode ")?.split_once(' '));
+        let deleted: BTreeSet<&str> = deletions.map(|(_, path)| path).collect();
+        let parse = |line: &str| {
+            let (added, rest) = line.split_once('\t')?;
+            let (removed, path) = rest.split_once('\t')?;
+            Some(FileChange {
+                path: path.to_owned(),
+                added: added.parse().unwrap_or_default(),
+                removed: removed.parse().unwrap_or_default(),
+                deleted: deleted.contains(path),
+            })
+        };
+        let files = output.lines().filter_map(parse).collect();
+        let (from, to) = (from.clone(), to.clone());
+        Ok(Self { from, to, files })
+    }
+
+    /// Returns how many lines were added, and how many were removed.
+    pub fn count_lines(&self) -> (u64, u64) {
+        let added = self.files.iter().map(|file| file.added).sum();
+        (added, self.files.iter().map(|file| file.removed).sum())
+    }
+
+    /// Lists the test files that were deleted or got shorter, which may be how the check came to pass.
+    pub fn list_weakened_tests(&self) -> impl Iterator<Item = &FileChange> {
+        let tests = || self.files.iter().filter(|file| is_test(&file.path));
+        let has_moved = move |file: &FileChange| {
+            file.deleted && tests().any(|new| !new.deleted && (new.added, new.removed) == (file.removed, 0))
+        };
+        tests().filter(move |file| (file.deleted || file.removed > file.added) && !has_moved(file))
+    }
+}
+
+/// What a run's target has changed, and what each task that ends with a certain commit has.
+#[derive(Debug, Default)]
+pub(crate) struct RunChanges {
+    pub(crate) whole: Option<Changes>,
+    pub(crate) by_commit: BTreeMap<CommitId, Changes>,
+}
+
+impl Team {
+    pub(crate) fn measure_run(&self, record: &RunRecord, tip: Option<&CommitId>) -> Result<RunChanges> {
+        let git = self.refs.git();
+        let mut changes = RunChanges::default();
+        let Some(tip) = tip else { return Ok(changes) };
+
+        for (entry, commit) in record.list_landed() {
+            if !self.refs.contains(tip, commit)? {
+                continue;
+            }
+            let from = match &entry.landed_on {
+                Some(from) if self.refs.contains(commit, from)? => from.clone(),
+                _ => git.parent_of(commit)?,
+            };
+            changes
+                .by_commit
+                .insert(commit.clone(), Changes::between(git, &from, commit)?);
+        }
+        if changes.by_commit.is_empty() {
+            return Ok(changes);
+        }
+
+        // Without a base, the run begins where its first task does.
+        let base = record
+            .base
+            .as_ref()
+            .map(|base| self.refs.fetch_branch(base))
+            .transpose()?
+            .flatten();
+        let fork = git.command(["merge-base", "--octopus", tip.as_str()]);
+        let fork = match &base {
+            Some(base) => fork.arg(base),
+            None => fork.args(changes.by_commit.values().map(|task| &task.from)),
+        };
+        changes.whole = Some(Changes::between(git, &CommitId::parse(fork.run()?)?, tip)?);
+        Ok(changes)
+    }
+
+    /// Measures what a task's branch adds to the target.
+    pub(crate) fn measure_branch(&self, branch: Option<&String>, tip: Option<&CommitId>) -> Result<Option<Changes>> {
+        let git = self.refs.git();
+        let Some((branch, tip)) = branch.zip(tip) else {
+            return Ok(None);
+        };
+        let to = git.resolve(&branch_ref(branch))?;
+        git.merge_base(&to, tip)?
+            .map(|from| Changes::between(git, &from, &to))
+            .transpose()
+    }
+}
+
+/// Recognizes `tests/a.rs`, `a_test.go`, `a.spec.ts`, `ParserTest.java` and the like.
+fn is_test(path: &str) -> bool {
+    let mut words = path.split(|letter: char| !letter.is_alphanumeric());
+    words.any(|word| matches!(word, "test" | "tests" | "spec") || word.ends_with("Test") || word.ends_with("Tests"))
+}

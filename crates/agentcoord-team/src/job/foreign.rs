@@ -1,0 +1,120 @@
+//! Tells an agent's work from the files that its worktree was given, which may be secrets and are never committed.
+
+use std::path::{Path, PathBuf};
+
+use agentcoord_check::{PreparedWorktree, ScratchSettings, is_generated};
+use agentcoord_git::{RepoPath, StatusEntry};
+use agentcoord_util::digest::short_digest;
+
+use super::Job;
+use super::leftovers::ATTACHMENTS_DIR;
+use crate::error::{Result, TeamError};
+
+impl Job<'_> {
+    /// Records what the worktree has besides the branch. That stays out of it, whatever becomes of `.gitignore`.
+    pub(super) fn record_foreign_files(&mut self, prepared: &PreparedWorktree) -> Result<()> {
+        let git = &self.worktree.git;
+        let copied = prepared.provided_paths();
+        let status = git.status(&["--ignored=matching", "--untracked-files=all"], &[])?;
+        let select = |is_wanted: fn(&StatusEntry) -> bool| {
+            let wanted = status.iter().filter(move |entry| is_wanted(entry));
+            wanted.map(|entry| entry.path.clone())
+        };
+
+        // An agent may add source files to an ignored directory, but not to dependencies.
+        let ignored = select(StatusEntry::is_ignored).filter(|path| !copied.iter().any(|copy| path.starts_with(copy)));
+        let (mut installed, others): (Vec<RepoPath>, Vec<RepoPath>) = ignored.partition(|path| self.is_generated(path));
+        if !others.is_empty() {
+            installed.extend(git.files_outside_index(&others)?);
+        }
+        installed.extend(select(StatusEntry::is_untracked).chain([RepoPath::new(ATTACHMENTS_DIR)]));
+
+        self.record.installed = installed.into_iter().collect();
+        self.record.provided = prepared.provided_files().into_iter().collect();
+        self.record.loose = select(StatusEntry::is_untracked)
+            .map(|path| self.digest(path))
+            .collect();
+        self.record.setup_edits = select(StatusEntry::is_only_edited)
+            .map(|path| self.digest(path))
+            .collect();
+        self.record.filled_from = Some(git.resolve_head()?);
+        Ok(())
+    }
+
+    /// Restores the tracked files that the setup has changed, unless an agent has changed them further.
+    pub(super) fn undo_setup_edits(&mut self) -> Result<()> {
+        let edits = std::mem::take(&mut self.record.setup_edits);
+        let untouched = edits.into_iter().filter(|edit| self.digest(edit.0.clone()) == *edit);
+        let paths: Vec<RepoPath> = untouched.map(|(path, _)| path).collect();
+
+        if let Some(commit) = self.record.filled_from.as_ref().filter(|_| !paths.is_empty()) {
+            let restore = self
+                .worktree
+                .git
+                .without_hooks()
+                .command(["checkout", "--quiet", commit.as_str()]);
+            restore.paths(&paths).run()?;
+        }
+        Ok(())
+    }
+
+    /// Lists what the agent may expect to land, although it isn't committed. Call this once everything else is.
+    pub(super) fn list_uncommitted_work(&self) -> Result<Vec<RepoPath>> {
+        let mut withheld = self.worktree.git.uncommitted_files(&[])?;
+        withheld.retain(|path| !self.is_generated(path) && !self.record.loose.contains(&self.digest(path.clone())));
+        Ok([self.list_ignored_work()?, withheld].concat())
+    }
+
+    /// Lists the ignored files and directories that the agent has added, apart from the usual output of tools.
+    fn list_ignored_work(&self) -> Result<Vec<RepoPath>> {
+        let known = || self.record.installed.iter().chain(&self.record.provided);
+        let is_known = |path: &RepoPath| known().any(|other| other.starts_with(path) || path.starts_with(other));
+
+        let mut paths = self.worktree.git.ignored_paths()?;
+        paths.retain(|path| !self.is_generated(path) && !is_known(path));
+        Ok(paths)
+    }
+
+    /// A branch can't hold those, so they wait beside the worktrees until the job continues.
+    pub(super) fn set_ignored_work_aside(&mut self) -> Result<()> {
+        for path in self.list_ignored_work()? {
+            move_file(&path.under(&self.worktree.root), &path.under(&self.aside_dir()))?;
+            self.record.set_aside.push(path);
+        }
+        Ok(())
+    }
+
+    pub(super) fn restore_ignored_work(&mut self) {
+        let paths = std::mem::take(&mut self.record.set_aside);
+        let restore = |path: &RepoPath| move_file(&path.under(&self.aside_dir()), &path.under(&self.worktree.root));
+
+        // Whatever can't be put back stays where it is.
+        if paths.iter().filter(|path| restore(path).is_err()).count() == 0 {
+            drop(std::fs::remove_dir_all(self.aside_dir()));
+        }
+    }
+
+    fn aside_dir(&self) -> PathBuf {
+        self.run.pool.aside_dir().join(&self.mark)
+    }
+
+    fn is_generated(&self, path: &RepoPath) -> bool {
+        is_generated(
+            &ScratchSettings::from_settings(&self.run.team.settings),
+            &self.worktree.root,
+            path,
+        )
+    }
+
+    fn digest(&self, path: RepoPath) -> (RepoPath, String) {
+        let content = std::fs::read(path.under(&self.worktree.root)).unwrap_or_default();
+        (path, short_digest([content]))
+    }
+}
+
+fn move_file(from: &Path, to: &Path) -> Result<()> {
+    let created = to.parent().map_or(Ok(()), std::fs::create_dir_all);
+    created
+        .and_then(|()| std::fs::rename(from, to))
+        .map_err(TeamError::io("move", from))
+}

@@ -1,0 +1,125 @@
+//! Keeps a run's summary for later, and its branch in the inbox until that's merged or deleted.
+
+use std::fs::DirEntry;
+use std::path::Path;
+
+use agentcoord::Connection;
+use agentcoord::attention::{Need, Reason};
+use agentcoord::core::board::{OpenThread, ThreadStatus, UpdateThread};
+use agentcoord::core::op::Actor;
+use agentcoord_git::{CommitId, branch_ref};
+use agentcoord_land::LandContext;
+use agentcoord_system::quote::shell_quote;
+use agentcoord_util::state_file::DurableFile;
+
+use crate::error::Result;
+use crate::record::{Records, RunRecord};
+use crate::refs::Refs;
+use crate::run::Run;
+use crate::summary::{Summary, TaskState};
+use crate::team::RUNS_DIR;
+
+/// Inside a run's directory.
+const SUMMARY_FILE: &str = "summary.json";
+/// Follows the branch in the title of its thread.
+const TITLE_END: &str = " is ready for your review";
+
+/// Returns the branch that a need is about, if that's waiting for a review.
+pub fn find_reviewed_branch(need: &Need) -> Option<&str> {
+    match &need.reason {
+        Reason::Question { title, .. } if need.agent.as_deref() == Some("system") => title.strip_suffix(TITLE_END),
+        _ => None,
+    }
+}
+
+/// Lists the latest summary of each run in a repository, newest first.
+pub fn list_summaries(common_dir: &Path) -> Vec<Summary> {
+    let runs = std::fs::read_dir(common_dir.join(RUNS_DIR))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let read = |run: DirEntry| DurableFile::new(run.path().join(SUMMARY_FILE)).read().ok()?;
+
+    let mut summaries: Vec<Summary> = runs.filter_map(read).collect();
+    summaries.sort_by_key(|summary| std::cmp::Reverse(summary.finished_at));
+    summaries
+}
+
+/// Returns whether a run's branch has yet to be merged or deleted, or `None` if this clone doesn't know the run.
+pub fn is_awaiting_review(context: LandContext<'_>, branch: &str) -> Result<Option<bool>> {
+    let refs = Refs::new(context);
+    Records(&refs)
+        .find(branch)?
+        .map(|record| refs.awaits_review(&record))
+        .transpose()
+}
+
+/// Takes a branch out of the inbox.
+pub async fn close_review(connection: &Connection, branch: &str) -> Result<()> {
+    for mail in connection.store().await?.questions().await? {
+        let need = Need::from(mail);
+        if find_reviewed_branch(&need) == Some(branch) {
+            connection
+                .run(&Actor::System, UpdateThread::to(need.id, ThreadStatus::Resolved))
+                .await?;
+        }
+    }
+    Ok(())
+}
+
+impl Refs {
+    /// This doesn't fetch, because it's asked whenever someone looks at the inbox.
+    pub(crate) fn awaits_review(&self, record: &RunRecord) -> Result<bool> {
+        let git = self.git();
+        let (Some(base), Some(tip)) = (&record.base, git.find_commit(&branch_ref(&record.target))?) else {
+            return Ok(false);
+        };
+        let tracking = self.remote.iter().map(|remote| format!("refs/remotes/{remote}/{base}"));
+
+        for name in tracking.chain([branch_ref(base)]) {
+            if let Some(base) = git.find_commit(&name)?
+                && self.has_work_of(record, &tip, &base)?
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// A review may have changed the commits, but not their trailers.
+    fn has_work_of(&self, record: &RunRecord, tip: &CommitId, base: &CommitId) -> Result<bool> {
+        let landed: Vec<_> = record.list_landed().collect();
+        Ok(!landed.is_empty() && self.list_absent(landed, base)?.is_empty() || self.is_merged(tip, base)?)
+    }
+}
+
+impl Run {
+    /// Saves the summary, and tells people if the branch has work that its base lacks.
+    pub(crate) async fn ask_for_review(&self, summary: &Summary, record: &RunRecord) -> Result<()> {
+        DurableFile::new(self.team.dir().join(SUMMARY_FILE)).write(summary)?;
+
+        // Another machine may have just finished the same run.
+        close_review(&self.connection, &summary.target).await?;
+        let landed = summary
+            .tasks
+            .iter()
+            .filter(|task| matches!(task.state, TaskState::Landed { .. }))
+            .count();
+        if landed == 0 || !self.team.refs.awaits_review(record)? {
+            return Ok(());
+        }
+
+        let branch = shell_quote(&summary.target);
+        let text = format!(
+            "It has {landed} of {} tasks. See `agentcoord report {branch}`, and then run `agentcoord land {branch}`.",
+            summary.tasks.len()
+        );
+        let thread = OpenThread {
+            to: vec!["human:anyone".to_owned()],
+            mentions: Vec::new(),
+            ..OpenThread::new(format!("{}{TITLE_END}", summary.target), Some(text))
+        };
+        self.connection.run(&Actor::System, thread.seal()).await?;
+        Ok(())
+    }
+}
