@@ -19,6 +19,12 @@ pub fn is_holder_name(name: &str) -> bool {
         .is_some_and(|suffix| suffix.is_empty() || is_number(suffix))
 }
 
+/// The merge queue's note names two branches and nothing else, unlike a progress note that quotes it.
+fn is_landing_note(note: &str) -> bool {
+    note.split_once(LANDING_NOTE)
+        .is_some_and(|(branch, target)| !branch.contains(' ') && !target.contains(' '))
+}
+
 /// Where a task stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TaskState {
@@ -62,10 +68,8 @@ impl TaskState {
     /// Works out a task's state.
     #[must_use]
     pub fn of(task: &TaskRecord) -> Self {
-        let holder = task.name.as_deref().unwrap_or_default();
-
         match task.status.into() {
-            Self::Active if is_holder_name(holder) => Self::Landing,
+            Self::Active if task.note.as_deref().is_some_and(is_landing_note) => Self::Landing,
             Self::Scheduled if task.note.as_deref() == Some(WAITING_NOTE) => Self::Waiting,
             state => state,
         }

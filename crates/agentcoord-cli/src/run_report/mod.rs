@@ -35,7 +35,9 @@ impl RunReport<'_> {
 
     /// Gives the size of the whole branch and the cost, as far as they're known.
     pub(crate) fn totals(self) -> String {
-        let Summary { changes, cost, .. } = self.0;
+        let Summary {
+            changes, cost, tasks, ..
+        } = self.0;
         let size = changes.as_ref().map(|changes| {
             format!(
                 "{} changed, {}.",
@@ -43,8 +45,10 @@ impl RunReport<'_> {
                 describe_size(changes)
             )
         });
-        let cost = cost
-            .dollars
+        // A run's cost only covers its latest start, but a task's covers them all.
+        let for_tasks = tasks.iter().filter_map(|task| task.effort.dollars).reduce(|a, b| a + b);
+        let dollars = cost.dollars.into_iter().chain(for_tasks).reduce(f64::max);
+        let cost = dollars
             .map(|dollars| match summarize(&cost.uncounted, usize::MAX) {
                 uncounted if uncounted.is_empty() => format!("Cost: ${dollars:.2}."),
                 uncounted => format!("Cost: at least ${dollars:.2}, not counting {uncounted}."),

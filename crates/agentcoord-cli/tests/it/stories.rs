@@ -308,7 +308,7 @@ fn report_hides_secrets_and_does_not_call_a_cancellation_a_failure() {
     let report = project.sh("ann", "agentcoord report");
 
     assert!(
-        report.contains("1 failure (1 unresolved), 1 task cancelled") && !report.contains("swordfish"),
+        report.contains("1 failure, 1 task cancelled") && !report.contains("swordfish"),
         "{report}"
     );
 }

@@ -83,7 +83,7 @@ pub(super) async fn land_run(
         },
     };
 
-    if let Err(error) = clean_up(context, &handover, &landing).await {
+    if let Err(error) = clean_up(context, &handover, branch, &landing).await {
         context.note(&format!(
             "{branch} is in {base}, but cleaning up has failed: {}",
             error.message
@@ -92,13 +92,16 @@ pub(super) async fn land_run(
     Ok(view)
 }
 
-async fn clean_up(context: &Context, handover: &Handover<'_>, landing: &Landing) -> Result<(), CliError> {
+async fn clean_up(context: &Context, handover: &Handover<'_>, target: &str, landing: &Landing) -> Result<(), CliError> {
     if let Landing::Finished(submission) = landing {
         for note in &submission.notes {
             context.note(note);
         }
     }
     let kept = handover.clean_up(landing).await?;
+    if !kept.iter().any(|branch| branch == target) {
+        context.note(&format!("deleted {target}; `agentcoord report {}` still has its report", shell_quote(target)));
+    }
     if !kept.is_empty() {
         context.note(&format!(
             "these branches stay, because they have work that hasn't landed: {}",

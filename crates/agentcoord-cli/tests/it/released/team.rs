@@ -86,17 +86,20 @@ impl Run {
             .count()
     }
 
-    fn list_threads(&self) -> Vec<String> {
-        let args = [
-            "-o", "id", "board", "list", "--status", "active", "--status", "resolved",
-        ];
-        let listed = self.terminal.run(&args).expect_success();
-        listed.lines().map(str::to_owned).collect()
+    /// Leaves out the threads in which the run asks for a review.
+    fn list_questions(&self) -> Vec<String> {
+        let args = ["board", "list", "--status", "active", "--status", "resolved"];
+        let listed = self.terminal.data(&args);
+        let threads = listed["items"].as_array().unwrap().iter();
+        let questions = threads.filter(|thread| !thread.to_string().contains("\"system\""));
+        questions
+            .map(|thread| thread["id"].as_str().unwrap()[..8].to_owned())
+            .collect()
     }
 
     /// Finishes the tasks that can continue, then answers the question and finishes the last one.
     fn finish_plan(&self) {
-        let threads = self.list_threads();
+        let threads = self.list_questions();
         assert_eq!(threads.len(), 1);
 
         let tasks = self.resume(6);
@@ -113,7 +116,7 @@ impl Run {
         assert_eq!(self.read("turns"), "search\nfilters\ntaxes\n");
         assert!(self.read("prompt-taxes").contains("Nineteen percent"));
         assert_eq!(find_task(&tasks, "taxes")["state"], "landed");
-        assert_eq!(self.list_threads(), threads);
+        assert_eq!(self.list_questions(), threads);
 
         for (file, text) in [
             ("cart", "whole\n"),

@@ -359,6 +359,8 @@ struct LandingResult {
     summary: Option<String>,
     #[serde(default)]
     unchanged: bool,
+    #[serde(rename = "onto")]
+    _onto: Option<String>,
 }
 
 /// Returns a heading and a text for a result.
@@ -368,6 +370,7 @@ fn describe_result(result: &JsonText) -> (&'static str, Option<String>) {
         commit,
         summary,
         unchanged,
+        ..
     }) = serde_json::from_str(&json)
     else {
         return ("result", Some(json));

@@ -50,7 +50,7 @@ pub(in crate::ui::dashboard) fn render_runs(summaries: &[Summary]) -> Markup {
             ul.list.results {
                 @for summary in summaries.iter().take(MAX_RUNS) {
                     li { div.result {
-                        a.title href=(View::Run(summary.target.clone()).url()) { (escape_line(&RunReport(summary).headline())) }
+                        a.title.link href=(View::Run(summary.target.clone()).url()) { (escape_line(&RunReport(summary).headline())) }
                         span.faint { (ago(Stamp(summary.finished_at))) }
                     } }
                 }
