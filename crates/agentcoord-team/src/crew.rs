@@ -1,22 +1,16 @@
-//! The seats of one kind of agent, which share its sessions and its outages.
+//! The seats of one kind of agent, which share its outages.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread::Scope;
 use std::time::{Duration, Instant};
 
 use agentcoord_util::duration::{millis, now_millis};
-use tokio::runtime::Handle;
-use tokio::sync::{Mutex, mpsc};
 
 use crate::agent::{Agent, Ending, Finished, Health, Outage};
 use crate::errand::Errand;
 use crate::error::Result;
 use crate::event::Event;
-use crate::job::Job;
-use crate::job::Next;
-use crate::run::{RETRY_DELAY, Release, Run};
-use crate::tasks::to_note;
+use crate::run::Run;
 
 const CLOCK_INTERVAL: Duration = Duration::from_millis(250);
 const RETIRED: u64 = u64::MAX;
@@ -28,9 +22,6 @@ const TRIVIAL_PROMPT: &str = "This only tests the connection. Use no tools, and 
 pub(crate) struct Crew<'run> {
     pub(crate) run: &'run Run,
     pub(crate) agent: Agent,
-    /// The jobs that have come back from the merge queue.
-    fixes: Mutex<mpsc::UnboundedReceiver<Job<'run>>>,
-    new_fixes: mpsc::UnboundedSender<Job<'run>>,
     /// The Unix time in milliseconds until which it can't work.
     paused_until: AtomicU64,
     health: parking_lot::Mutex<Health>,
@@ -38,64 +29,11 @@ pub(crate) struct Crew<'run> {
 
 impl<'run> Crew<'run> {
     pub(crate) fn new(run: &'run Run, agent: Agent) -> Self {
-        let (new_fixes, fixes) = mpsc::unbounded_channel();
         Self {
             run,
             agent,
-            fixes: fixes.into(),
-            new_fixes,
             paused_until: AtomicU64::new(0),
             health: parking_lot::Mutex::default(),
-        }
-    }
-
-    /// Does what a job needs next. A landing gets a thread of its own, so that no seat waits for the merge queue.
-    pub(crate) async fn advance<'scope>(
-        &'scope self,
-        scope: &'scope Scope<'scope, '_>,
-        mut job: Job<'run>,
-        next: Result<Next>,
-    ) {
-        let Ok(Next::Land(id)) = next else {
-            return self.conclude(job, next).await;
-        };
-
-        let runtime = Handle::current();
-        scope.spawn(move || {
-            runtime.block_on(async {
-                let next = job.land(&id).await;
-                self.conclude(job, next).await;
-            });
-        });
-    }
-
-    async fn conclude(&self, job: Job<'run>, next: Result<Next>) {
-        match next {
-            Ok(Next::Work | Next::Land(_)) => drop(self.new_fixes.send(job)),
-            Ok(Next::Finish) => {
-                // The next runner tidies up what's left.
-                if let Err(error) = job.finish() {
-                    tracing::info!("could not tidy up after a task: {error}");
-                }
-            }
-            Ok(Next::Release(release)) => job.release(release).await,
-            Err(error) if error.is_temporary() => job.release(Release::Snooze(RETRY_DELAY, error.to_string())).await,
-            Err(_) if self.run.is_stopping() => job.release(Release::Requeue).await,
-            Err(error) => {
-                let release = job.postpone(to_note(&error.to_string()));
-                job.release(release).await;
-            }
-        }
-    }
-
-    pub(crate) async fn next_fix(&self) -> Option<Job<'run>> {
-        self.fixes.lock().await.recv().await
-    }
-
-    /// Releases the jobs that no seat has got around to.
-    pub(crate) async fn release_fixes(&self) {
-        while let Ok(job) = self.fixes.lock().await.try_recv() {
-            job.release(Release::Requeue).await;
         }
     }
 

@@ -36,6 +36,16 @@ pub enum TeamError {
     #[error("{0} has been landed or deleted")]
     BranchGone(String),
 
+    #[error("{remote} has commits on {branch} that your copy of the branch lacks")]
+    RemoteDiffers { branch: String, remote: String },
+
+    #[error("{branch} would bring back {}, which has been amended or taken off {base}", commit.short())]
+    BaseRewritten {
+        branch: String,
+        base: String,
+        commit: CommitId,
+    },
+
     #[error("{branch} is checked out in {}", root.display())]
     BranchInUse { branch: String, root: PathBuf },
 

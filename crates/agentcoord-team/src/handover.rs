@@ -1,11 +1,12 @@
 //! Lands a run's branch on its base, without touching the caller's checkout except as any landing does.
 
-use std::path::PathBuf;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use agentcoord::CoordinationClient;
 use agentcoord::core::ids::Id;
-use agentcoord_git::{Checkout, CommitId, branch_ref};
+use agentcoord_git::{Checkout, CommitId, Git, branch_ref};
 use agentcoord_land::{
     Failure, LandContext, LandError, Options, Plan, Request, State, Submission, TaskChoice, TeamRunner, Withdrawal,
     Worker, WorkerError,
@@ -16,7 +17,7 @@ use crate::error::{Result, TeamError};
 use crate::record::{Records, RunRecord};
 use crate::refs::Refs;
 use crate::review::close_review;
-use crate::team::{RUNS_DIR, lock_runner};
+use crate::team::{LANDING_DIR, RUNS_DIR, lock_runner};
 
 /// A run that's about to be landed. No runner can start on it in the meantime.
 #[derive(Debug)]
@@ -26,6 +27,8 @@ pub struct Handover<'a> {
     record: RunRecord,
     /// The branch that it lands on.
     pub base: String,
+    /// The titles of the finished tasks whose work a reviewer has taken off the branch.
+    pub dropped: Vec<String>,
     dir: PathBuf,
     _lock: LockFile,
 }
@@ -64,8 +67,11 @@ impl<'a> Handover<'a> {
         if refs.remote.is_some() {
             ensure_not_running_elsewhere(context, &record.name).await?;
         }
-        refs.pull(&refs.locate(branch)?)?;
+        let tip = find_reviewed_tip(&refs, branch)?;
+        ensure_base_is_intact(context, &refs, &record, &base, &tip)?;
+        let absent = refs.list_absent(record.list_landed().collect(), &tip)?;
         Ok(Self {
+            dropped: absent.iter().map(|(entry, _)| entry.part.title.clone()).collect(),
             context,
             refs,
             record,
@@ -80,13 +86,20 @@ impl<'a> Handover<'a> {
         self.record.plan.as_deref()
     }
 
-    /// Returns the caller's copy of the plan if it's on the base, where the run's own ticks may not have reached it.
+    /// Returns the caller's copy of the plan if it isn't committed, so that the run's own ticks can't have reached it,
+    /// and if all the finished work is on the branch that's checked out.
     pub fn find_unticked_plan(&self) -> Result<Option<PathBuf>> {
-        let is_on_base = self.refs.git().current_branch()?.as_ref() == Some(&self.base);
-        let path = self
-            .plan()
-            .map(|plan| self.context.invocation.settings().root.join(plan));
-        Ok(path.filter(|path| is_on_base && path.exists()))
+        let git = self.refs.git();
+        let is_on_base = git.current_branch()?.as_ref() == Some(&self.base);
+        let Some(plan) = self.plan().filter(|_| is_on_base && self.dropped.is_empty()) else {
+            return Ok(None);
+        };
+
+        let path = self.context.invocation.settings().root.join(plan);
+        let comparison = git.command(["status", "--porcelain", "--ignored", "--untracked-files=all", "--"]);
+        // Git refuses a path outside the worktree.
+        let is_committed = comparison.arg(&path).text().is_ok_and(|changes| changes.is_empty());
+        Ok(Some(path).filter(|path| path.exists() && !is_committed))
     }
 
     /// Takes the branch through the merge queue, unless `stop` resolves first.
@@ -122,7 +135,7 @@ impl<'a> Handover<'a> {
                 context.withdraw(&failed.id, Withdrawal::Cancelled).await?;
             }
         }
-        self.remove_worktree();
+        remove_worktree(self.refs.git(), &self.dir);
         landing
     }
 
@@ -178,8 +191,7 @@ impl<'a> Handover<'a> {
     }
 
     fn add_worktree(&self) -> Result<Checkout> {
-        // One may be left from a command that was killed.
-        self.remove_worktree();
+        remove_worktree(self.refs.git(), &self.dir);
         let branch = self.record.target.clone();
         if let Some(holder) = self.context.checkout.checkouts_of(&branch)?.pop() {
             return Err(TeamError::BranchInUse {
@@ -187,28 +199,69 @@ impl<'a> Handover<'a> {
                 root: holder.root,
             });
         }
-        if self.refs.git().find_commit(&branch_ref(&branch))?.is_none() {
-            return Err(TeamError::BranchGone(branch));
-        }
 
+        let root = self.dir.join(LANDING_DIR);
         let git = self.refs.git().without_hooks().with_env("GIT_LFS_SKIP_SMUDGE", "1");
         git.command(["worktree", "add", "--quiet"])
-            .arg(self.worktree_root())
+            .arg(&root)
             .arg(&branch)
             .run()?;
-        Ok(Checkout::discover(&self.worktree_root())?)
+        Ok(Checkout::discover(&root)?)
     }
+}
 
-    fn remove_worktree(&self) {
-        let remove = self.refs.git().command(["worktree", "remove", "--force", "--force"]);
-        let removed = remove.arg(self.worktree_root()).run();
+/// Removes the worktree from which the run in `dir` is landed. One may be left from a command that was killed.
+pub(crate) fn remove_worktree(git: &Git, dir: &Path) {
+    let root = dir.join(LANDING_DIR);
+    if root.exists() {
+        let removed = git
+            .command(["worktree", "remove", "--force", "--force"])
+            .arg(root)
+            .run();
         tracing::debug!(?removed, "removed the worktree for landing a run");
     }
+}
 
-    /// Nothing but git runs there, so it can be inside the git directory.
-    fn worktree_root(&self) -> PathBuf {
-        self.dir.join("landing")
+/// The local branch is the one that has been reviewed, so it's never moved. Commits that only the remote has may have
+/// been added by someone else, or dropped by the reviewer.
+fn find_reviewed_tip(refs: &Refs, branch: &str) -> Result<CommitId> {
+    let position = refs.locate(branch)?;
+    match (&position.local, &position.remote) {
+        (None, None) => Err(TeamError::BranchGone(branch.to_owned())),
+        (None, Some(pushed)) => refs.pull(&position).map(|()| pushed.clone()),
+        (Some(local), Some(pushed)) if !refs.contains(local, pushed)? => Err(TeamError::RemoteDiffers {
+            branch: branch.to_owned(),
+            remote: refs.remote.clone().unwrap_or_default(),
+        }),
+        (Some(local), _) => Ok(local.clone()),
     }
+}
+
+/// Refuses to bring back a commit that the run started from, but that has since been amended or taken off the base.
+fn ensure_base_is_intact(
+    context: LandContext<'_>,
+    refs: &Refs,
+    record: &RunRecord,
+    base: &str,
+    tip: &CommitId,
+) -> Result<()> {
+    let current = context.landing_on(base).resolve_target()?;
+    let starts: BTreeSet<&CommitId> = record
+        .entries
+        .iter()
+        .filter_map(|entry| entry.added_at.as_ref())
+        .collect();
+
+    for start in starts {
+        if refs.contains(tip, start)? && !refs.is_merged(start, &current)? {
+            return Err(TeamError::BaseRewritten {
+                branch: record.target.clone(),
+                base: base.to_owned(),
+                commit: start.clone(),
+            });
+        }
+    }
+    Ok(())
 }
 
 async fn submit(

@@ -42,6 +42,7 @@ mod team;
 mod threads;
 mod ticks;
 mod waits;
+mod workload;
 mod worktrees;
 
 pub use agent::{Agent, Cost, Grant, PRODUCTS, Product};

@@ -5,10 +5,11 @@ use std::path::PathBuf;
 
 use agentcoord::core::task::TaskDetail;
 use agentcoord_git::CommitId;
-use agentcoord_util::escape::{escape_block, escape_line};
+use agentcoord_util::escape::escape_line;
 
 use crate::agent::Agent;
 use crate::record::RunRecord;
+use crate::tasks::quote;
 use crate::team::Team;
 
 /// How much of the plan, a diff or another long text an agent is shown. The whole text goes into an attachment.
@@ -191,12 +192,6 @@ fn describe_rules(team: &Team, agent: &Agent) -> String {
         check = team.recipe.check,
         permissions = agent.describe_permissions(&team.grant()),
     )
-}
-
-/// Marks every line of a text as quoted, so that none can pass for a heading or a person's words.
-pub(crate) fn quote(text: &str) -> String {
-    let lines = text.trim_end().lines().map(|line| format!("> {}", escape_block(line)));
-    lines.collect::<Vec<_>>().join("\n")
 }
 
 pub(crate) fn shorten(text: &str, max_bytes: usize) -> String {

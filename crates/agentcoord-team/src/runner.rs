@@ -27,6 +27,7 @@ use crate::seat::occupy_seat;
 use crate::summary::Summary;
 use crate::team::Team;
 use crate::waits::is_waiting_for_others;
+use crate::workload::Workload;
 
 /// How often to look for answers, and for what other machines have done.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -52,17 +53,17 @@ pub fn run(
     }
 
     let agents = run.team.options.agents.iter().cloned();
-    let crews = &Vec::from_iter(agents.map(|agent| Crew::new(run, agent)));
+    let workloads: &Vec<_> = &agents.map(|agent| Workload::new(Crew::new(run, agent))).collect();
 
     let started = std::thread::scope(|scope| {
-        let stop = runtime.block_on(lead(run, crews, scope, interrupted));
+        let stop = runtime.block_on(lead(run, workloads, scope, interrupted));
         run.stop(stop.as_ref().map_or(None, Clone::clone));
         stop
     });
 
     runtime.block_on(async {
-        for crew in crews {
-            crew.release_fixes().await;
+        for workload in workloads {
+            workload.release_fixes().await;
         }
         run.close_sessions().await;
 
@@ -74,7 +75,7 @@ pub fn run(
 
 async fn lead<'scope, 'run>(
     run: &'run Run,
-    crews: &'scope [Crew<'run>],
+    workloads: &'scope [Workload<'run>],
     scope: &'scope Scope<'scope, '_>,
     interrupted: impl Future<Output = ()>,
 ) -> Result<Option<Stop>> {
@@ -84,24 +85,26 @@ async fn lead<'scope, 'run>(
     client.close().await?;
 
     let mut names = BTreeSet::new();
-    for crew in crews {
+    for workload in workloads {
+        let crew = &workload.crew;
         for _ in 0..crew.agent.seats {
             let mut candidates = (1..).map(|number| format!("{}-{number}", crew.agent.name()));
             let name = candidates.find(|name| names.insert(name.clone())).unwrap_or_default();
 
             let runtime = Handle::current();
-            scope.spawn(move || runtime.block_on(occupy_seat(crew, &name, scope)));
+            scope.spawn(move || runtime.block_on(occupy_seat(workload, &name, scope)));
         }
     }
     for (job, id) in landings {
         let agent = job.record.session.as_ref().map(|session| session.agent.as_str());
-        let crew = crews.iter().find(|crew| Some(crew.agent.name()) == agent);
-        crew.unwrap_or(&crews[0]).advance(scope, job, Ok(Next::Land(id))).await;
+        let workload = workloads.iter().find(|one| Some(one.crew.agent.name()) == agent);
+        let workload = workload.unwrap_or(&workloads[0]);
+        workload.advance(scope, job, Ok(Next::Land(id))).await;
     }
 
     let watch = Watch {
         run,
-        crews,
+        workloads,
         task_count: run.list_tasks(&[]).await?.len(),
         revived: BTreeSet::new(),
         idle_looks: 0,
@@ -160,7 +163,7 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
 /// Looks after the tasks that no seat has.
 struct Watch<'a, 'run> {
     run: &'run Run,
-    crews: &'a [Crew<'run>],
+    workloads: &'a [Workload<'run>],
     /// How many tasks the run began with.
     task_count: usize,
     revived: BTreeSet<String>,
@@ -226,7 +229,7 @@ impl Watch<'_, '_> {
             .iter()
             .any(|task| can_make_progress(task) && !is_waiting_for_others(task, &tasks))
         {
-            let has_agents = !self.crews.iter().all(Crew::is_retired);
+            let has_agents = !self.workloads.iter().all(|workload| workload.crew.is_retired());
             let stop = (!has_agents).then_some(Stop::NoAgents);
             return Ok(stop.or(run.is_over_budget().then_some(Stop::CostCap)).map(Some));
         }

@@ -18,14 +18,25 @@ use crate::marks::mark_of;
 use crate::questions::{list_questions, until_answered};
 use crate::run::{RETRY_DELAY, Release, Run, pause_after};
 use crate::waits::{is_open, until_others_are_done};
+use crate::workload::Workload;
 
 /// Works until the run stops. A session that's lost, as in a failover, is replaced.
-pub(crate) async fn occupy_seat<'scope>(crew: &'scope Crew<'_>, name: &str, scope: &'scope Scope<'scope, '_>) {
+pub(crate) async fn occupy_seat<'scope>(workload: &'scope Workload<'_>, name: &str, scope: &'scope Scope<'scope, '_>) {
+    let crew = &workload.crew;
     let run = crew.run;
 
     while !run.is_stopping() {
         match run.open_seat_session(name).await {
-            Ok(client) => Seat { run, crew, client }.serve(scope).await,
+            Ok(client) => {
+                Seat {
+                    run,
+                    crew,
+                    workload,
+                    client,
+                }
+                .serve(scope)
+                .await;
+            }
             Err(error) => pause_after(&error).await,
         }
     }
@@ -34,6 +45,7 @@ pub(crate) async fn occupy_seat<'scope>(crew: &'scope Crew<'_>, name: &str, scop
 struct Seat<'scope, 'run> {
     run: &'run Run,
     crew: &'scope Crew<'run>,
+    workload: &'scope Workload<'run>,
     client: CoordinationClient,
 }
 
@@ -45,14 +57,14 @@ impl<'scope, 'run> Seat<'scope, 'run> {
                 biased;
                 () = self.run.stopped() => return,
                 () = self.client.lost() => return,
-                job = self.crew.next_fix() => job,
+                job = self.workload.next_fix() => job,
                 _ = tag.changed() => None,
                 claimed = self.claim() => self.start(claimed).await,
             };
 
             if let Some(mut job) = job {
                 let next = self.work(&mut job).await;
-                self.crew.advance(scope, job, next).await;
+                self.workload.advance(scope, job, next).await;
             }
         }
     }

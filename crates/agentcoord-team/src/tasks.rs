@@ -1,10 +1,10 @@
-//! Reads tasks from the queue, and fits text into their fields.
+//! Reads tasks from the queue, and fits text into their fields and prompts.
 
 use agentcoord::Store;
 use agentcoord::core::redact;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
-use agentcoord_util::escape::excerpt;
+use agentcoord_util::escape::{escape_block, excerpt};
 
 use crate::error::Result;
 
@@ -47,4 +47,10 @@ pub(crate) fn to_note(text: &str) -> String {
 pub(crate) fn keep_end(text: &str, max_bytes: usize) -> &str {
     let start = (text.len().saturating_sub(max_bytes)..=text.len()).find(|at| text.is_char_boundary(*at));
     text[start.unwrap_or_default()..].trim()
+}
+
+/// Marks every line of a text as quoted, so that none can pass for a heading or a person's words.
+pub(crate) fn quote(text: &str) -> String {
+    let lines = text.trim_end().lines().map(|line| format!("> {}", escape_block(line)));
+    lines.collect::<Vec<_>>().join("\n")
 }

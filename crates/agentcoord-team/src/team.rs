@@ -27,6 +27,9 @@ use crate::refs::Refs;
 
 /// Where each run has a directory, inside the shared git directory.
 pub(crate) const RUNS_DIR: &str = "agentcoord/team";
+/// The worktree in a run's directory from which it's landed. Nothing but git runs there, so it can be inside the git
+/// directory.
+pub(crate) const LANDING_DIR: &str = "landing";
 
 /// What the caller wants.
 #[derive(Clone, Debug)]
@@ -181,6 +184,7 @@ impl Team {
             .checkouts_of(&target)?
             .pop()
             .filter(|_| options.onto.is_none())
+            .filter(|holder| !holder.root.ends_with(Path::new(RUNS_DIR).join(&name).join(LANDING_DIR)))
         {
             return Err(TeamError::TargetCheckedOut {
                 is_here: holder.root == context.checkout.root,

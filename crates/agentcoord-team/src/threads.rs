@@ -9,7 +9,7 @@ use agentcoord_util::escape::mention_author;
 
 use crate::error::Result;
 use crate::marks::{is_mark_tag, mark_tag};
-use crate::prompt::quote;
+use crate::tasks::quote;
 
 /// The tag of a thread with an agent's question.
 pub const QUESTION_TAG: &str = "team-question";

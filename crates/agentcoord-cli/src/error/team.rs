@@ -48,6 +48,24 @@ impl From<TeamError> for CliError {
                     .next("to land any other branch, check it out and run", "agentcoord land")
             }
             TeamError::BranchGone(_) => Self::new(Exit::NotFound, "NOT_FOUND", message),
+            TeamError::RemoteDiffers { branch, remote } => {
+                let (branch, remote) = (shell_quote(&branch), shell_quote(&remote));
+                refused
+                    .next("if you dropped them", format!("git push --force {remote} {branch}"))
+                    .next(
+                        "or to land them too",
+                        format!("git switch {branch} && git pull --no-rebase {remote} {branch} && git switch -"),
+                    )
+            }
+            TeamError::BaseRewritten { branch, base, commit } => {
+                let (branch, base, commit) = (shell_quote(&branch), shell_quote(&base), commit.short());
+                refused
+                    .next(
+                        "to land the run without it",
+                        format!("git rebase --onto {base} {commit} {branch} && git switch {base}"),
+                    )
+                    .next("or to have it back", format!("git switch {base} && git merge {commit}"))
+            }
             TeamError::BranchInUse { root, .. } => refused.next(
                 "leave that branch there",
                 format!("git -C {} switch -", shell_quote(&root.to_string_lossy())),

@@ -4,7 +4,7 @@ mod concerns;
 mod markdown;
 mod terminal;
 
-use agentcoord_git::Checkout;
+use agentcoord_git::{Checkout, branch_ref};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_team::{Changes, Summary, TaskState, TaskSummary, list_summaries};
 use agentcoord_util::text::summarize;
@@ -48,11 +48,10 @@ impl RunReport<'_> {
         // A run's cost only covers its latest start, but a task's covers them all.
         let for_tasks = tasks.iter().filter_map(|task| task.effort.dollars).reduce(|a, b| a + b);
         let dollars = cost.dollars.into_iter().chain(for_tasks).reduce(f64::max);
-        let cost = dollars
-            .map(|dollars| match summarize(&cost.uncounted, usize::MAX) {
-                uncounted if uncounted.is_empty() => format!("Cost: ${dollars:.2}."),
-                uncounted => format!("Cost: at least ${dollars:.2}, not counting {uncounted}."),
-            });
+        let cost = dollars.map(|dollars| match summarize(&cost.uncounted, usize::MAX) {
+            uncounted if uncounted.is_empty() => format!("Cost: ${dollars:.2}."),
+            uncounted => format!("Cost: at least ${dollars:.2}, not counting {uncounted}."),
+        });
         size.into_iter().chain(cost).collect::<Vec<_>>().join(" ")
     }
 
@@ -121,6 +120,22 @@ pub(crate) fn list_runs(context: &Context) -> Vec<Summary> {
     checkout
         .map(|checkout| list_summaries(&checkout.common_dir))
         .unwrap_or_default()
+}
+
+/// Says so if the run's branch has changed since its report was made.
+pub(crate) fn note_if_outdated(context: &Context, summary: &Summary) {
+    let checkout = Checkout::open(&context.settings().root);
+    let tip = checkout.and_then(|checkout| checkout.git.find_commit(&branch_ref(&summary.target)).ok()?);
+
+    if let Some((tip, changes)) = tip.zip(summary.changes.as_ref())
+        && tip != changes.to
+    {
+        context.note(&format!(
+            "{} has changed since the run, and the report describes it as it was at {}",
+            summary.target,
+            changes.to.short()
+        ));
+    }
 }
 
 /// Finds the latest summary of the run that lands its tasks on `branch`.

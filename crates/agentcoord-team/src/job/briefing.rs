@@ -11,9 +11,10 @@ use super::Job;
 use super::leftovers::ATTACHMENTS_DIR;
 use crate::error::Result;
 use crate::marks::mark_of;
-use crate::prompt::{Briefing, quote};
+use crate::prompt::Briefing;
 use crate::questions::list_questions;
 use crate::record::Entry;
+use crate::tasks::quote;
 
 const MAX_LOG_BYTES: u64 = 4 << 20;
 

@@ -25,9 +25,9 @@ use crate::error::Result;
 use crate::event::{Event, Stop};
 use crate::handover::work_on;
 use crate::marks::mark_trailer;
-use crate::prompt::quote;
 use crate::record::Effort;
 use crate::run::Release;
+use crate::tasks::quote;
 
 /// After this many landings in a row without a verdict, something needs a person.
 const MAX_LANDING_ERRORS: u32 = 3;

@@ -50,13 +50,13 @@ impl Job<'_> {
         }
         Ok(())
     }
-}
 
-/// An agent's process group dies with its runner, unless the process that sees to that was killed too.
-pub(super) fn kill_agent(agent: &ProcessIdentity) {
-    if is_alive(agent) == Liveness::Alive {
-        send_to_group(agent.pid, Signal::KILL);
-        let has_ended = ends_within(agent, MAX_EXIT_TIME);
-        tracing::info!(has_ended, "killed agent {}, which had outlived its runner", agent.pid);
+    /// An agent's process group dies with its runner, unless the process that sees to that was killed too.
+    pub(super) fn kill_agent(agent: &ProcessIdentity) {
+        if is_alive(agent) == Liveness::Alive {
+            send_to_group(agent.pid, Signal::KILL);
+            let has_ended = ends_within(agent, MAX_EXIT_TIME);
+            tracing::info!(has_ended, "killed agent {}, which had outlived its runner", agent.pid);
+        }
     }
 }

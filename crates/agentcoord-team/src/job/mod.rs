@@ -115,7 +115,7 @@ impl<'a> Job<'a> {
     pub(crate) fn take_over(run: &'a Run, task: TaskName, mark: &str) -> Result<Option<Self>> {
         let mut record = run.team.read_job(mark)?;
         if let Some(process) = record.process.take() {
-            leftovers::kill_agent(&process);
+            Self::kill_agent(&process);
         }
 
         let Some(number) = record.worktree else {

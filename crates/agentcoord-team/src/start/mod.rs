@@ -20,6 +20,7 @@ pub use self::outlook::{Outlook, PlannedTask};
 use self::survey::Survey;
 use crate::error::{Result, TeamError};
 use crate::event::Event;
+use crate::handover::remove_worktree;
 use crate::record::{CATCH_UP, Entry, Records, RunRecord};
 use crate::refs::MAX_RACES;
 use crate::team::{Team, lock_runner};
@@ -32,6 +33,7 @@ impl Team {
     pub fn lock_run(&mut self) -> Result<()> {
         self.create_dirs()?;
         self.lock = Some(lock_runner(&self.dir())?);
+        remove_worktree(self.refs.git(), &self.dir());
         self.prune_logs();
         Ok(())
     }

@@ -1,21 +1,25 @@
 //! `land BRANCH`: lands the branch of a team's run on its base, and cleans up after the run.
 
+use std::time::Duration;
+
 use agentcoord_check::last_lines;
 use agentcoord_land::{AutoMergeScope, Failure, LandContext, Options, State, describe_outcome};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_team::{Handover, Landing};
-use agentcoord_util::text::summarize_paths;
+use agentcoord_util::text::{summarize, summarize_paths};
 
 use super::args::Args;
 use super::view::View;
 use super::worker::explain;
-use crate::commands::tasks::tick::tick_plan;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::tasks::tick::tick_plans;
 use crate::output::live::LiveRow;
 use crate::process::Signals;
-use crate::run_report::{RunReport, find_run};
+use crate::run_report::{RunReport, find_run, note_if_outdated};
+
+const MAX_TITLES: usize = 10;
 
 pub(super) async fn land_run(
     context: &Context,
@@ -26,6 +30,9 @@ pub(super) async fn land_run(
     let handover = Handover::open(queue, branch).await?;
     let base = &handover.base;
     let report = find_run(context, branch).ok().filter(|_| args.pr);
+    if let Some(summary) = &report {
+        note_if_outdated(context, summary);
+    }
     let options = Options {
         is_squashed: args.squash,
         uses_pull_request: args.pr,
@@ -51,11 +58,12 @@ pub(super) async fn land_run(
                 format!("to have an agent bring {branch} up to date, repeat your"),
                 format!("agentcoord team {plan}"),
             )
+            .next("and then", &again)
             .next(
                 "or do it yourself",
                 format!("git switch {} && git merge {}", shell_quote(branch), shell_quote(base)),
             )
-            .next("and then", &again)
+            .next("and once that's committed", format!("git switch - && {again}"))
     };
     let view = match &landing {
         Landing::Needless => View::nothing(branch.to_owned(), base.clone()),
@@ -100,7 +108,10 @@ async fn clean_up(context: &Context, handover: &Handover<'_>, target: &str, land
     }
     let kept = handover.clean_up(landing).await?;
     if !kept.iter().any(|branch| branch == target) {
-        context.note(&format!("deleted {target}; `agentcoord report {}` still has its report", shell_quote(target)));
+        context.note(&format!(
+            "deleted {target}; `agentcoord report {}` still has its report",
+            shell_quote(target)
+        ));
     }
     if !kept.is_empty() {
         context.note(&format!(
@@ -109,10 +120,20 @@ async fn clean_up(context: &Context, handover: &Handover<'_>, target: &str, land
         ));
     }
 
-    match handover.find_unticked_plan()? {
-        Some(plan) => tick_plan(context, &plan).await,
-        None => Ok(()),
+    if !handover.dropped.is_empty() {
+        context.note(&format!(
+            "the work on these items was taken off {target}, so check the plan's ticks yourself: {}",
+            summarize(&handover.dropped, MAX_TITLES)
+        ));
     }
+
+    if let Some(plan) = handover.find_unticked_plan()? {
+        let ticked = tick_plans(context, Some(&plan.to_string_lossy()), false, Duration::ZERO).await?;
+        for plan in ticked.plans.iter().filter(|plan| !plan.ticked.is_empty()) {
+            context.note(&format!("ticked the finished items in {}", plan.file));
+        }
+    }
+    Ok(())
 }
 
 /// The merge queue's advice is for a branch that's checked out.

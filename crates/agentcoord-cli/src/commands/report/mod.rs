@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::runs::awaits_review;
 use crate::output::{Format, Page, Render, Stamp};
-use crate::run_report::{RunReport, find_run};
+use crate::run_report::{RunReport, find_run, note_if_outdated};
 
 /// The range, and the format.
 #[derive(Debug, clap::Args)]
@@ -107,7 +107,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
 
     let subject = match &args.run {
-        Some(branch) => Subject::Run(find_run(context, branch)?, awaits_review(context, branch) == Some(true)),
+        Some(branch) => {
+            let summary = find_run(context, branch)?;
+            note_if_outdated(context, &summary);
+            Subject::Run(summary, awaits_review(context, branch) == Some(true))
+        }
         None => Subject::Range(Report::new(
             &History::read(&context.store().await?, args.since.0).await?.timeline(),
         )),

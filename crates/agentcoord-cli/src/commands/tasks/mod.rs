@@ -18,7 +18,7 @@ mod release;
 mod retry;
 mod show;
 mod start;
-pub(crate) mod tick;
+mod tick;
 pub(crate) mod view;
 mod wait;
 mod work;

@@ -7,4 +7,5 @@ pub(crate) mod lookup;
 pub(crate) mod next;
 pub(crate) mod overlap;
 pub(crate) mod remaining;
+pub(crate) mod tick;
 pub(crate) mod titles;

@@ -1,6 +1,6 @@
 //! `land team/plan`.
 
-use super::fixture::{project, run};
+use super::fixture::{advice, project, run};
 
 const BRANCHES: &str = "git branch --format='%(refname:short)' | xargs; git worktree list | wc -l | xargs";
 
@@ -76,6 +76,35 @@ fn conflict_or_failed_check_lands_nothing_and_the_advice_works() {
         run(&project, 0, "team; agentcoord land team/plan; agentcoord inbox --check");
         assert!(project.files().starts_with("A PLAN.md f"));
     }
+}
+
+#[test]
+fn work_that_a_reviewer_dropped_is_neither_ticked_nor_brought_back() {
+    for setup in ["true", "git rm -q --cached PLAN.md; git commit -qm untrack"] {
+        let project = project(&["A", "B (after A)"], "touch $task").with_variable("AGENTCOORD_LAND_REMOTE", "origin");
+        let review = "git branch --force team/plan $(git log --format=%H team/plan -- A)";
+        run(&project, 0, &format!("{setup}; add_origin; team; {review}"));
+        run(&project, 0, "agentcoord report team/plan").assert_mentions(&["has changed since the run"]);
+
+        let refusal = run(&project, 5, "agentcoord land team/plan");
+        let script = format!("{}; agentcoord land team/plan", advice(&refusal));
+        run(&project, 0, &script).assert_mentions(&["taken off team/plan"]);
+
+        project.sh("repo", "test -e A -a ! -e B");
+        assert!(project.sh("repo", "cat PLAN.md").contains("[ ] B"));
+    }
+}
+
+#[test]
+fn commit_that_was_amended_away_after_the_run_stays_away() {
+    let project = project(&["A"], "touch $task");
+    let amend = "git rm -q secret; git commit -q --amend --allow-empty -m clean";
+    run(&project, 0, &format!("change secret x; team; {amend}"));
+
+    let refusal = run(&project, 5, "agentcoord land team/plan");
+    run(&project, 0, &format!("{}; agentcoord land team/plan", advice(&refusal)));
+
+    assert_eq!(project.files(), "A PLAN.md f");
 }
 
 #[test]

@@ -120,7 +120,7 @@ fn summary_names_the_lost_tasks_that_no_plan_can_bring_back() {
         .with_variable("AGENTCOORD_BACKEND", "redis");
 
     let script = "agentcoord tasks add First; agentcoord tasks add Second; agentcoord team --yes -- sh $TOP/agent";
-    run(&project, 1, script).assert_mentions(&["Second (gone from the queue)", "add it again"]);
+    run(&project, 1, script).assert_mentions(&["2 gone from the queue", "add it again"]);
 }
 
 #[test]

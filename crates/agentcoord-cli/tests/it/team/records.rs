@@ -89,7 +89,7 @@ fn reworded_item_inherits_nothing_and_the_old_work_is_named() {
         assert_eq!(
             project.sh(
                 "repo",
-                "agentcoord board -o id; agentcoord tasks -o id --status pending --status scheduled"
+                "! agentcoord board | grep which; agentcoord tasks -o id --status pending --status scheduled"
             ),
             ""
         );

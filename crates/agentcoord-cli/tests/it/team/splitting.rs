@@ -54,7 +54,7 @@ fn steps_stay_together_and_what_needs_a_person_is_not_success() {
         "- T2: Show the model (after Task 1)",
         "No task has the text under: Shop",
     ]);
-    assert!(output.stdout.starts_with("Left for you: Rollout (nobody else can)"));
+    assert!(output.stdout.contains("! Left for you: Rollout (nobody else can)"));
     assert_eq!(landed(&project), "T2 Task");
     assert!(prompt(&project, "Task").contains("- [ ] Write a failing test\n- [ ] Add the model\n\nFrom PLAN.md: Shop"));
 

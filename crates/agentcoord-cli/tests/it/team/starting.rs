@@ -59,7 +59,8 @@ fn dry_run_changes_nothing() {
 
 #[test]
 fn plan_has_one_runner_in_a_clone() {
-    let agent = r#"cd $TOP/repo; agentcoord team PLAN.md --yes -- true 2>&1 | grep 'already working'; cd -; touch A"#;
+    let agent =
+        r#"cd $TOP/repo; agentcoord team PLAN.md --yes -- true 2>&1 | grep 'is working on this plan'; cd -; touch A"#;
 
     run(&project(&["A"], agent), 0, "team");
 }

@@ -1,0 +1,205 @@
+//! Ticks the items of completed tasks in their plans, under the plans' locks.
+
+use std::path::Path;
+use std::time::Duration;
+
+use agentcoord_plan::{CompletedTask, Obstacle, PlanError, PlanOrigin, TickError, Ticks, find_plan_origins};
+use agentcoord_util::escape::mention;
+use serde::Serialize;
+
+use crate::context::Context;
+use crate::error::CliError;
+use crate::operations::locks::guard::{LockRequest, with_locks};
+use crate::operations::runs::{list_tracked_parts, save_run_outcomes};
+
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Ticked {
+    pub(crate) plans: Vec<TickedPlan>,
+    /// Plans that have completed tasks, but can't be ticked. If the plan was named, that's an error instead.
+    pub(crate) skipped_plans: Vec<SkippedPlan>,
+    pub(crate) dry_run: bool,
+    #[serde(skip)]
+    pub(crate) has_failed_write: bool,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct TickedPlan {
+    pub(crate) file: String,
+    pub(crate) ticked: Vec<CompletedTask>,
+    pub(crate) skipped: Vec<SkippedTask>,
+    pub(crate) already_ticked: usize,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct SkippedTask {
+    #[serde(flatten)]
+    pub(crate) task: CompletedTask,
+    pub(crate) reason: Obstacle,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct SkippedPlan {
+    pub(crate) file: String,
+    pub(crate) completed: usize,
+    pub(crate) message: String,
+}
+
+/// A plan, and what ticking it would change.
+struct PendingPlan {
+    /// What the output calls it.
+    file: String,
+    /// Its path in the worktree, or else the name that it was imported under.
+    path: String,
+    ticks: Ticks,
+}
+
+/// Ticks one plan, or every plan with completed tasks. `wait` is how long to wait for their locks.
+pub(crate) async fn tick_plans(
+    context: &Context,
+    file: Option<&str>,
+    dry_run: bool,
+    wait: Duration,
+) -> Result<Ticked, CliError> {
+    let (plans, skipped_plans) = find_ticks(context, file).await?;
+    if dry_run || plans.iter().all(|plan| plan.ticks.ticked.is_empty()) {
+        return Ok(Ticked::new(plans, skipped_plans, dry_run));
+    }
+
+    let changed = plans.iter().filter(|plan| !plan.ticks.ticked.is_empty());
+    let changed: Vec<String> = changed.map(|plan| plan.path.clone()).collect();
+
+    // Whoever held the lock has probably edited the plan, so it has to be read again.
+    let tick = async || {
+        let (mut plans, skipped_plans) = find_ticks(context, file).await?;
+        plans.retain(|plan| plan.ticks.ticked.is_empty() || changed.contains(&plan.path));
+        let view = write_plans(plans, skipped_plans)?;
+        save_run_outcomes(context).await;
+        Ok(view)
+    };
+
+    // A file outside the worktree can't be locked, by us or by anyone else.
+    let lockable = changed.iter().filter_map(|path| to_lock_argument(context, path));
+    let request = LockRequest {
+        paths: lockable.collect(),
+        intent: Some("ticking completed items".to_owned()),
+        max_wait: Some(wait),
+        ..LockRequest::exclusive("", "tick")
+    };
+    if request.paths.is_empty() {
+        return tick().await;
+    }
+    with_locks(context, request, async |_| tick().await).await
+}
+
+/// If there are several plans, one that can't be written doesn't stop the others, or hide that they were changed.
+fn write_plans(plans: Vec<PendingPlan>, mut skipped_plans: Vec<SkippedPlan>) -> Result<Ticked, CliError> {
+    let total = plans.len();
+    let mut written = Vec::new();
+
+    for plan in plans {
+        match plan.ticks.write() {
+            Ok(()) => written.push(plan),
+            Err(error) if total == 1 => return Err(error.into()),
+            Err(error) => skipped_plans.push(SkippedPlan {
+                file: plan.file,
+                completed: plan.ticks.ticked.len() + plan.ticks.skipped.len() + plan.ticks.already_ticked,
+                message: error.to_string(),
+            }),
+        }
+    }
+
+    Ok(Ticked {
+        has_failed_write: written.len() < total,
+        ..Ticked::new(written, skipped_plans, false)
+    })
+}
+
+/// Spells a plan's path so that it can be locked from the current directory.
+fn to_lock_argument(context: &Context, path: &str) -> Option<String> {
+    let settings = context.settings();
+    let argument = if settings.cwd == settings.root {
+        Path::new(path).to_owned()
+    } else {
+        settings.root.join(path)
+    };
+
+    let argument = argument.to_str()?.to_owned();
+    context.lock_path(&argument).is_ok().then_some(argument)
+}
+
+async fn find_ticks(context: &Context, file: Option<&str>) -> Result<(Vec<PendingPlan>, Vec<SkippedPlan>), CliError> {
+    let store = context.store().await?;
+    let settings = context.settings();
+    let runs = list_tracked_parts(context).await?;
+    let tracked = |path: &str| runs.get(path).map(Vec::as_slice);
+
+    if let Some(file) = file {
+        let path = context.plan_path(file);
+        let ticks = Ticks::find(&store, &settings.cwd, file, &path, tracked(&path)).await?;
+        let file = file.to_owned();
+        return Ok((vec![PendingPlan { file, path, ticks }], Vec::new()));
+    }
+
+    let mut plans = Vec::new();
+    let mut skipped = Vec::new();
+
+    let mut origins = find_plan_origins(&store, &settings.root).await?;
+    for (path, parts) in &runs {
+        let is_known = origins.iter().any(|origin| origin.path == *path);
+        let completed = parts.iter().filter(|part| part.is_done).count();
+        if !is_known && completed > 0 && settings.root.join(path).is_file() {
+            origins.push(PlanOrigin {
+                path: path.clone(),
+                is_in_worktree: true,
+                completed,
+            });
+        }
+    }
+
+    for origin in origins {
+        let file = origin.path;
+        let message = if origin.is_in_worktree {
+            match Ticks::find(&store, &settings.root, &file, &file, tracked(&file)).await {
+                Ok(ticks) => {
+                    let path = file.clone();
+                    plans.push(PendingPlan { file, path, ticks });
+                    continue;
+                }
+                Err(TickError::Plan(PlanError::Backend(error))) => return Err(error.into()),
+                Err(error) => error.to_string(),
+            }
+        } else {
+            format!("{} isn't a file in this worktree", mention(&file))
+        };
+
+        skipped.push(SkippedPlan {
+            file,
+            completed: origin.completed,
+            message,
+        });
+    }
+    Ok((plans, skipped))
+}
+
+impl Ticked {
+    fn new(plans: Vec<PendingPlan>, skipped_plans: Vec<SkippedPlan>, dry_run: bool) -> Self {
+        let view_plan = |PendingPlan { file, ticks, .. }| TickedPlan {
+            file,
+            ticked: ticks.ticked,
+            skipped: Vec::from_iter(
+                ticks
+                    .skipped
+                    .into_iter()
+                    .map(|(task, reason)| SkippedTask { task, reason }),
+            ),
+            already_ticked: ticks.already_ticked,
+        };
+
+        Self {
+            plans: plans.into_iter().map(view_plan).collect(),
+            skipped_plans,
+            dry_run,
+            has_failed_write: false,
+        }
+    }
+}
