@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import logging
 import math
+import sys
 import threading
 import time
 from types import BuiltinFunctionType
@@ -23,6 +24,9 @@ CHECK_INTERVAL = 0.05
 
 _FIRST_GREEN_PAUSE = 0.0002
 
+# The packages whose frames can come between a program and its request.
+_GO_BETWEENS = ("agentcoord", "asyncio", "contextlib")
+
 
 def run(call: _native.Call[T]) -> T:
     """Waits for a call. Other threads run in the meantime, and an exception such as Ctrl-C cancels it."""
@@ -33,6 +37,14 @@ def run(call: _native.Call[T]) -> T:
         call.cancel()
         raise
     return call.take()
+
+
+def call_site() -> str:
+    """Names the line of the user's program that has called into this package, for a warning to point to."""
+    frame = sys._getframe()
+    while frame.f_back and frame.f_globals.get("__name__", "").partition(".")[0] in _GO_BETWEENS:
+        frame = frame.f_back
+    return f"{frame.f_code.co_filename}:{frame.f_lineno}"
 
 
 def log_warnings() -> None:

@@ -109,6 +109,7 @@ class Session:
         ttl: float | None,
         shared: bool,
         lane: str,
+        call_site: str,
         within_lock: Lock | None,
         within_task: Task | None,
     ) -> Call[Lock]: ...

@@ -17,6 +17,7 @@ from ._async.events import EventStream
 from ._async.semaphore import Permit, Semaphore
 from ._async.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, TaskQueue
 from ._awaiting import lane, lock_around, pending, run
+from ._calls import call_site
 from ._endings import after_block
 from ._native import Ending, Message
 from ._new_task import NewTask, encode
@@ -318,7 +319,7 @@ class CoordinationClient:
 
         `limit` is the maximum number of tasks to claim. With `until_empty=True`, the worker stops when none of its
         tasks is running, and there's nothing left to claim or retry. `until_done=True` also waits for the tasks that
-        other workers are running, and for delayed tasks.
+        other workers are running, for delayed tasks, and for its own blocked tasks if they can still run.
 
         To stop the worker yourself, pass a `threading.Event` as `until` (an `asyncio.Event` in `agentcoord.aio`). When
         you set the event, the worker stops claiming tasks. Running handlers then get `grace` seconds to finish before
@@ -653,6 +654,7 @@ async def _lock(
         ttl=parse.optional(parse.seconds, "ttl", ttl),
         shared=parse.flag("shared", shared),
         lane=lane(),
+        call_site=call_site(),
         within_lock=within if isinstance(within, _native.Lock) else None,
         within_task=within if isinstance(within, _native.Task) else None,
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timezone
 from pathlib import Path
 
@@ -239,3 +240,16 @@ def test_closed_session_refuses_everything_and_holds_nothing(workspace: Path) ->
         assert heron.claim_task() is not None
     with pytest.raises((SessionEnded, LeaseLost)):
         lock.release()
+
+
+def test_long_wait_for_an_own_lock_warns_once_with_the_programs_line(coord, caplog):
+    def wait():
+        with pytest.raises(LockHeld):
+            coord.lock_file("a.py", wait=6)
+
+    with coord.lock_file("a.py"), ThreadPoolExecutor() as pool:
+        for waiter in [pool.submit(wait) for _ in range(3)]:
+            waiter.result()
+
+    [warning] = caplog.messages
+    assert warning.count(f"{__file__}:") == 2

@@ -188,3 +188,36 @@ def test_no_lock_has_two_holders_and_no_task_is_lost(repository, agentcoord):
     [database] = repository.rglob("agentcoord.db")
     with contextlib.closing(sqlite3.connect(database)) as connection:
         assert connection.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
+
+
+def batch_command(kind, mode):
+    """A worker that stops when the queue is empty. It can `hang` in its task, take a `lock` first, or just `work`."""
+    if kind == "rust":
+        return [RUST_WORKER.with_name("restarted_worker"), mode]
+    if kind == "python":
+        return [sys.executable, PYTHON_WORKER.with_name("restarted_worker.py"), mode]
+
+    lock = "agentcoord locks run a.py --wait 0s --"
+    first = f"{lock} true &&" if mode == "lock" else ""
+    return ["sh", "-c", f"{first} exec agentcoord tasks work --tag work --until-empty -- {lock} true"]
+
+
+@pytest.mark.parametrize("kind", ["rust", "python", "cli"])
+def test_restarted_program_is_never_refused_by_its_dead_self(repository, agentcoord, kind):
+    running = repository / "running"
+    # Nothing else is running, so there's no leader that could have noticed the crash.
+    for mode in ["lock", "work"] * (TASKS // 60):
+        task = agentcoord("tasks", "add", "edit", "--tag", "work", "-o", "id").strip()
+        running.unlink(missing_ok=True)
+        # The commands of a killed CLI worker would outlive it for a moment, and still hold their lock.
+        killed = subprocess.Popen(batch_command("python" if kind == "cli" else kind, "hang"))
+        while not running.exists():
+            assert killed.poll() is None
+            time.sleep(0.01)
+        killed.kill()
+        killed.wait()
+
+        subprocess.run(batch_command(kind, mode), check=True, timeout=PATIENCE)
+
+        shown = json.loads(agentcoord("--json", "tasks", "show", task))["data"]["task"]
+        assert shown["status"] == "completed"

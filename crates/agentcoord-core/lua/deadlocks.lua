@@ -62,14 +62,15 @@ function lock.list_waits(lane, limit)
     for _, entry in ipairs(entries) do
         local waiter = get('lock_ticket', entry[#entry])
         if waiter and live_session(waiter.session) then
-            waits[#waits + 1] = waiter
+            waits[#waits + 1] = {key = entry[#entry], record = waiter}
         end
     end
     return waits, #entries
 end
 
--- Returns the cycle that a wait would complete, starting with the requester. Otherwise returns nil, and whether the
--- search was too large to finish.
+-- Returns the cycle that a wait would complete, starting with the requester. Its `queued` is the ticket of a request that
+-- is only part of it because of the queue's order. Without a cycle, returns nil, and whether the search was too large
+-- to finish.
 function lock.find_cycle(ticket, request)
     if not lock.is_waited_for(ticket, request) then
         return nil, false
@@ -100,7 +101,9 @@ function lock.find_cycle(ticket, request)
         return false
     end
 
-    local function follow_path(node_index, waiter, path, to_holders, owners)
+    local function follow_path(node_index, wait, path, to_holders, owners)
+        local waiter = wait.record
+        local queued = not to_holders and wait.key or nil
         local skipped_any = false
         local kinds = (to_holders and lock.HOLDER_KINDS or lock.WAITER_KINDS)[waiter.mode]
 
@@ -122,7 +125,7 @@ function lock.find_cycle(ticket, request)
                     skipped_any = true
                     return false
                 end
-                closing_edge = {node_index = node_index, path = path, intent = waiter.intent}
+                closing_edge = {node_index = node_index, path = path, intent = waiter.intent, queued = queued}
                 return true
             end
 
@@ -130,7 +133,7 @@ function lock.find_cycle(ticket, request)
                 visited[lane] = true
                 nodes[#nodes + 1] = {
                     lane = lane, agent = record.agent, name = record.name, parent = node_index, path = path,
-                    intent = waiter.intent,
+                    intent = waiter.intent, queued = queued,
                 }
             end
             return false
@@ -144,14 +147,15 @@ function lock.find_cycle(ticket, request)
     end
 
     local function follow_edges(node_index, to_holders)
-        local waits = {request}
+        local waits = {{key = ticket, record = request}}
         if node_index > 1 then
             local count
             waits, count = lock.list_waits(nodes[node_index].lane, edges_left)
             spend_budget(count)
         end
 
-        for _, waiter in ipairs(waits) do
+        for _, wait in ipairs(waits) do
+            local waiter = wait.record
             local owners = lineage.new(waiter.owner)
             local paths = {}
             for _, path in ipairs(waiter.paths) do
@@ -162,7 +166,7 @@ function lock.find_cycle(ticket, request)
 
             for _, path in ipairs(paths) do
                 if not closing_edge and not too_complex then
-                    follow_path(node_index, waiter, path, to_holders, owners)
+                    follow_path(node_index, wait, path, to_holders, owners)
                 end
             end
         end
@@ -191,13 +195,15 @@ function lock.find_cycle(ticket, request)
     local node_index = closing_edge.node_index
     local path = closing_edge.path
     local intent = closing_edge.intent
+    local queued = closing_edge.queued
     while node_index do
         local node = nodes[node_index]
         reversed[#reversed + 1] = {agent = node.agent, name = node.name, path = path, intent = intent}
         node_index, path, intent = node.parent, node.path, node.intent
+        queued = node.queued or queued
     end
 
-    local cycle = {}
+    local cycle = {queued = queued}
     for i = #reversed, 1, -1 do
         cycle[#cycle + 1] = reversed[i]
     end

@@ -3,6 +3,10 @@
 -- Maximum notices kept for a shell agent's next call.
 lock.MAX_NOTICES = 8
 
+-- The place in the queue that's ahead of all others, and how many requests one step moves there.
+lock.FRONT_OF_QUEUE = 0
+lock.MAX_MOVES = 8
+
 -- Returns the earlier of two times, either of which may be missing.
 function lock.earlier_time(time, other)
     if time and other then
@@ -299,6 +303,49 @@ function lock.describe_conflict(blocker)
     }
 end
 
+-- Answers a blocked request that doesn't wait. It may still pass waiters that can't get their locks before it's done.
+function lock.refuse_or_pass(ticket, request, blockers)
+    local conflicts = {}
+    local is_free = true
+    for i, blocker in ipairs(blockers) do
+        conflicts[i] = lock.describe_conflict(blocker)
+        is_free = is_free and not blocker.is_holder
+    end
+
+    local answer
+    if is_free and lock.find_cycle(ticket, request) then
+        request.seq = lock.FRONT_OF_QUEUE
+        answer = lock.try_acquire(ticket, request)
+    end
+    return answer or {contended = {conflicts = conflicts}}
+end
+
+-- Rechecks a waiter that has no offer. Its blockers may be gone, or may now be waiting for it.
+function lock.recheck_waiter(ticket, moves_left)
+    local waiter = get('lock_ticket', ticket)
+    local answer, blockers = lock.try_acquire(ticket, waiter)
+    if answer then
+        delete('lock_ticket', ticket)
+        return answer
+    end
+
+    -- A request that has become too complex to search keeps waiting, since it was already accepted.
+    local cycle = lock.find_cycle(ticket, waiter)
+    if cycle and not cycle.queued then
+        lock.remove_waiter(ticket)
+        return {deadlock = {cycle = cycle}}
+    end
+    if not cycle or moves_left == 0 then
+        return lock.queued_reply(ticket, waiter, blockers)
+    end
+
+    local moved = edit('lock_ticket', cycle.queued)
+    moved.seq = lock.FRONT_OF_QUEUE
+    lock.free_paths(moved.paths)
+    put('lock_ticket', cycle.queued, moved)
+    return lock.recheck_waiter(ticket, moves_left - 1)
+end
+
 -- Grants or queues a new request. If it's blocked and doesn't want to wait, returns its blockers.
 function lock.acquire_or_enqueue(body, look)
     local actor = require_actor()
@@ -319,21 +366,20 @@ function lock.acquire_or_enqueue(body, look)
     end
 
     if body.wait == 0 then
-        local conflicts = {}
-        for i, blocker in ipairs(blockers) do
-            conflicts[i] = lock.describe_conflict(blocker)
-        end
-        return {contended = {conflicts = conflicts}}
+        return lock.refuse_or_pass(ticket, request, blockers)
     end
 
     request.seq = next_seq()
     local cycle, too_complex = lock.find_cycle(ticket, request)
     if too_complex then
         refuse_policy('too_complex')
-    elseif cycle then
+    elseif cycle and not cycle.queued then
         return {deadlock = {cycle = cycle}}
     end
 
     put('lock_ticket', ticket, request)
+    if cycle then
+        return lock.recheck_waiter(ticket, lock.MAX_MOVES)
+    end
     return lock.queued_reply(ticket, request, blockers)
 end

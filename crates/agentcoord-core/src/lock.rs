@@ -78,6 +78,8 @@ impl LockMode {
 /// - `explicit_and_automatic_locks_are_separate`.
 /// - `a_subtree_conflicts_with_everything_inside`, `a_file_conflicts_with_the_subtrees_above`.
 /// - `request_that_would_deadlock_is_refused`: the request that would complete the cycle isn't queued.
+/// - `request_passes_a_waiter_that_waits_for_it`, `waiter_moves_up_if_the_queue_closes_a_cycle`: a path that nobody
+///   holds is never part of a deadlock.
 /// - `acquire_is_idempotent`: repeating a request returns the original reply.
 ///
 /// # Errors

@@ -155,11 +155,9 @@ impl From<Fault> for Error {
                 policy: "state_directory",
                 reason,
             },
-            Fault::Stuck { .. }
-            | Fault::Removed { .. }
-            | Fault::LogRemoved { .. }
-            | Fault::NoMode
-            | Fault::NotCommitted { .. } => unavailable(reason, fault),
+            // Waiting wouldn't help, because this process will never see the new files.
+            Fault::Removed { .. } | Fault::LogRemoved { .. } => Error::backend(reason, fault),
+            Fault::Stuck { .. } | Fault::NoMode | Fault::NotCommitted { .. } => unavailable(reason, fault),
         }
     }
 }
@@ -173,7 +171,9 @@ fn hint(error: &ffi::Error) -> Option<&'static str> {
         ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked => "the database is locked by another program",
         ErrorCode::ReadOnly => "the database is read-only",
         ErrorCode::PermissionDenied | ErrorCode::AuthorizationForStatementDenied => "permission denied",
-        ErrorCode::CannotOpen => "the database file is missing or inaccessible",
+        ErrorCode::CannotOpen => {
+            "the database file is missing or inaccessible, or this process has too many open files"
+        }
         ErrorCode::SystemIoFailure => "I/O error",
         ErrorCode::OutOfMemory => "out of memory",
         ErrorCode::FileLockingProtocolFailed => "file locking doesn't work on this file system",

@@ -35,8 +35,10 @@ impl Failure {
     pub(crate) async fn of_lock(error: Error, client: &CoordinationClient) -> Self {
         let holder = match &error {
             Error::Held {
-                noun: Noun::Lock, id, ..
-            } => holder(client, id).await.ok().flatten(),
+                noun: Noun::Lock,
+                id,
+                holder: name,
+            } => holder(client, id, name.as_deref()).await.ok().flatten(),
             _ => None,
         };
         let is_own = holder.as_ref().is_some_and(|lock| lock.session == *client.session_id());
@@ -166,9 +168,11 @@ fn sentence(error: &Error) -> String {
 }
 
 /// Returns the lock that currently covers a path.
-async fn holder(client: &CoordinationClient, path: &str) -> agentcoord::Result<Option<Lock>> {
+async fn holder(client: &CoordinationClient, path: &str, name: Option<&str>) -> agentcoord::Result<Option<Lock>> {
     let root = &client.connection().config().root;
     let path = lock_path(root, root, path)?;
     let around = client.store().await?.locks().around(&path).await?;
-    Ok(around.into_iter().flat_map(|(_, state)| state.holders).next())
+    // If the request was refused because of a waiter, whoever holds a part of the path isn't to blame.
+    let mut holders = around.into_iter().flat_map(|(_, state)| state.holders);
+    Ok(holders.find(|lock| name.is_none_or(|name| name.starts_with(&lock.name))))
 }

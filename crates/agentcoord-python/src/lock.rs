@@ -30,6 +30,8 @@ pub(crate) struct Terms {
     pub(crate) shared: bool,
     /// The thread or task that's asking for the lock. Deadlocks are detected between lanes.
     pub(crate) lane: String,
+    /// The file and line that asked.
+    pub(crate) call_site: String,
 }
 
 /// The lock or task that a new lock is nested in, so that the two don't conflict.
@@ -73,7 +75,7 @@ impl Lock {
         terms: Terms,
         within: Option<Within>,
     ) -> Result<Self, Failure> {
-        let mut request = match within {
+        let request = match within {
             None => client.lock_files(terms.paths).lane(terms.lane),
             Some(Within::Task(task)) => task.lock_files(terms.paths),
             Some(Within::Lock(guard)) => match guard.lock().await.as_ref() {
@@ -82,6 +84,7 @@ impl Lock {
                 None => client.lock_files(terms.paths).lane(terms.lane),
             },
         };
+        let mut request = request.called_from(terms.call_site);
         if let Some(intent) = terms.intent {
             request = request.intent(intent);
         }

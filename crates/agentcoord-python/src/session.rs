@@ -169,7 +169,7 @@ impl Session {
     }
 
     #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
-    #[pyo3(signature = (paths, *, intent, wait, ttl, shared, lane, within_lock, within_task))]
+    #[pyo3(signature = (paths, *, intent, wait, ttl, shared, lane, call_site, within_lock, within_task))]
     fn lock(
         &self,
         py: Python<'_>,
@@ -179,6 +179,7 @@ impl Session {
         ttl: Option<f64>,
         shared: bool,
         lane: String,
+        call_site: String,
         within_lock: Option<&Lock>,
         within_task: Option<&Task>,
     ) -> PyResult<Call> {
@@ -192,6 +193,7 @@ impl Session {
             ttl,
             shared,
             lane,
+            call_site,
         };
         Ok(Call::new(Lock::acquire(client, terms, within)))
     }

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use crate::connection::{Cancellation, RECHECK_INTERVAL, TicketWatcher};
 use crate::lock_paths::lock_paths;
 use crate::path_like::{PathLike, paths_to_strings};
-use crate::session::{BuilderFuture, CoordinationClient, HeldLockEntry, Standing, timeout_millis};
+use crate::session::{BuilderFuture, CallSite, CoordinationClient, HeldLockEntry, Standing, timeout_millis};
 
 impl CoordinationClient {
     /// Locks a file. Await the builder to acquire the lock. If it's already held, this fails immediately, unless you
@@ -108,7 +108,7 @@ pub struct LockBuilder {
     ttl: Option<Duration>,
     wait: Duration,
     mode: LockMode,
-    caller: &'static Location<'static>,
+    caller: CallSite,
 }
 
 impl LockBuilder {
@@ -128,8 +128,15 @@ impl LockBuilder {
             ttl: None,
             wait: Duration::ZERO,
             mode: LockMode::Exclusive,
-            caller: Location::caller(),
+            caller: CallSite::Rust(Location::caller()),
         }
+    }
+
+    /// Names the line that asks for the lock, in a program that isn't written in Rust.
+    #[doc(hidden)]
+    pub fn called_from(mut self, location: String) -> Self {
+        self.caller = CallSite::Foreign(location);
+        self
     }
 
     /// Sets what the lock is for. This is shown to agents that are waiting for it.
@@ -250,7 +257,7 @@ impl LockBuilder {
 
     /// Waits for a reply. If that takes a while and this session holds one of the paths, logs where that lock was
     /// acquired. A task that waits for its own lock will wait forever, but we can't tell that apart from two tasks
-    /// taking turns.
+    /// taking turns, so each line only gets one warning.
     async fn warn_about_own_locks<T>(&self, paths: &[LockPath], reply: impl Future<Output = T>) -> T {
         tokio::pin!(reply);
         tokio::select! {
@@ -258,7 +265,10 @@ impl LockBuilder {
             () = tokio::time::sleep(RECHECK_INTERVAL) => {}
         }
 
-        if let Some((path, at)) = self.client.held_locks().find_conflict(paths, self.mode) {
+        let held_locks = self.client.held_locks();
+        if let Some((path, at)) = held_locks.find_conflict(paths, self.mode)
+            && held_locks.is_first_warning(&self.caller)
+        {
             tracing::warn!(
                 "{} is waiting for {path}, which this program locked at {at}; if one task needs both locks, acquire \
                  the second through the first, with lock.lock_file(..)",

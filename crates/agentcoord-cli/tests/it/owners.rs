@@ -174,7 +174,7 @@ fn nested_command_does_not_queue_behind_its_parents_waiters() {
 }
 
 #[test]
-fn cycle_through_two_waits_by_one_agent_is_a_deadlock() {
+fn cycle_through_two_waits_by_one_agent_reorders_the_queue() {
     on_each_backend(|_, terminal| {
         let [zero, heron, amber] = ["zero", "heron", "amber"].map(|name| terminal.agent(name));
         assert_eq!(zero.run(&["locks", "acquire", "x"]).exit, 0);
@@ -191,17 +191,15 @@ fn cycle_through_two_waits_by_one_agent_is_a_deadlock() {
         let second = heron.start(&["locks", "acquire", "x", "--wait", "10m"]);
         wait_for_waiters(2);
 
-        let output = amber.run(&["locks", "acquire", "y", "--wait", "10m"]);
-        assert!(
-            output.exit == 4 && output.stderr.contains("deadlock"),
-            "{}",
-            output.stderr
-        );
+        let third = amber.start(&["locks", "acquire", "y", "--wait", "10m"]);
+        terminal.until(&["locks", "show", "y"], |data| {
+            data.to_string().contains("\"takes\":true")
+        });
 
         assert_eq!(zero.run(&["locks", "release", "x"]).exit, 0);
-        assert_eq!(first.finish().exit, 0);
-        assert_eq!(amber.run(&["locks", "release", "x"]).exit, 0);
         assert_eq!(second.finish().exit, 0);
+        assert_eq!(heron.run(&["locks", "release", "x", "y"]).exit, 0);
+        assert_eq!((first.finish().exit, third.finish().exit), (0, 0));
     });
 }
 

@@ -2,23 +2,6 @@
 -- request {ticket}
 -- returns granted {..} | free | queued {ticket, tick_in?} | deadlock {cycle} | lapsed {ticket}
 
--- Rechecks a waiter that has no offer. Its blockers may be gone, or may now be waiting for it.
-local function recheck_waiter(ticket, waiter)
-    local answer, blockers = lock.try_acquire(ticket, waiter)
-    if answer then
-        delete('lock_ticket', ticket)
-        return answer
-    end
-
-    -- A request that has become too complex to search keeps waiting, since it was already accepted.
-    local cycle = lock.find_cycle(ticket, waiter)
-    if cycle then
-        lock.remove_waiter(ticket)
-        return {deadlock = {cycle = cycle}}
-    end
-    return lock.queued_reply(ticket, waiter, blockers)
-end
-
 return run_step(function(request)
     local actor = require_actor()
     local waiter = get('lock_ticket', request.ticket)
@@ -31,7 +14,7 @@ return run_step(function(request)
         return 'free'
     end
     if not waiter.offered then
-        return recheck_waiter(request.ticket, waiter)
+        return lock.recheck_waiter(request.ticket, lock.MAX_MOVES)
     end
 
     local key = format_int(waiter.offered)

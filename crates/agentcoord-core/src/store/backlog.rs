@@ -1,4 +1,4 @@
-//! Reads the tasks that won't get anywhere without help: recent failures, and tasks that wait for lost dependencies.
+//! Reads what's holding work up: recent failures, blocked tasks, and deadlines that haven't been processed.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -89,6 +89,45 @@ impl Store {
             blockers.push(Blocker { key, task, dependents });
         }
         Ok(blockers)
+    }
+
+    /// Reads the blocked tasks whose dependencies can all still complete.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn viable_blocked_tasks(&self) -> Result<Vec<Keyed<TaskRecord>>> {
+        let keys = self.task_keys_with_status(TaskStatus::Blocked).await?;
+        let mut blocked = self.get_keyed::<TaskRecord>(keys).await?;
+        if blocked.iter().all(|task| task.lost.is_none()) {
+            return Ok(blocked);
+        }
+
+        let blockers = self.blockers().await?;
+        let stuck: HashSet<&str> = blockers
+            .iter()
+            .flat_map(|blocker| &blocker.dependents)
+            .flat_map(|dependent| dependent.behind.iter().chain([&dependent.task]))
+            .map(|task| task.key.as_str())
+            .collect();
+        blocked.retain(|task| !stuck.contains(task.key.as_str()));
+        Ok(blocked)
+    }
+
+    /// Returns whether a deadline has passed that no step has processed yet. Records that may be deleted don't count.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn has_overdue_work(&self) -> Result<bool> {
+        let state = self.state().await?;
+        let clocks = [
+            ("due", state.next_due, state.clock.now),
+            ("cal", state.next_calendar, state.clock.wall),
+        ];
+
+        for (name, hint, now) in clocks {
+            if hint <= now && !self.engine.scan(&index::until(name, now), 1).await?.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     async fn task_keys_with_status(&self, status: TaskStatus) -> Result<Vec<String>> {

@@ -12,7 +12,7 @@ use agentcoord_testkit::{differential, harness, size};
 #[test]
 fn derived_rows_match_the_records() {
     let mut successes: BTreeMap<&str, usize> = BTreeMap::new();
-    for seed in 1..=size::pick(1, 4) {
+    for seed in 1..=size::pick(2, 4) {
         let clock = Arc::new(ManualClock::default());
         let engine = Arc::new(MemoryEngine::new(Epoch(1), clock.clone(), Box::new(|_| {})));
 

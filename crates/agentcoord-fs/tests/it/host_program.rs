@@ -226,7 +226,9 @@ fn nobody_is_granted_a_lock_after_the_log_is_deleted_under_a_process() {
                 fs::remove_file(store.file(&format!("agentcoord.db{suffix}"))).unwrap();
             }
 
-            let error = holder.run(lock("b", None)).await.unwrap_err().to_string();
+            let error = holder.run(lock("b", None)).await.unwrap_err();
+            assert_eq!(error.disposition(), agentcoord_core::Disposition::Permanent);
+            let error = error.to_string();
             assert!(error.contains("was removed or replaced"), "{deleted:?}: {error}");
 
             let state_dir = StateDir::open(store.dir.path()).unwrap();

@@ -26,7 +26,7 @@ async fn steps_fail_after_a_purge() {
             purge(&ModeLock::take(&store.namespace).unwrap(), true).unwrap();
         }
         let error = engine.step(ann.call(ann.session(), lock("a", None))).await.unwrap_err();
-        assert!(matches!(&error, Error::Unavailable { .. }), "{error:?}");
+        assert!(matches!(&error, Error::Backend { .. }), "{error:?}");
         assert!(engine.state().await.is_err());
     }
 
@@ -78,7 +78,7 @@ fn replaced_database_is_noticed_by_the_next_call() {
         let step = agent.run(tasks(["lost".to_owned()])).await.unwrap_err();
         let read = engine.state().await.unwrap_err();
         for error in [step, read] {
-            assert!(matches!(error, agentcoord_core::Error::Unavailable { .. }), "{error:?}");
+            assert!(matches!(error, agentcoord_core::Error::Backend { .. }), "{error:?}");
         }
     });
 }
@@ -92,7 +92,7 @@ fn removed_directory_is_noticed_by_the_next_step() {
 
         std::fs::remove_dir_all(store.dir.path().join("namespaces")).unwrap();
         let error = agent.run(tasks(["lost".to_owned()])).await.unwrap_err();
-        assert!(matches!(error, agentcoord_core::Error::Unavailable { .. }), "{error:?}");
+        assert!(matches!(error, agentcoord_core::Error::Backend { .. }), "{error:?}");
         assert_eq!(store.namespace.mode_word(), None);
         assert!(store.namespace.mode_row().is_err());
     });

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rustix::fs::statfs;
 use rustix::time::{ClockId, clock_gettime};
 use sysctl::{Ctl, Sysctl};
-use sysinfo::Product;
+use uuid::Uuid;
 
 /// Returns the time since boot, including time spent asleep.
 pub fn boot_clock() -> Duration {
@@ -29,8 +29,19 @@ pub fn boot_id() -> String {
 }
 
 /// Returns this machine's ID, or an empty string if a sandbox hides it.
+///
+/// It's the hardware UUID, spelled as I/O Kit spells it. That framework can't be asked, because it aborts forked children.
+#[allow(unsafe_code, reason = "only libc has this call")]
 pub fn machine_id() -> String {
-    Product::uuid().unwrap_or_default()
+    let mut id = [0; 16];
+    // The call only waits early in the boot, before the ID is known.
+    let timeout = libc::timespec { tv_sec: 5, tv_nsec: 0 };
+
+    // SAFETY: the buffer has the size of a `uuid_t`, and both pointers outlive the call.
+    match unsafe { libc::gethostuuid(id.as_mut_ptr(), &raw const timeout) } {
+        0 => format!("{:X}", Uuid::from_bytes(id)),
+        _ => String::new(),
+    }
 }
 
 /// Returns the total memory in bytes, or 0 if it's unknown.
@@ -58,9 +69,7 @@ pub fn foreign_file_system(path: &Path) -> io::Result<Option<String>> {
     let name = statfs(path)?.f_fstypename.map(i8::cast_unsigned);
     let name = name.split(|byte| *byte == 0).next().unwrap_or_default();
 
-    let is_local = matches!(
-        name,
-        b"apfs" | b"hfs" | b"ufs" | b"zfs" | b"tmpfs" | b"msdos" | b"exfat" | b"ntfs"
-    );
+    // On FAT and exFAT, an empty file's inode changes with its first write, so the log would seem to have been replaced.
+    let is_local = matches!(name, b"apfs" | b"hfs" | b"ufs" | b"zfs" | b"tmpfs" | b"ntfs");
     Ok((!is_local).then(|| String::from_utf8_lossy(name).into_owned()))
 }

@@ -112,20 +112,37 @@ pub async fn reader_deadlock_is_found(scene: Scene) {
     expect_queued(lock_shared(&scene.agent("late").await, &["b"]).await);
 }
 
-/// Checks that a deadlock is detected when it involves an agent that holds nothing but is ahead in the queue.
-pub async fn a_deadlock_through_an_older_waiter_is_found(scene: Scene) {
+/// Checks that a lane gets a free path although an older request wants it, if that request is waiting for the lane.
+pub async fn request_passes_a_waiter_that_waits_for_it(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let request = |guard, path, wait| AcquireLock {
+        lane: lane("thread").guard(guard),
+        wait,
+        ..lock_request(&[path])
+    };
+    expect_granted(ada.run(request(1, "o/a", None)).await.expect("accepted"));
+    expect_queued(bob.lock(&["o/"]).await);
+
+    expect_granted(ada.run(request(2, "o/b", None)).await.expect("accepted"));
+    expect_granted(ada.run(request(3, "o/c", Some(0))).await.expect("accepted"));
+    expect_contended(scene.agent("eve").await.try_lock(&["o/d"]).await);
+}
+
+/// Checks that a cycle through a free path is no deadlock, whichever request closes it.
+pub async fn waiter_moves_up_if_the_queue_closes_a_cycle(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let eve = scene.agent("eve").await;
     bob.hold(&["x"]).await;
     eve.hold(&["b"]).await;
-
     expect_queued(ada.lock(&["a", "b"]).await);
+    let behind_ada = expect_queued(bob.lock(&["a"]).await);
+
     expect_queued(eve.lock(&["x"]).await);
-    assert_eq!(
-        agent_names(&expect_deadlock(bob.lock(&["a"]).await)),
-        ["bob", "ada", "eve"]
-    );
+
+    assert!(scene.waiters("a").await.len() < 2, "bob has been offered the lock");
+    expect_granted(bob.confirm_lock(&behind_ada).await);
 }
 
 /// Checks that a request for several paths waits for the holders of all of them.

@@ -283,20 +283,24 @@ pub async fn nested_commands_in_opposite_order_are_a_deadlock(scene: Scene) {
     assert_eq!(deadlock_names(closing.lock(&["a"]).await), ["bob", "ada"]);
 }
 
-/// Checks that two concurrent waits by one agent can close a cycle, because its earlier wait blocks later requests.
-pub async fn two_waits_of_one_agent_can_close_a_cycle(scene: Scene) {
+/// Checks that two concurrent waits by one agent can close a cycle, and that the request behind its earlier wait
+/// then goes first.
+pub async fn two_waits_of_one_agent_can_reorder_the_queue(scene: Scene) {
     let zoe = scene.agent("zoe").await;
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
-    zoe.hold(&["x"]).await;
+    let x = zoe.hold(&["x"]).await;
     bob.hold(&["y"]).await;
 
     expect_queued(ada.lock(&["x"]).await);
-    expect_queued(bob.lock(&["x"]).await);
-    assert_eq!(deadlock_names(ada.lock(&["y"]).await), ["ada", "bob"]);
+    let second = expect_queued(bob.lock(&["x"]).await);
+    expect_queued(ada.lock(&["y"]).await);
+
+    zoe.release(x.number).await.expect("held");
+    expect_granted(bob.confirm_lock(&second).await);
 }
 
-/// Checks that a cycle through a subtree is found when the requester itself holds a file in that subtree.
+/// Checks that a requester that holds a file in a subtree gets the subtree, ahead of those who wait for it in turn.
 pub async fn cycle_through_the_requesters_subtree_is_found(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
@@ -305,12 +309,11 @@ pub async fn cycle_through_the_requesters_subtree_is_found(scene: Scene) {
     expect_queued(bob.lock(&["o/"]).await);
     expect_queued(eve.lock(&["o/a"]).await);
 
-    let closing = lock_in_lane(&ada, lane("other"), &["o/"]).await;
-    assert_eq!(deadlock_names(closing)[0], "ada");
+    expect_granted(lock_in_lane(&ada, lane("other"), &["o/"]).await);
 }
 
 /// Checks that a release can close a cycle without any new request, by making an older waiter block others again. The
-/// next confirmation detects the cycle.
+/// next confirmation finds the cycle, and ends it.
 pub async fn cycle_closed_by_a_release_is_found_on_the_next_poll(scene: Scene) {
     let zoe = scene.agent("zoe").await;
     let ada = scene.agent("ada").await;
@@ -333,15 +336,9 @@ pub async fn cycle_closed_by_a_release_is_found_on_the_next_poll(scene: Scene) {
         first,
         "nothing waits for what it holds"
     );
-    assert_eq!(deadlock_names(eve.confirm_lock(&second).await), ["eve", "bob", "ada"]);
-    assert_eq!(
-        expect_queued(bob.confirm_lock(&third).await),
-        third,
-        "the cycle is gone"
-    );
-
-    eve.deregister().await;
-    expect_granted(ada.confirm_lock(&first).await);
+    assert_eq!(expect_queued(eve.confirm_lock(&second).await), second);
+    assert_eq!(scene.waiters("x").await.len(), 1, "bob has been offered the lock");
+    expect_granted(bob.confirm_lock(&third).await);
 }
 
 /// Checks that a free path is granted to an unblocked waiter, even if the first waiter has more conflicts than a

@@ -78,13 +78,43 @@ pub(super) fn find_blockers<'a>(
     holders.chain(older.map(|waiter| &*waiter.owner)).collect()
 }
 
+/// Returns the lane that an owner belongs to.
+pub(super) fn lane_of(owner: &str) -> &str {
+    owner.split('#').next().unwrap_or(owner)
+}
+
+/// Returns whether a request would be blocked if lanes held their locks themselves, as shell agents do.
+pub(super) fn is_blocked_without_guards(
+    request: &LockTicketRecord,
+    locks: &[LockRecord],
+    waiters: &[LockTicketRecord],
+) -> bool {
+    let strip_lock = |lock: &LockRecord| LockRecord {
+        owner: lane_of(&lock.owner).to_owned(),
+        ..lock.clone()
+    };
+    let strip_waiter = |waiter: &LockTicketRecord| LockTicketRecord {
+        owner: lane_of(&waiter.owner).to_owned(),
+        ..waiter.clone()
+    };
+
+    let locks: Vec<_> = locks.iter().map(strip_lock).collect();
+    let waiters: Vec<_> = waiters.iter().map(strip_waiter).collect();
+    !find_blockers(&strip_waiter(request), &locks, &waiters).is_empty()
+}
+
 /// Returns whether a request is waiting for itself, meaning that one of its blockers is waiting, directly or through a
-/// descendant, for the requester or one of its ancestors.
-pub(super) fn waits_for_itself(request: &LockTicketRecord, locks: &[LockRecord], waiters: &[LockTicketRecord]) -> bool {
-    let mut reached = find_blockers(request, locks, waiters);
+/// descendant, for the requester or one of its ancestors. Only the waiters in `queue` can block others.
+pub(super) fn waits_for_itself(
+    request: &LockTicketRecord,
+    locks: &[LockRecord],
+    waiters: &[LockTicketRecord],
+    queue: &[LockTicketRecord],
+) -> bool {
+    let mut reached = find_blockers(request, locks, queue);
     let mut index = 0;
     while index < reached.len() {
-        let owner = reached[index];
+        let owner = lane_of(reached[index]);
         if request.owner.starts_with(owner) {
             return true;
         }
@@ -93,7 +123,7 @@ pub(super) fn waits_for_itself(request: &LockTicketRecord, locks: &[LockRecord],
             .iter()
             .filter(|waiter| waiter.offered.is_none() && waiter.owner.starts_with(owner));
         for waiter in descendants {
-            for next in find_blockers(waiter, locks, waiters) {
+            for next in find_blockers(waiter, locks, queue) {
                 if !reached.contains(&next) {
                     reached.push(next);
                 }

@@ -17,9 +17,9 @@ pub use world::{Exchange, World};
 
 /// Two owners never hold conflicting locks, unless one is the other's ancestor.
 pub const MUTUAL_EXCLUSION: &str = "locks have one holder";
-/// A request is granted if and only if nothing blocks it.
+/// A request is granted if nothing blocks it, and otherwise only if it passes waiters that are waiting for it.
 pub const FAIR_GRANTS: &str = "requests are granted in turn";
-/// A request is refused as a deadlock only if it really is one.
+/// A request is refused as a deadlock only if it closes a cycle of holders, which sorted requests never do.
 pub const NO_FALSE_DEADLOCKS: &str = "told deadlocks are deadlocks";
 /// When no owner can proceed, a waiter's next poll reports the deadlock.
 pub const DEADLOCKS_ARE_REPORTED: &str = "deadlocks are told";
@@ -37,6 +37,8 @@ pub struct Scenario {
     pub max_waiting: usize,
     /// How many owners may end.
     pub max_ended: usize,
+    /// Whether each request gets a guard of its own, as in the libraries. Owners then never ask for what they hold.
+    pub uses_guards: bool,
     /// A part of the rules to disable, to check that the properties detect its absence.
     pub disabled: Option<Guard>,
 }
@@ -72,7 +74,21 @@ pub const THREE_OWNERS: Scenario = Scenario {
     max_locks: 2,
     max_waiting: 1,
     max_ended: 0,
+    uses_guards: false,
     disabled: None,
+};
+
+/// Three threads of library programs, which ask for one file or two at a time.
+pub const THREE_LANES: Scenario = Scenario {
+    requests: &[
+        exclusive(&["a"]),
+        exclusive(&["b"]),
+        exclusive(&["c"]),
+        exclusive(&["a", "b"]),
+        exclusive(&["a", "c"]),
+    ],
+    uses_guards: true,
+    ..THREE_OWNERS
 };
 
 /// A step of the model.
@@ -104,7 +120,10 @@ impl Scenario {
         for owner in (0..self.owners.len()).filter(|owner| world.is_live(*owner)) {
             let (held, waiting) = world.count_locks_and_waits(owner);
             if waiting < self.max_waiting && held + waiting < self.max_locks {
-                steps.extend((0..self.requests.len()).map(|request| Action::Request(owner, request)));
+                let is_allowed =
+                    |request: &usize| !self.uses_guards || !world.holds_any(owner, self.requests[*request].paths);
+                let requests = (0..self.requests.len()).filter(is_allowed);
+                steps.extend(requests.map(|request| Action::Request(owner, request)));
             }
             if world.count_ended() < self.max_ended {
                 steps.push(Action::End(owner));
@@ -134,17 +153,19 @@ impl Scenario {
     fn is_stuck(&self, world: &World) -> bool {
         let locks = world.locks();
         let waiters = world.waiters();
-        let is_blocked = |owner: &str| waiters.iter().any(|waiter| waiter.owner.starts_with(owner));
+        let is_blocked = |owner: &str| {
+            waiters
+                .iter()
+                .any(|waiter| waiter.owner.starts_with(expected::lane_of(owner)))
+        };
         if waiters.is_empty() || !locks.iter().all(|lock| lock.offer.is_none() && is_blocked(&lock.owner)) {
             return false;
         }
 
         (0..waiters.len()).all(|index| {
             let mut later = world.clone();
-            matches!(
-                later.apply(self, Action::Poll(index)).response,
-                Some(Acquire::Queued { .. })
-            )
+            let response = later.apply(self, Action::Poll(index)).response;
+            matches!(response, Some(Acquire::Queued { .. })) && later == *world
         })
     }
 }

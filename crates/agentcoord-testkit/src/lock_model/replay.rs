@@ -6,7 +6,7 @@ use agentcoord_core::limits;
 use agentcoord_core::op::decode;
 use serde_json::Value;
 
-use super::{Action, Guard, Scenario, THREE_OWNERS, World};
+use super::{Action, Guard, Scenario, THREE_LANES, THREE_OWNERS, World};
 use crate::harness::Harness;
 use crate::random::Random;
 
@@ -30,21 +30,21 @@ pub async fn run<H: Harness>(runs: u64) {
             replay(&H::start(&variant).await, &with_all_rules, |_| steps.next()).await;
         }
 
-        for seed in 0..runs {
-            let scenario = Scenario {
-                owners: &[None, Some(0), Some(0), None],
-                max_locks: 3,
-                max_waiting: 2,
-                max_ended: 1,
-                ..THREE_OWNERS
-            };
+        let nested = Scenario {
+            owners: &[None, Some(0), Some(0), None],
+            max_locks: 3,
+            max_waiting: 2,
+            max_ended: 1,
+            ..THREE_OWNERS
+        };
+        for (seed, scenario) in (0..runs).flat_map(|seed| [(seed, &nested), (seed, &THREE_LANES)]) {
             let mut random = Random::new(seed);
             let mut remaining = RANDOM_RUN_STEPS;
             let choose = |steps: &[Action]| {
                 remaining = remaining.checked_sub(1)?;
                 random.pick(steps).copied()
             };
-            replay(&H::start(&variant).await, &scenario, choose).await;
+            replay(&H::start(&variant).await, scenario, choose).await;
         }
     }
 }

@@ -11,13 +11,14 @@ use agentcoord_core::lock::{Acquire, AcquireLock, ConfirmLock, LockMode, LockPat
 use agentcoord_core::machine;
 use agentcoord_core::memory::MemoryRows;
 use agentcoord_core::op::{Actor, Answer, Call, Op, Verb, decode};
+use agentcoord_core::owner::Lane;
 use agentcoord_core::record::{LockRecord, LockTicketRecord};
 use agentcoord_core::table::{Record, Table};
 use agentcoord_core::time::{Clock, Reading};
 
 use super::guard::FilteredRows;
 use super::{Action, FAIR_GRANTS, Guard, LockRequest, NO_FALSE_DEADLOCKS, Scenario, expected};
-use crate::actor::{lock_request, registration};
+use crate::actor::{lock_path, lock_request, registration};
 use crate::clock::ManualClock;
 
 /// An owner's IDs and its path in the owner tree.
@@ -74,6 +75,7 @@ struct WaiterSummary {
     is_notified: Option<bool>,
     /// The index of the lock that it's being offered.
     offered: Option<usize>,
+    is_at_front: bool,
 }
 
 /// The calls for an action, and their responses.
@@ -259,6 +261,9 @@ impl World {
             body.checkout = Some(numbered_id(number));
             body.wait = Some(0);
         }
+        if scenario.uses_guards {
+            body.lane = self.find_unused_guard(owner);
+        }
         let waiter = self.new_waiter(owner, &body, request.acquires);
 
         exchange.response = if request.acquires {
@@ -267,6 +272,23 @@ impl World {
             self.send(scenario, owner, self.actor(owner), WaitLock::from(body), exchange)
         };
         self.check_response(&waiter, exchange.response.as_ref());
+    }
+
+    fn find_unused_guard(&self, owner: usize) -> Lane {
+        let is_unused = |guard: &Lane| {
+            let path = self.identities[owner].path.clone() + guard.as_str();
+            self.locks.iter().all(|lock| lock.owner != path)
+        };
+        let mut guards = (0..=self.locks.len() as u64).map(|number| Lane::default().guard(number));
+        guards.find(is_unused).expect("more guards than locks")
+    }
+
+    /// Returns whether an owner holds a lock that overlaps one of these paths.
+    pub(super) fn holds_any(&self, owner: usize, paths: &[&str]) -> bool {
+        let session = &self.identities[owner].session;
+        let own = self.locks.iter().filter(|lock| lock.session == *session);
+        let mut held = own.flat_map(|lock| &lock.paths);
+        held.any(|held| paths.iter().any(|path| lock_path(path).overlaps(held)))
     }
 
     fn poll(&mut self, scenario: &Scenario, waiter: &LockTicketRecord, exchange: &mut Exchange) {
@@ -295,7 +317,7 @@ impl World {
         LockTicketRecord {
             seq: u64::MAX,
             session: self.identities[owner].session.clone(),
-            owner: self.identities[owner].path.clone(),
+            owner: self.identities[owner].path.clone() + body.lane.as_str(),
             agent: String::new(),
             name: String::new(),
             mode: body.mode,
@@ -312,14 +334,22 @@ impl World {
 
     /// Compares the response to a request or poll with the expected one. The state is still as it was before the call.
     fn check_response(&mut self, request: &LockTicketRecord, response: Option<&Acquire>) {
-        let is_blocked = !expected::find_blockers(request, &self.locks, &self.waiters).is_empty();
-        let is_granted = matches!(response, Some(Acquire::Granted(_) | Acquire::Free));
-        // An upgrade is the only reason to refuse a well-formed request.
-        let is_refused = response.is_none();
-        if is_refused != expected::is_upgrade(request, &self.locks) || (!is_refused && is_blocked == is_granted) {
+        let Self { locks, waiters, .. } = self;
+        let is_held = !expected::find_blockers(request, locks, &[]).is_empty();
+        let is_blocked = expected::is_blocked_without_guards(request, locks, waiters);
+        let may_pass = !is_held && expected::waits_for_itself(request, locks, waiters, waiters);
+
+        let is_fair = match response {
+            // An upgrade is the only reason to refuse a well-formed request.
+            None => expected::is_upgrade(request, locks),
+            Some(_) if expected::is_upgrade(request, locks) => false,
+            Some(Acquire::Granted(_) | Acquire::Free) => !is_blocked || may_pass,
+            Some(_) => is_blocked,
+        };
+        if !is_fair {
             self.violation = Some(FAIR_GRANTS);
         } else if matches!(response, Some(Acquire::Deadlock { .. }))
-            && !expected::waits_for_itself(request, &self.locks, &self.waiters)
+            && !expected::waits_for_itself(request, locks, waiters, &[])
         {
             self.violation = Some(NO_FALSE_DEADLOCKS);
         }
@@ -400,6 +430,7 @@ impl World {
             mode: waiter.mode,
             is_notified: waiter.look.map(|look| look == Look::Free),
             offered: waiter.offered.and_then(lock_index),
+            is_at_front: waiter.seq == 0,
         });
 
         self.summary = Summary {

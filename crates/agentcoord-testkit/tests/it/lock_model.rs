@@ -4,7 +4,7 @@ use std::io::Write;
 use std::time::Instant;
 
 use agentcoord_core::lock::LockMode;
-use agentcoord_testkit::lock_model::{Guard, LockRequest, Scenario, THREE_OWNERS, exclusive};
+use agentcoord_testkit::lock_model::{Guard, LockRequest, Scenario, THREE_LANES, THREE_OWNERS, exclusive};
 use agentcoord_testkit::size;
 use stateright::{Checker, Model, UniformChooser};
 
@@ -160,6 +160,11 @@ fn rules_hold_for_requests_with_several_paths() {
             ..THREE_OWNERS
         },
     );
+}
+
+#[test]
+fn rules_hold_for_lanes_that_ask_for_several_files() {
+    check_model("lanes with guards", THREE_LANES);
 }
 
 /// Four owners with two requests each are too many to check exhaustively, so this only checks a sample.

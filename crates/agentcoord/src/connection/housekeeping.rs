@@ -1,11 +1,11 @@
-//! What processes do in case there's no leader: evict dead sessions that are blocking a request, resolve in-doubt
-//! requests, and fail back to Redis.
+//! What processes do in case there's no leader: evict dead sessions that are blocking a request, process what's due,
+//! resolve in-doubt requests, and fail back to Redis.
 
-use agentcoord_core::agent::{Agent, EvictAgent, ProcessIdentity};
+use agentcoord_core::agent::{Agent, EvictAgent, ProcessIdentity, Tick};
 use agentcoord_core::ids::{Id, IdPrefix};
 use agentcoord_core::lock::LockPath;
 use agentcoord_core::op::Actor;
-use agentcoord_core::{Error, Result, boxed};
+use agentcoord_core::{Error, Result, boxed, limits};
 use agentcoord_fs::process::{self, Liveness};
 use agentcoord_fs::sessions;
 
@@ -14,15 +14,12 @@ use crate::audit_entry::Entry;
 use crate::engine::ProcessLifetime;
 use crate::failover::failback::timing::{probe_interval, take_leadership_if_due, withdraw_outage_report};
 
-/// The most sessions that one waiting command evicts, since each costs it a round trip.
-const MAX_EVICTIONS: usize = 4;
-
 /// The sessions that can block a request.
 #[derive(Clone, Debug)]
 pub(crate) enum Blockers {
     /// Holders of any of these paths.
     Holders(Vec<LockPath>),
-    /// The worker on this task, or the workers on all tasks if `None`.
+    /// The worker on this task, or every process that could be one if `None`.
     Workers(Option<String>),
 }
 
@@ -72,7 +69,20 @@ impl Connection {
         Ok(())
     }
 
-    /// Evicts the first few blocking sessions whose process has died. Returns how many it evicted.
+    /// Does the leader's work that could unblock a request: evicts dead processes, and processes all that's due.
+    #[boxed]
+    pub(super) async fn catch_up(&self, blockers: &Blockers) -> Result<()> {
+        // What one dead process held may be offered to another that was waiting for it.
+        while self.evict_dead(blockers).await > 0 {}
+
+        while self.store().await?.has_overdue_work().await? {
+            let most = limits::WORK_PER_STEP as u64;
+            self.run(&Actor::System, Tick { most }).await?;
+        }
+        Ok(())
+    }
+
+    /// Evicts the blocking sessions whose process has died. Returns how many it evicted.
     #[boxed]
     pub(crate) async fn evict_dead(&self, blockers: &Blockers) -> usize {
         evict_blocking(self, blockers).await.unwrap_or_else(|error| {
@@ -141,15 +151,12 @@ async fn evict_blocking(connection: &Connection, blockers: &Blockers) -> Result<
     let store = connection.store().await?;
     let blocking_sessions = match blockers {
         Blockers::Holders(paths) => store.bound_holders(paths).await?,
-        Blockers::Workers(None) => store.bound_workers(None).await?,
+        Blockers::Workers(None) => store.bound_sessions().await?,
         Blockers::Workers(Some(id)) => store.bound_workers(Some(&IdPrefix::parse("task", id)?)).await?,
     };
 
     let mut evicted = 0;
     for (session, record) in blocking_sessions {
-        if evicted == MAX_EVICTIONS {
-            break;
-        }
         if let Some(pid) = connection.pid_if_dead(&session, record.process.as_ref()) {
             connection.evict(&session, pid).await?;
             evicted += 1;

@@ -98,8 +98,8 @@ fn check_interval(blockers: &Blockers, waits: usize) -> Duration {
 
 /// Sends a request and waits until it leaves the queue. `wait` is the request's own time limit, in milliseconds.
 ///
-/// There may be no leader to evict the sessions of dead processes, so a command evicts any that are blocking its
-/// request and then tries once more.
+/// A refusal may be out of date: the leader may not have noticed a dead process yet, and a step only processes a few
+/// of the things that are due. So the caller only gets one from a backend that has caught up.
 #[boxed]
 pub(super) async fn send_and_wait<V: Verb<Reply: QueuedReply> + Clone>(
     connection: &Connection,
@@ -114,11 +114,13 @@ pub(super) async fn send_and_wait<V: Verb<Reply: QueuedReply> + Clone>(
         Ok(reply) => reply.is_blocked(),
         Err(error) => matches!(error, Error::Held { .. }),
     };
-    let is_one_shot = connection.engine().lifetime() == ProcessLifetime::OneShot;
-    if is_blocked && is_one_shot && connection.evict_dead(blockers).await > 0 {
-        return wait_in_queue(connection, actor, body, wait, blockers).await;
+    if !is_blocked {
+        return outcome;
     }
-    outcome
+
+    // Ask again even if there was nothing left to do, because the leader may just have done it.
+    connection.catch_up(blockers).await?;
+    wait_in_queue(connection, actor, body, wait, blockers).await
 }
 
 #[boxed]
@@ -144,7 +146,9 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
     let mut subscribe_retries = None;
     let mut switches = None;
 
-    let mut should_check_blockers = connection.engine().lifetime() == ProcessLifetime::OneShot;
+    // A command has no leader to rely on, and a short wait can end before a new leader has looked around.
+    let mut should_check_blockers = connection.engine().lifetime() == ProcessLifetime::OneShot
+        || wait.is_some_and(|wait| Duration::from_millis(wait) < RECHECK_INTERVAL);
     let _wait_guard = Arc::clone(connection.wait_counter());
 
     let withdraw = |cancelled| Some(V::Reply::cancellation(actor.clone(), cancelled));
@@ -191,8 +195,7 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
             }
         };
 
-        // A command checks for dead sessions before it waits. Other processes check if no wake-up arrives, in case the
-        // leader is suspended or missing.
+        // A wait for a lock also checks if no wake-up arrives, in case the leader is suspended or missing.
         if should_check_blockers {
             connection.evict_dead(blockers).await;
         }

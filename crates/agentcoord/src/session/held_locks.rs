@@ -1,13 +1,29 @@
 //! The locks that a session holds, with the code locations that acquired them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
+use std::fmt;
 use std::panic::Location;
 use std::sync::Arc;
 
 use agentcoord_core::lock::{LockMode, LockPath};
 use parking_lot::Mutex;
 
-type CallSite = &'static Location<'static>;
+/// The line of a program that asked for a lock.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum CallSite {
+    Rust(&'static Location<'static>),
+    /// In a program that uses bindings for another language.
+    Foreign(String),
+}
+
+impl fmt::Display for CallSite {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Rust(location) => location.fmt(f),
+            Self::Foreign(location) => location.fmt(f),
+        }
+    }
+}
 
 #[derive(Debug)]
 struct HeldLock {
@@ -20,6 +36,7 @@ struct HeldLock {
 struct State {
     last_id: u64,
     locks: BTreeMap<u64, HeldLock>,
+    warned: HashSet<CallSite>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -58,8 +75,13 @@ impl HeldLocks {
                 return None;
             }
             let path = lock.paths.iter().find(is_requested)?;
-            Some((path.clone(), lock.call_site))
+            Some((path.clone(), lock.call_site.clone()))
         })
+    }
+
+    /// Records a warning about a line, and returns whether it's the first.
+    pub(crate) fn is_first_warning(&self, call_site: &CallSite) -> bool {
+        self.state.lock().warned.insert(call_site.clone())
     }
 }
 

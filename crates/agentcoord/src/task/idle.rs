@@ -1,11 +1,19 @@
-//! Waits until the task queue is idle.
+//! Waits until the task queue is idle, or has no more work in store for a worker.
+
+use std::pin::pin;
+use std::time::Duration;
 
 use agentcoord_core::Result;
 use agentcoord_core::ids::Id;
+use agentcoord_core::record::TaskRecord;
 use agentcoord_core::store::Backend;
 use agentcoord_core::table::Counts;
+use futures_util::FutureExt;
 
 use crate::connection::Connection;
+
+/// How long a worker waits before it says what for. Short waits between a pipeline's stages aren't worth a line.
+const NOTICE_DELAY: Duration = Duration::from_secs(2);
 
 impl Connection {
     /// Waits until no task is claimed or scheduled, and returns the counts at that moment. From then on, no task can
@@ -28,6 +36,48 @@ impl Connection {
             events.next().await?;
             while events.ready().is_some() {}
         }
+    }
+
+    /// Waits until the queue is idle, and no blocked task that `session` could claim with `tags` can still become ready.
+    pub(crate) async fn wait_until_done(&self, session: &Id, tags: &[String]) -> Result<()> {
+        let mut events = self.events(None);
+        events.begin().await?;
+        let mut notice = pin!(tokio::time::sleep(NOTICE_DELAY).fuse());
+
+        loop {
+            let awaited = match self.describe_awaited_work(session, tags).await {
+                Ok(None) => return Ok(()),
+                Ok(Some(awaited)) => awaited,
+                Err(error) => format!("the backend: {error}"),
+            };
+
+            tokio::select! {
+                event = events.next() => drop(event?),
+                () = &mut notice => tracing::warn!("the worker is waiting for {awaited}"),
+            }
+            while events.ready().is_some() {}
+        }
+    }
+
+    async fn describe_awaited_work(&self, session: &Id, tags: &[String]) -> Result<Option<String>> {
+        let Some(counts) = self.read_counts_if_idle(None).await? else {
+            return Ok(Some("other tasks that are claimed or scheduled".to_owned()));
+        };
+        if counts.blocked == 0 {
+            return Ok(None);
+        }
+
+        let store = self.store().await?;
+        let session = store.session(session).await?;
+        let capabilities = session.and_then(|session| session.capabilities).unwrap_or_default();
+        let is_own = |task: &TaskRecord| {
+            let has_tag = tags.is_empty() || tags.iter().any(|tag| task.tags.contains(tag));
+            has_tag && task.requires.iter().all(|name| capabilities.contains(name))
+        };
+
+        let blocked = store.viable_blocked_tasks().await?;
+        let own = blocked.iter().find(|task| is_own(task));
+        Ok(own.map(|task| format!("another agent to finish the dependencies of task {}", task.key)))
     }
 
     async fn read_counts_if_idle(&self, except: Option<&Id>) -> Result<Option<Counts>> {

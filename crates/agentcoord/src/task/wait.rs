@@ -13,7 +13,6 @@ use tokio::time::{Instant, timeout_at};
 
 use super::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
 use crate::connection::{Blockers, Change, Connection, OpenLog, TaskState, ended_tasks};
-use crate::engine::ProcessLifetime;
 use crate::events::StreamItem;
 use crate::leader;
 use crate::session::{BuilderFuture, CloseSignal, CoordinationClient};
@@ -133,13 +132,9 @@ impl WaitTasksBuilder {
         let mut progress = Progress::new(&keys);
         progress.reread(&store).await?;
 
-        // There may be no leader yet, and a command may not wait long enough to become one.
-        let is_one_shot = self.connection.engine().lifetime() == ProcessLifetime::OneShot;
-        if is_one_shot && progress.has_claimed_tasks() {
-            let evicted = self.connection.evict_dead(&Blockers::Workers(None)).await;
-            if evicted > 0 {
-                progress.reread(&store).await?;
-            }
+        // There may be no leader yet, and the wait may be too short for this process to become one.
+        if progress.has_claimed_tasks() && self.connection.evict_dead(&Blockers::Workers(None)).await > 0 {
+            progress.reread(&store).await?;
         }
 
         if !timeout.is_zero() && !progress.is_done(self.any) {

@@ -18,7 +18,7 @@ const FIRST_PAUSE: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy)]
 pub(super) struct PauseLimits {
     max_pause: Duration,
-    pub(super) total: Duration,
+    total: Duration,
 }
 
 impl PauseLimits {
@@ -35,7 +35,7 @@ impl PauseLimits {
     };
 }
 
-/// The failures since a worker's last success.
+/// A worker's latest run of failed attempts.
 pub(super) struct Backoff {
     limits: PauseLimits,
     /// The tasks that have failed, up to [`MIN_FAILED_TASKS`] of them.
@@ -67,9 +67,10 @@ impl Backoff {
         self.resume_at = self.resume_at.map(|_| now + self.pause);
     }
 
-    pub(super) fn record_success(&mut self) {
+    /// Records any outcome that's no sign of an outage.
+    pub(super) fn reset(&mut self) {
         if self.resume_at.is_some() {
-            tracing::info!("a task has succeeded, so the worker is back to full speed");
+            tracing::info!("the failures have stopped, so the worker is back to full speed");
         }
         *self = Self::new(self.limits);
     }
@@ -121,7 +122,7 @@ mod tests {
         let mut backoff = Backoff::new(PauseLimits::BATCH);
         assert_eq!(collect_pauses(&mut backoff, 0..1_000), [1, 2, 4, 8, 15, 15, 15, 15]);
 
-        backoff.record_success();
+        backoff.reset();
         assert_eq!(collect_pauses(&mut backoff, 0..6), [1, 2]);
     }
 

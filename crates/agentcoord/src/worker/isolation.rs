@@ -14,11 +14,14 @@ use crate::task::Task;
 /// How many lost claims a worker remembers.
 const MAX_LOST_CLAIMS: usize = 1_000;
 
-/// How long a task may hold up the others after its first crash, which usually just means that a worker was killed.
-const ISOLATION_AFTER_FIRST_CRASH: Duration = Duration::from_secs(3);
-/// How long a task may hold up the others if one more crash would make it dead. There has to be a limit, because tasks
-/// can wait for each other.
+/// How long a worker stops claiming so that its running tasks can end. After a first crash, which usually just means
+/// that a worker was killed, that's all that a task gets.
+pub(super) const DRAIN_TIME: Duration = Duration::from_secs(3);
+/// How long a task waits for an idle worker, or has one to itself, if one more crash would make it dead. There has to
+/// be a limit, because tasks can wait for each other.
 const ISOLATION_BEFORE_LAST_CRASH: Duration = Duration::from_secs(10 * 60);
+/// How long such a task is snoozed while the worker is busy.
+pub(super) const POSTPONEMENT: Duration = Duration::from_secs(5);
 
 /// The tasks whose claim this worker has lost while it was running them. The backend counts an expired lease as a crash
 /// too, and can't tell whether the process had died. The process itself can.
@@ -31,12 +34,12 @@ impl LostClaims {
         self.0.push_front(task.id().to_owned());
     }
 
-    /// Returns how long a task may hold up the others in order to run alone, or `None` if it has no need to.
+    /// Returns for how long a task is kept apart from the others, or `None` if it has no need to.
     pub(super) fn isolation_time(&self, task: &Task) -> Option<Duration> {
         match task.detail().task.crashes {
             0 => None,
             _ if self.0.iter().any(|id| id == task.id()) => None,
-            crashes if crashes + 1 < limits::MAX_CRASHES => Some(ISOLATION_AFTER_FIRST_CRASH),
+            crashes if crashes + 1 < limits::MAX_CRASHES => Some(DRAIN_TIME),
             _ => Some(ISOLATION_BEFORE_LAST_CRASH),
         }
     }
@@ -51,12 +54,23 @@ pub(super) enum OtherSlots {
     Running,
 }
 
+/// What a slot does with the task that it has claimed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Admission {
+    Start,
+    /// Returns it to the queue while the other slots empty.
+    Return,
+    /// Snoozes it, and carries on with other tasks.
+    Postpone,
+}
+
 /// Whether a worker is limited to one task at a time.
 #[derive(Default)]
 pub(super) struct Isolation {
     /// When a task started to run alone, or to wait for that.
     since: Option<Instant>,
     until: Option<Instant>,
+    postponed_at: Option<Instant>,
 }
 
 impl Isolation {
@@ -65,21 +79,32 @@ impl Isolation {
         self.until.filter(|until| *until > now)
     }
 
-    /// Returns whether a claimed task may start. If not, it has to return to the queue while the other slots empty.
-    pub(super) fn admit(&mut self, isolation_time: Option<Duration>, other_slots: OtherSlots, now: Instant) -> bool {
+    pub(super) fn admit(&mut self, isolation_time: Option<Duration>, others: OtherSlots, now: Instant) -> Admission {
         let Some(isolation_time) = isolation_time else {
-            if other_slots == OtherSlots::Idle || self.until(now).is_none() {
+            // A postponed task that doesn't come back has been cancelled, or has found another worker.
+            let is_expected = self.postponed_at.is_some_and(|at| now < at + 2 * POSTPONEMENT);
+            if others == OtherSlots::Idle || (self.until(now).is_none() && !is_expected) {
                 *self = Self::default();
             }
-            return true;
+            return Admission::Start;
         };
 
-        if other_slots != OtherSlots::Running {
+        if others != OtherSlots::Running {
             *self = Self::default();
         }
+        let since = *self.since.get_or_insert(now);
 
-        let until = *self.since.get_or_insert(now) + isolation_time;
-        self.until = self.until.max(Some(until));
-        other_slots == OtherSlots::Idle || self.until(now).is_none()
+        if others == OtherSlots::Idle {
+            self.until = Some(since + isolation_time);
+            Admission::Start
+        } else if now < since + DRAIN_TIME {
+            self.until = self.until.max(Some(since + DRAIN_TIME));
+            Admission::Return
+        } else if now < since + isolation_time {
+            self.postponed_at = Some(now);
+            Admission::Postpone
+        } else {
+            Admission::Start
+        }
     }
 }

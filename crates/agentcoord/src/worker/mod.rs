@@ -148,9 +148,9 @@ impl Worker {
 
     /// Stops the worker once there's nothing left to claim, and no task in the workspace is claimed or scheduled.
     ///
-    /// Use this if the worker's tasks depend on tasks that other workers run. It doesn't wait for tasks that can't
-    /// start, such as those that depend on a dead task. If pending tasks may unblock some, it gives other workers 3
-    /// seconds to take them, or 78 seconds while another process has a session.
+    /// Use this if the worker's tasks depend on tasks that other workers run. It also waits while one of its own tasks
+    /// is blocked, even if nobody has claimed the dependencies yet, and logs what it's waiting for. It doesn't wait for
+    /// tasks that can't start, such as those that depend on a dead task.
     pub fn until_done(mut self) -> Self {
         self.config.until = Until::Done;
         self

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::backoff::{Backoff, PauseLimits};
-use super::isolation::{Isolation, LostClaims, OtherSlots};
+use super::isolation::{Admission, DRAIN_TIME, Isolation, LostClaims, OtherSlots};
 use crate::task::{Fate, Task};
 
 /// What all the slots of a worker are doing.
@@ -64,6 +64,11 @@ impl State {
 
     fn is_throttled(&self, now: Instant) -> bool {
         self.backoff.resume_at().is_some() || self.isolation.until(now).is_some()
+    }
+
+    fn expect_return(&mut self, delay: Duration) {
+        // The backend counts in whole milliseconds.
+        self.returned_by = self.returned_by.max(Instant::now() + delay + Duration::from_millis(1));
     }
 
     /// Whether one permit is all that's left of the worker's activity.
@@ -133,6 +138,11 @@ impl Pace {
         }
     }
 
+    /// Keeps the worker from being idle until a task that it has just snoozed is back in the queue.
+    pub(super) fn expect_return(&self, delay: Duration) {
+        self.state.lock().expect_return(delay);
+    }
+
     /// Keeps the worker from being idle while another session holds one of its claims.
     pub(super) fn delegate(self: &Arc<Self>) -> Delegation {
         self.state.lock().delegated += 1;
@@ -146,13 +156,12 @@ impl Pace {
         if let Fate::Retried(_, delay) | Fate::Released(delay) = fate
             && !delay.is_zero()
         {
-            // The backend counts in whole milliseconds.
-            state.returned_by = state.returned_by.max(now + *delay + Duration::from_millis(1));
+            state.expect_return(*delay);
         }
         match fate {
-            Fate::Completed => state.backoff.record_success(),
+            // A fatal failure is the task's own fault, and a snooze doesn't use up an attempt.
+            Fate::Completed | Fate::Failed(_) | Fate::Released(_) => state.backoff.reset(),
             Fate::Lost { .. } => state.lost_claims.add(task),
-            // A fatal failure is the task's own fault, so it's no sign of an outage.
             Fate::Retried(..) | Fate::Dead(_) if state.backoff.record_failure(task.id(), is_recent, now) => {
                 self.interruptions.send_replace(());
             }
@@ -199,8 +208,8 @@ impl<'a> ClaimPermit<'a> {
         drop(self.interruptions.changed().await);
     }
 
-    /// Starts a task that the slot has claimed. Returns false if it has to go back in the queue, to run alone later.
-    pub(super) fn start(&mut self, task: &Task) -> bool {
+    /// Starts a task that the slot has claimed. It may have to go back in the queue instead, to run alone later.
+    pub(super) fn start(&mut self, task: &Task) -> Admission {
         let now = Instant::now();
         let mut state = self.pace.state.lock();
         let was_throttled = state.is_throttled(now);
@@ -211,9 +220,15 @@ impl<'a> ClaimPermit<'a> {
             _ => OtherSlots::Running,
         };
         let isolation_time = state.lost_claims.isolation_time(task);
-        if !state.isolation.admit(isolation_time, other_slots, now) {
+        let admission = state.isolation.admit(isolation_time, other_slots, now);
+        if admission == Admission::Return {
             self.pace.interruptions.send_replace(());
-            return false;
+        }
+        if admission != Admission::Start {
+            return admission;
+        }
+        if isolation_time > Some(DRAIN_TIME) && other_slots == OtherSlots::Idle {
+            tracing::warn!("task {} has lost two workers, so this one runs it alone", task.id());
         }
 
         state.backoff.record_start(now);
@@ -226,7 +241,7 @@ impl<'a> ClaimPermit<'a> {
         if was_throttled {
             self.pace.changes.send_replace(());
         }
-        true
+        Admission::Start
     }
 
     /// Returns whether the slot may claim its next task right away, while it records the current one's outcome.

@@ -9,12 +9,12 @@ use agentcoord_core::{Error, Result, boxed};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::backoff::PauseLimits;
 use super::claim_guard::ClaimGuard;
 use super::handler::{Handler, HandlerExit};
+use super::isolation::{Admission, POSTPONEMENT};
 use super::pace::{ClaimPermit, Pace};
 use super::phase::{Phase, Phases};
 use super::recorder::Recorder;
@@ -23,12 +23,10 @@ use super::trace;
 use crate::session::CoordinationClient;
 use crate::task::{self, Fate, Task};
 
-/// How long [`Until::Done`] gives other workers to claim the pending tasks that blocked ones may be waiting for.
-/// Workers that are started together don't all connect at the same moment.
-const WORKER_STARTUP_GRACE: Duration = Duration::from_secs(3);
-
 /// How long a task waits for its earlier run to end. There has to be a limit, because that run may be waiting for it.
 const EARLIER_RUN_TIMEOUT: Duration = Duration::from_secs(10);
+
+const POSTPONED_NOTE: &str = "it has lost two workers, so it's waiting for an idle one";
 
 type OnFate = Box<dyn Fn(&Task, &Fate) + Send + Sync>;
 
@@ -39,7 +37,7 @@ pub(super) enum Until {
     Stopped,
     /// When none of its own tasks can lead to more work.
     Empty,
-    /// When no task in the workspace can.
+    /// When no other agent's task can either.
     Done,
 }
 
@@ -193,37 +191,12 @@ impl Slots {
     /// Waits until there's no task left that the worker waits for. Returns the number of tasks that it has started.
     async fn wait_until_finished(&self) -> Result<u64> {
         let started = self.pace.wait_until_idle().await;
-        if self.config.until != Until::Done {
-            return Ok(started);
+        if self.config.until == Until::Done {
+            let session = self.client.session_id();
+            let connection = self.client.connection();
+            connection.wait_until_done(session, &self.config.claim.tags).await?;
         }
-
-        let mut previous = None;
-        let mut unchanged_since = Instant::now();
-        loop {
-            let counts = self.client.connection().wait_for_idle_queue(None).await?;
-            if counts.pending == 0 || counts.blocked == 0 {
-                return Ok(started);
-            }
-
-            let current = Some((counts.pending, counts.blocked, counts.completed));
-            if current != previous {
-                previous = current;
-                unchanged_since = Instant::now();
-            } else if unchanged_since.elapsed() >= self.time_for_other_workers().await {
-                return Ok(started);
-            }
-            tokio::time::sleep(WORKER_STARTUP_GRACE).await;
-        }
-    }
-
-    /// Returns how long pending tasks can go unclaimed before it's clear that no worker is going to take them.
-    async fn time_for_other_workers(&self) -> Duration {
-        let sessions = async { self.client.store().await?.bound_sessions().await };
-        match sessions.await {
-            Ok(sessions) if sessions.iter().all(|(id, _)| id == self.client.session_id()) => WORKER_STARTUP_GRACE,
-            // Another worker may be backing off.
-            _ => PauseLimits::BATCH.total + WORKER_STARTUP_GRACE,
-        }
+        Ok(started)
     }
 
     /// Waits for dropped claims to be withdrawn. If that takes too long, it carries on in the background.
@@ -243,7 +216,16 @@ impl Slots {
         delegated: &mut JoinSet<()>,
     ) -> Result<Option<ClaimGuard>> {
         let task = &guard.task;
-        if self.wait_for_earlier_run(task).await || !permit.start(task) {
+        let admission = match self.wait_for_earlier_run(task).await {
+            true => Admission::Return,
+            false => permit.start(task),
+        };
+        // If the snooze fails, the task simply returns to the queue.
+        if admission == Admission::Postpone && task.snooze(POSTPONEMENT, POSTPONED_NOTE).await.is_ok() {
+            guard.settle();
+            self.pace.expect_return(POSTPONEMENT);
+        }
+        if admission != Admission::Start {
             drop(guard);
             self.wait_for_withdrawals().await;
             return Ok(None);

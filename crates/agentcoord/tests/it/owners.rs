@@ -21,7 +21,7 @@ on_both_backends!(
     task_locks_are_released_with_the_claim,
     deadlock_between_sessions_is_reported,
     waiting_for_own_lock_logs_where_it_was_acquired,
-    tasks_that_hold_one_lock_at_a_time_never_deadlock,
+    tasks_that_lock_in_sorted_order_never_deadlock,
     deadlock_within_a_session_is_reported,
     timeout_says_whether_the_lock_is_your_own,
 );
@@ -154,14 +154,21 @@ async fn waiting_for_own_lock_logs_where_it_was_acquired(env: &TestEnv) {
     }
 }
 
-async fn tasks_that_hold_one_lock_at_a_time_never_deadlock(env: &TestEnv) {
+async fn tasks_that_lock_in_sorted_order_never_deadlock(env: &TestEnv) {
     let sessions = [env.session("one").await.unwrap(), env.session("two").await.unwrap()];
     let take_turns = async |client: CoordinationClient, seed| {
         let mut random = Random::new(seed);
         for _ in 0..15 {
-            let path = *random.pick(&["f", "f", "g"]).unwrap();
-            let lock = client.lock_file(path).wait(TEST_TIMEOUT).await.unwrap();
-            lock.release().await.unwrap();
+            let mut paths = vec!["a", "b", "c", "d", "e"];
+            paths.retain(|_| random.one_in(2));
+            let mut locks = Vec::new();
+            for request in paths.chunks(1 + random.below(2)) {
+                let request = client.lock_files(request.iter().copied());
+                locks.push(request.wait(TEST_TIMEOUT).await.unwrap());
+            }
+            for lock in locks {
+                lock.release().await.unwrap();
+            }
         }
     };
 

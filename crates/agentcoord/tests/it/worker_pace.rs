@@ -18,7 +18,11 @@ on_both_backends!(
     until_empty_leaves_no_link_of_a_chain_behind,
     until_empty_runs_the_subtasks_that_a_running_task_waits_for,
     until_done_waits_for_another_workers_task_but_not_for_a_dead_one,
+    until_done_waits_for_its_own_blocked_task_and_no_other,
+    until_empty_finds_its_task_behind_a_backlog_of_deadlines,
     worker_backs_off_while_every_task_fails_and_says_so,
+    fatal_failure_ends_a_back_off,
+    task_that_has_to_run_alone_waits_without_idling_other_slots,
     task_that_kills_its_worker_takes_no_other_task_with_it,
     task_whose_lease_expired_runs_alone_unless_this_worker_saw_it_expire,
 );
@@ -100,6 +104,95 @@ async fn until_done_waits_for_another_workers_task_but_not_for_a_dead_one(env: &
     let (summary, ()) = tokio::join!(worker, building);
 
     assert_eq!(summary.unwrap().completed, 1);
+}
+
+async fn until_done_waits_for_its_own_blocked_task_and_no_other(env: &TestEnv) {
+    let mut log = Log::open();
+    let builder = env.session("builder").await.unwrap();
+    let tester = env.session("tester").await.unwrap();
+    let keys = create_tasks(&builder, &["build", "unrelated"]).await;
+    let test = NewTask::titled("test").tag("test").depends_on(&keys[0]);
+    let test = builder.create_task(test).await.unwrap().key;
+    let unrelated = NewTask::titled("also unrelated").depends_on(&keys[1]);
+    builder.create_task(unrelated).await.unwrap();
+
+    let worker = tester.worker("test").until_done().run(|_| async { Ok(()) });
+    let building = async {
+        log.wait_for_line(&format!("dependencies of task {test}")).await;
+        let build = builder.claim_task_by_id(&keys[0]).await.unwrap();
+        build.complete(()).await.unwrap();
+    };
+    let (summary, ()) = tokio::join!(worker, building);
+
+    assert_eq!(summary.unwrap().completed, 1);
+}
+
+async fn until_empty_finds_its_task_behind_a_backlog_of_deadlines(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let first = create_tasks(&agent, &["first"]).await.remove(0);
+    let tags = std::iter::repeat_n("other", 1_500).chain(["own"]);
+    let tasks: Vec<_> = tags
+        .map(|tag| NewTask::titled(tag).tag(tag).depends_on(&first))
+        .collect();
+    for batch in tasks.chunks(500) {
+        agent.create_tasks(batch.to_vec()).await.unwrap();
+    }
+    // One step only unblocks a few of its dependents, and the rest are due at once.
+    let first = agent.claim_task_by_id(&first).await.unwrap();
+    first.complete(()).await.unwrap();
+
+    let worker = agent.worker("own").until_empty().run(|_| async { Ok(()) });
+
+    assert_eq!(worker.await.unwrap().completed, 1);
+}
+
+async fn fatal_failure_ends_a_back_off(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let titles = std::iter::repeat_n("flaky", 5).chain(std::iter::repeat_n("invalid", 3));
+    let tasks = titles.map(|title| NewTask::titled(title).max_attempts(1));
+    agent.create_tasks(tasks.collect()).await.unwrap();
+    let mut log = Log::open();
+
+    let worker = agent.worker([]).until_empty().run(|task| async move {
+        match task.title() {
+            "flaky" => Err::<(), _>(Failure::retry("503")),
+            _ => Err(Failure::fatal("invalid")),
+        }
+    });
+
+    assert_eq!(worker.await.unwrap().failed, 8);
+    log.wait_for_line("back to full speed").await;
+}
+
+async fn task_that_has_to_run_alone_waits_without_idling_other_slots(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let suspect = create_tasks(&agent, &["suspect"]).await.remove(0);
+    for _ in 0..2 {
+        let crashing = env.session("crashing").await.unwrap();
+        crashing.claim_task_by_id(&suspect).await.unwrap();
+        crashing.close().await.unwrap();
+    }
+    // The worker only gets the suspect once it's running the long task.
+    let held = Arc::new(agent.claim_task_by_id(&suspect).await.unwrap());
+    create_tasks(&agent, &["long"]).await;
+    let client = agent.clone();
+
+    let worker = agent.worker([]).concurrency(3).until_empty().run(move |task| {
+        let (client, held) = (client.clone(), Arc::clone(&held));
+        async move {
+            if task.title() == "long" {
+                held.release().await?;
+                let other = client.create_task("other").await?;
+                client.wait_task(&other.key).await?;
+            }
+            if task.title() == "suspect" {
+                assert_eq!(client.store().await?.now().await?.0.claimed, 1);
+            }
+            Ok(())
+        }
+    });
+
+    assert_eq!(worker.await.unwrap().completed, 3);
 }
 
 async fn worker_backs_off_while_every_task_fails_and_says_so(env: &TestEnv) {

@@ -7,8 +7,9 @@
 //!
 //! A lane's guards are async tasks in one process that take turns, so they don't wait for their own lane.
 //!
-//! Edges to holders are followed first, because there are few of them and they close most cycles. The search follows at
-//! most [`limits::LOCK_EDGES`] edges.
+//! Only a cycle of holders is a deadlock. One that includes an edge to a waiter is an accident of the queue's order, and
+//! ends when the request behind that waiter moves to the front. Edges to holders are followed first, so a deadlock is
+//! never mistaken for such a cycle. The search follows at most [`limits::LOCK_EDGES`] edges.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -21,7 +22,7 @@ use crate::machine::lock::overlap::{OverlapScan, holder_kinds, waiter_kinds};
 use crate::machine::step::{Step, StepResult};
 use crate::owner::{ancestors_and_self, strip_guards};
 use crate::record::LockTicketRecord;
-use crate::table::index;
+use crate::table::{Keyed, index};
 use crate::time::NEVER;
 
 /// How many of an owner's locks are checked for waiters before the search.
@@ -29,6 +30,14 @@ const MAX_LOCKS_CHECKED: usize = limits::WORK_PER_STEP;
 /// How many of an owner's other waits are checked in the same way. If it has more, a cycle is only found once one of
 /// them gets its lock.
 const MAX_WAITS_CHECKED: usize = 8;
+
+/// A request that waits for itself.
+pub(super) enum Cycle {
+    /// Each of these lanes waits for a lock that the next one holds. The first is the requester's.
+    Deadlock(Vec<Waits>),
+    /// The request with this ticket is only part of the cycle because it's queued behind another.
+    QueueOrder(String),
+}
 
 /// A lane that the search has reached.
 struct Node {
@@ -46,9 +55,12 @@ struct Edge {
     from: usize,
     path: LockPath,
     intent: Option<String>,
+    /// The waiting request's ticket, if the edge leads to an older waiter rather than to a holder.
+    queued: Option<String>,
 }
 
 struct Search<'a> {
+    ticket: &'a Ticket,
     request: &'a LockTicketRecord,
     nodes: Vec<Node>,
     visited: BTreeSet<String>,
@@ -63,7 +75,7 @@ enum EdgeKind {
     ToWaiters,
 }
 
-/// Searches for a cycle that this wait would close. The result starts with the requester.
+/// Searches for a cycle that this wait would close.
 ///
 /// # Errors
 /// `too_complex` if there's more to examine than one step allows.
@@ -71,7 +83,7 @@ pub(super) fn find_cycle(
     step: &mut Step<'_>,
     ticket: &Ticket,
     request: &LockTicketRecord,
-) -> StepResult<Option<Vec<Waits>>> {
+) -> StepResult<Option<Cycle>> {
     // A cycle has to lead back to the requester. Most requesters hold nothing that others want, so skip the search.
     if !is_waited_for(step, ticket, request)? {
         return Ok(None);
@@ -84,6 +96,7 @@ pub(super) fn find_cycle(
         incoming: None,
     };
     let mut search = Search {
+        ticket,
         request,
         nodes: vec![requester],
         visited: BTreeSet::new(),
@@ -153,12 +166,7 @@ fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecor
 
 impl Search<'_> {
     /// Follows a lane's edges to holders or to older waiters. Returns the cycle if an edge closes one.
-    fn follow_edges(
-        &mut self,
-        step: &mut Step<'_>,
-        node_index: usize,
-        kind: EdgeKind,
-    ) -> StepResult<Option<Vec<Waits>>> {
+    fn follow_edges(&mut self, step: &mut Step<'_>, node_index: usize, kind: EdgeKind) -> StepResult<Option<Cycle>> {
         for waiter in self.list_waits(step, node_index)? {
             let mut owners = Lineage::new(&waiter.owner);
             let is_unexplored = |path: &&LockPath| !self.is_explored(&waiter, path, kind);
@@ -178,7 +186,7 @@ impl Search<'_> {
         &mut self,
         step: &mut Step<'_>,
         node_index: usize,
-        waiter: &LockTicketRecord,
+        waiter: &Keyed<LockTicketRecord>,
         path: &LockPath,
         kind: EdgeKind,
         owners: &mut Lineage<'_>,
@@ -187,6 +195,7 @@ impl Search<'_> {
             from: node_index,
             path: path.clone(),
             intent: waiter.intent.clone(),
+            queued: (kind == EdgeKind::ToWaiters).then(|| waiter.key.clone()),
         };
         let entry_kinds = match kind {
             EdgeKind::ToHolders => holder_kinds(waiter.mode),
@@ -250,9 +259,11 @@ impl Search<'_> {
     }
 
     /// Lists what a lane and the owners below it are waiting for. An ended session isn't waiting for anything.
-    fn list_waits(&mut self, step: &mut Step<'_>, node_index: usize) -> StepResult<Vec<LockTicketRecord>> {
+    fn list_waits(&mut self, step: &mut Step<'_>, node_index: usize) -> StepResult<Vec<Keyed<LockTicketRecord>>> {
         if node_index == 0 {
-            return Ok(vec![self.request.clone()]);
+            let key = self.ticket.as_str().to_owned();
+            let record = self.request.clone();
+            return Ok(vec![Keyed { key, record }]);
         }
 
         let mut waits = Vec::new();
@@ -261,11 +272,12 @@ impl Search<'_> {
             self.edges_left,
         )? {
             self.spend_budget()?;
-            let Some(waiter) = step.get::<LockTicketRecord>(entry.key())? else {
+            let key = entry.key().to_owned();
+            let Some(record) = step.get::<LockTicketRecord>(&key)? else {
                 continue;
             };
-            if step.live_session(&waiter.session)?.is_some() {
-                waits.push(waiter);
+            if step.live_session(&record.session)?.is_some() {
+                waits.push(Keyed { key, record });
             }
         }
         Ok(waits)
@@ -277,8 +289,9 @@ impl Search<'_> {
     }
 
     /// Follows the edges back from a lane that waits for the requester.
-    fn build_cycle(&self, closing_edge: Edge) -> Vec<Waits> {
+    fn build_cycle(&self, closing_edge: Edge) -> Cycle {
         let mut cycle = Vec::new();
+        let mut first_queued = None;
         let mut next_edge = Some(closing_edge);
         while let Some(edge) = next_edge {
             let node = &self.nodes[edge.from];
@@ -288,10 +301,11 @@ impl Search<'_> {
                 path: edge.path.to_string(),
                 intent: edge.intent,
             });
+            first_queued = edge.queued.or(first_queued);
             next_edge = node.incoming.clone();
         }
 
         cycle.reverse();
-        cycle
+        first_queued.map_or(Cycle::Deadlock(cycle), Cycle::QueueOrder)
     }
 }

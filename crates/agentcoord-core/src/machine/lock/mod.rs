@@ -2,7 +2,7 @@
 //! FIFO order.
 //!
 //! A request is checked when it's made, when one of its blockers goes away ([`handover`]), and when its caller asks
-//! again ([`confirm`]). It's granted if nothing blocks it ([`blockers`]), and refused if it would wait for itself
+//! again ([`confirm`]). It's granted if nothing blocks it ([`blockers`]), and refused if it would deadlock
 //! ([`deadlock`]). A waiter that polls occasionally therefore doesn't depend on any other check.
 
 mod blockers;
@@ -14,10 +14,11 @@ mod release;
 
 pub(super) use blockers::is_held_by_others;
 use blockers::{Blocker, Lineage, MAX_CONFLICTS, find_blockers};
+use deadlock::{Cycle, find_cycle};
 use grant::{deadline_after, grant_lock};
 pub(super) use handover::{hand_over_paths, resume_handover};
 use overlap::{Region, conflicting_kinds};
-use release::{leave_queue, remove_paths, revoke_path};
+use release::{free_paths, leave_queue, remove_paths, revoke_path};
 pub(super) use release::{notify_session, release_claim_locks, release_lock, remove_waiter, time_out_waiter};
 
 use crate::error::{Noun, Policy, Refusal};
@@ -34,6 +35,11 @@ use crate::owner::{Lane, ancestors_and_self};
 use crate::record::{LockRecord, LockTicketRecord, SessionRecord, TaskRecord};
 use crate::table::{Range, index};
 use crate::time::NEVER;
+
+/// The place in the queue that's ahead of all others. A request that has it only waits for holders.
+const FRONT_OF_QUEUE: u64 = 0;
+/// How many requests one step moves there. Any cycles that remain are found when their waiters ask again.
+const MAX_MOVES: usize = 8;
 
 pub(super) fn acquire(step: &mut Step<'_>, request: AcquireLock) -> StepResult<Acquire> {
     acquire_or_enqueue(step, request, None)
@@ -72,23 +78,56 @@ fn acquire_or_enqueue(step: &mut Step<'_>, body: AcquireLock, look: Option<Look>
         Attempt::Blocked(blockers) => blockers,
     };
 
-    // A request that doesn't wait can't close a cycle, so skip the search.
     if body.wait == Some(0) {
-        let conflicts = blockers
-            .into_iter()
-            .map(|blocker| describe_conflict(step, blocker))
-            .collect();
-        return Ok(Acquire::Contended { conflicts });
+        return refuse_or_pass(step, &ticket, request, blockers);
     }
 
     request.seq = step.next_seq();
     // Check before storing the request. This reply isn't a refusal, so the step will commit its changes.
-    if let Some(cycle) = deadlock::find_cycle(step, &ticket, &request)? {
+    let cycle = find_cycle(step, &ticket, &request)?;
+    if let Some(Cycle::Deadlock(cycle)) = cycle {
         return Ok(Acquire::Deadlock { cycle });
     }
 
     step.put(ticket.as_str(), &request)?;
-    queued_reply(step, ticket, &request, &blockers)
+    match cycle {
+        Some(_) => recheck_waiter(step, ticket, request, MAX_MOVES),
+        None => queued_reply(step, ticket, &request, &blockers),
+    }
+}
+
+/// Answers a blocked request that doesn't wait. It may still pass waiters that can't get their locks before it's done.
+fn refuse_or_pass(
+    step: &mut Step<'_>,
+    ticket: &Ticket,
+    mut request: LockTicketRecord,
+    blockers: Vec<Blocker>,
+) -> StepResult<Acquire> {
+    let is_free = blockers.iter().all(|blocker| matches!(blocker, Blocker::Waiter(..)));
+    if is_free && find_cycle_within_limit(step, ticket, &request)?.is_some() {
+        request.seq = FRONT_OF_QUEUE;
+        if let Attempt::Succeeded(reply) = try_acquire(step, ticket, &request)? {
+            return Ok(reply);
+        }
+    }
+
+    let conflicts = blockers
+        .into_iter()
+        .map(|blocker| describe_conflict(step, blocker))
+        .collect();
+    Ok(Acquire::Contended { conflicts })
+}
+
+/// Searches for a cycle, and finds none if the search is too complex.
+fn find_cycle_within_limit(
+    step: &mut Step<'_>,
+    ticket: &Ticket,
+    request: &LockTicketRecord,
+) -> StepResult<Option<Cycle>> {
+    match find_cycle(step, ticket, request) {
+        Err(StepError::Refused(_)) => Ok(None),
+        found => found,
+    }
 }
 
 /// Builds the owner path for a session's lane. A claim's lane is refused once the claim has ended.
@@ -238,7 +277,7 @@ pub(super) fn confirm(step: &mut Step<'_>, request: ConfirmLock) -> StepResult<A
 
     // Without an offer, check the waiter again, because a wake-up may have been lost or a cycle may have formed.
     let Some(id) = waiter.offered else {
-        return recheck_waiter(step, ticket, &waiter);
+        return recheck_waiter(step, ticket, waiter, MAX_MOVES);
     };
 
     step.delete::<LockTicketRecord>(ticket.as_str())?;
@@ -254,8 +293,13 @@ pub(super) fn confirm(step: &mut Step<'_>, request: ConfirmLock) -> StepResult<A
 }
 
 /// Rechecks a waiter that has no offer. Its blockers may be gone, or may now be waiting for it.
-fn recheck_waiter(step: &mut Step<'_>, ticket: Ticket, waiter: &LockTicketRecord) -> StepResult<Acquire> {
-    let blockers = match try_acquire(step, &ticket, waiter)? {
+fn recheck_waiter(
+    step: &mut Step<'_>,
+    ticket: Ticket,
+    waiter: LockTicketRecord,
+    moves_left: usize,
+) -> StepResult<Acquire> {
+    let blockers = match try_acquire(step, &ticket, &waiter)? {
         Attempt::Succeeded(reply) => {
             step.delete::<LockTicketRecord>(ticket.as_str())?;
             return Ok(reply);
@@ -263,15 +307,29 @@ fn recheck_waiter(step: &mut Step<'_>, ticket: Ticket, waiter: &LockTicketRecord
         Attempt::Blocked(blockers) => blockers,
     };
 
-    match deadlock::find_cycle(step, &ticket, waiter) {
-        Ok(Some(cycle)) => {
+    // A request that has become too complex to search keeps waiting, since it was already accepted.
+    match find_cycle_within_limit(step, &ticket, &waiter)? {
+        Some(Cycle::Deadlock(cycle)) => {
             remove_waiter(step, ticket.as_str())?;
             Ok(Acquire::Deadlock { cycle })
         }
-        // A request that has become too complex to search keeps waiting, since it was already accepted.
-        Ok(None) | Err(StepError::Refused(_)) => queued_reply(step, ticket, waiter, &blockers),
-        Err(error) => Err(error),
+        Some(Cycle::QueueOrder(key)) if moves_left > 0 => {
+            move_to_front(step, &key)?;
+            let waiter = step.get(ticket.as_str())?.unwrap_or(waiter);
+            recheck_waiter(step, ticket, waiter, moves_left - 1)
+        }
+        _ => queued_reply(step, ticket, &waiter, &blockers),
     }
+}
+
+/// Moves a waiter ahead of all others. If no holder blocks it, it's offered its lock by the end of the step.
+fn move_to_front(step: &mut Step<'_>, key: &str) -> StepResult<()> {
+    let Some(mut waiter) = step.get::<LockTicketRecord>(key)? else {
+        return Ok(());
+    };
+    waiter.seq = FRONT_OF_QUEUE;
+    free_paths(step, &waiter.paths);
+    step.put(key, &waiter)
 }
 
 /// Refuses a call that's fenced by a lock that's no longer held.

@@ -18,7 +18,7 @@ mod wal_index;
 use std::ffi::{CStr, c_int, c_void};
 use std::ptr::null_mut;
 use std::sync::Once;
-use std::sync::atomic::{Ordering, fence};
+use std::sync::atomic::{AtomicBool, Ordering, fence};
 
 use rusqlite::ffi::{self, SQLITE_OK, sqlite3_file, sqlite3_filename, sqlite3_io_methods, sqlite3_vfs};
 
@@ -27,6 +27,10 @@ use self::database_file::DatabaseFile;
 use super::{files, fork};
 
 const VFS_NAME: &CStr = c"agentcoord";
+
+/// Set once the kernel has turned out to lack open file description locks. Finding that out means opening and closing a
+/// database, which would cancel the POSIX locks of earlier connections.
+static HAS_ONLY_POSIX_LOCKS: AtomicBool = AtomicBool::new(false);
 
 /// SQLite's global mutexes, in the order in which it nests them.
 const GLOBAL_MUTEXES: [c_int; 6] = [
@@ -97,8 +101,12 @@ unsafe extern "C" fn open(
             let vfs = ffi::sqlite3_vfs_find(vfs.as_ptr());
             (*vfs).xOpen.expect("a VFS method")(vfs, name, file, flags, granted_flags)
         };
+        let is_database = flags & ffi::SQLITE_OPEN_MAIN_DB != 0 && !name.is_null();
+        if is_database && HAS_ONLY_POSIX_LOCKS.load(Ordering::Relaxed) {
+            return open_with(c"unix");
+        }
         let code = open_with(c"unix-none");
-        if code != SQLITE_OK || flags & ffi::SQLITE_OPEN_MAIN_DB == 0 || name.is_null() {
+        if code != SQLITE_OK || !is_database {
             return code;
         }
 
@@ -118,6 +126,7 @@ unsafe extern "C" fn open(
             }
             // POSIX locks are all that this kernel has. If they're lost, the caller notices that the log was replaced.
             Ok(database) => {
+                HAS_ONLY_POSIX_LOCKS.store(true, Ordering::Relaxed);
                 drop(database);
                 base.xClose.expect("a file method")(file);
                 open_with(c"unix")
