@@ -107,7 +107,7 @@ fn render_chart(chart: &Chart<'_>) -> Markup {
             }
             figcaption {
                 ul.legend {
-                    @for kind in Kind::LEGEND.into_iter().filter(|kind| chart.count(*kind) > 0) { li { i class={ "swatch " (kind_class(kind)) } {} (kind.name()) } }
+                    @for kind in Kind::LEGEND.into_iter().filter(|kind| chart.count(*kind) > 0) { li { i class={ "swatch " (kind_class(kind)) } {} (kind.legend()) } }
                     @if !chart.switches.is_empty() { li { i.swatch.is-switch {} "Backend switch" } }
                 }
             }

@@ -59,11 +59,19 @@ impl Kind {
         }
     }
 
-    /// Its name in the legend.
+    /// Its entry in the legend, where "Task" alone wouldn't say how it differs from "Working".
+    pub(in crate::ui::dashboard) fn legend(self) -> &'static str {
+        match self {
+            Self::Task => "Holds a task",
+            kind => kind.name(),
+        }
+    }
+
+    /// Its name, from which its CSS class is derived.
     pub(in crate::ui::dashboard) fn name(self) -> &'static str {
         match self {
             Self::Busy => "Working",
-            Self::Task => "Holds a task",
+            Self::Task => "Task",
             Self::Build => "Build",
             Self::Wait => "Wait",
             Self::Queued => "Queued",
