@@ -162,9 +162,10 @@ fn rules_hold_for_requests_with_several_paths() {
     );
 }
 
+/// Guards and five kinds of request make too many states to check exhaustively.
 #[test]
 fn rules_hold_for_lanes_that_ask_for_several_files() {
-    check_model("lanes with guards", THREE_LANES);
+    check_sample("lanes with guards", &THREE_LANES, size::pick(3_000, 100_000), 1);
 }
 
 /// Four owners with two requests each are too many to check exhaustively, so this only checks a sample.
