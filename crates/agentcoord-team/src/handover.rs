@@ -45,7 +45,7 @@ pub enum Landing {
 }
 
 impl<'a> Handover<'a> {
-    /// Finds the run that has this target, and makes sure that it isn't going on.
+    /// Finds the run that has this target, and makes sure that no runner is working on it.
     pub async fn open(context: LandContext<'a>, branch: &str) -> Result<Self> {
         let refs = Refs::new(context);
         Records(&refs).fetch()?;

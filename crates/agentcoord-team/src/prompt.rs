@@ -1,4 +1,4 @@
-//! Writes what an agent is told. Text that comes from anyone but the plan's author is quoted.
+//! Writes an agent's prompts. Text that comes from anyone but the plan's author is quoted.
 
 use std::fmt::Write;
 use std::path::PathBuf;

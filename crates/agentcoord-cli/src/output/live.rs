@@ -1,4 +1,4 @@
-//! Rows at the bottom of the terminal that show what's going on, while everything else on stderr scrolls above them.
+//! Rows at the bottom of the terminal that show work in progress, while everything else on stderr scrolls above them.
 
 use std::sync::OnceLock;
 use std::time::Duration;

@@ -18,8 +18,10 @@ use super::transcript::{Outage, Transcript};
 const MAX_LINE_BYTES: u64 = 4 << 20;
 /// How long an agent gets to exit after it's asked to.
 const STOP_GRACE: Duration = Duration::from_secs(10);
-/// A server that the agent has detached may keep its pipes open.
-const DRAIN_TIME: Duration = Duration::from_secs(1);
+/// A server that the agent has detached may keep its pipes open, so reading ends after this much silence.
+const DRAIN_SILENCE: Duration = Duration::from_secs(1);
+/// It may even keep writing. This is long enough for a busy machine to reach the agent's closing line.
+const MAX_DRAIN_TIME: Duration = Duration::from_secs(20);
 /// After an ordinary error, agents retry within half a minute. One that stays silent is waiting out a usage limit, so
 /// another had better take over.
 const MAX_HELD_UP_TIME: Duration = Duration::from_secs(40);
@@ -95,11 +97,11 @@ impl Process<'_> {
 
         let status = supervised.stop(Signal::TERM, sleep(STOP_GRACE)).await?;
         let drain = async {
-            while let Some(line) = lines.recv().await {
+            while let Ok(Some(line)) = timeout(DRAIN_SILENCE, lines.recv()).await {
                 self.record(line);
             }
         };
-        drop(timeout(DRAIN_TIME, drain).await);
+        drop(timeout(MAX_DRAIN_TIME, drain).await);
 
         let ending = match interruption {
             _ if self.transcript.has_closed() => Ending::Succeeded,

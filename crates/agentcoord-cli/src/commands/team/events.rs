@@ -32,7 +32,7 @@ impl<'a> Printer<'a> {
         }
     }
 
-    /// Says what's going on, until the row that this returns is dropped.
+    /// Shows the current step, until the row that this returns is dropped.
     pub(super) fn announce(&self, activity: &str) -> Option<LiveRow> {
         let options = self.context.options();
         if options.quiet || options.format == Format::Jsonl {
