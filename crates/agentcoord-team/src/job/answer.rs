@@ -55,7 +55,7 @@ impl Job<'_> {
             }),
             Some(Keyword::Done) if closing.is_buried && !is_plain && !is_repeated => Err(Objection {
                 reminder:
-                    "Your message goes on after `DONE:`. If all of the task is finished, say so on the last line. \
+                    "Your message continues after `DONE:`. If the whole task is finished, say so on the last line. \
                     Otherwise finish it, or ask a question."
                         .to_owned(),
                 reason: "its agent had more to say after `DONE:`",
