@@ -28,7 +28,6 @@ pub mod lock;
 pub mod machine;
 pub mod memory;
 pub mod mode;
-mod msgpack;
 mod numbers;
 pub mod op;
 pub mod owner;

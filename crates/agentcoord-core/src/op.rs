@@ -10,8 +10,10 @@ use sha2::{Digest, Sha256};
 use crate::check;
 use crate::error::{Error, Refusal, Result};
 use crate::ids::{Csn, Epoch, Id, RequestNo, Token};
-use crate::msgpack::decode_prefix;
 use crate::table::array_header;
+
+/// How deeply arrays and maps may nest. Records need a handful of levels, and corrupt bytes mustn't overflow the stack.
+const MAX_DEPTH: usize = 32;
 
 /// Who is performing a mutation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -254,6 +256,14 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T> {
     }
 }
 
+/// Decodes the value at the start of `bytes`, and returns it with the bytes that follow it.
+fn decode_prefix<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), rmp_serde::decode::Error> {
+    let mut deserializer = rmp_serde::Deserializer::new(bytes);
+    deserializer.set_max_depth(MAX_DEPTH);
+    let value = T::deserialize(&mut deserializer)?;
+    Ok((value, deserializer.into_inner()))
+}
+
 /// Formats bytes as lowercase hex.
 #[must_use]
 pub fn hex(bytes: &[u8]) -> String {
@@ -264,4 +274,30 @@ pub fn hex(bytes: &[u8]) -> String {
 #[must_use]
 pub fn sha256(bytes: &[u8]) -> String {
     hex(&Sha256::digest(bytes))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn forms_that_only_lua_writes_are_accepted() {
+        #[derive(Debug, Default, Deserialize)]
+        #[serde(default)]
+        struct Reply {
+            #[serde(with = "serde_bytes")]
+            record: Vec<u8>,
+        }
+        let read = |bytes| decode::<Reply>(bytes, "reply").expect("the reply decodes").record;
+
+        assert_eq!(read(b"\x90"), b"", "an empty table");
+        assert_eq!(read(b"\x81\xa6record\xa2\xff\x00"), b"\xff\x00", "bytes in a string");
+        assert_eq!(read(b"\x82\xa3new\x92\x01\x80\xa6record\xa1x"), b"x", "a newer field");
+    }
+
+    #[test]
+    fn deep_nesting_is_an_error_instead_of_a_stack_overflow() {
+        let nested = [vec![0x91; 100_000], vec![0xc0]].concat();
+        assert!(decode::<serde_json::Value>(&nested, "record").is_err());
+    }
 }
