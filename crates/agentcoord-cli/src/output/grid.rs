@@ -6,6 +6,7 @@ use tabled::settings::peaker::PriorityMax;
 use tabled::settings::{Padding, Style, Width};
 
 use super::fitting::{COLUMN_GAP, Column, ColumnKind, fit_columns};
+use super::label::Label;
 use super::tone::{Line, Tone};
 use crate::clock::Stamp;
 
@@ -53,7 +54,7 @@ impl std::fmt::Display for Total {
 /// A table: a header and rows. Columns in which every cell is empty are left out.
 #[derive(Debug)]
 pub(crate) struct Grid {
-    header: Vec<&'static str>,
+    header: Vec<Label>,
     prose: Vec<&'static str>,
     path: Option<&'static str>,
     rows: Vec<Row>,
@@ -103,9 +104,9 @@ impl Row {
 
 impl Grid {
     /// Creates a table with these columns.
-    pub(crate) fn new<const N: usize>(header: [&'static str; N]) -> Self {
+    pub(crate) fn new<const N: usize>(header: [impl Into<Label>; N]) -> Self {
         Self {
-            header: header.to_vec(),
+            header: header.map(Into::into).to_vec(),
             prose: Vec::new(),
             path: None,
             rows: Vec::new(),
@@ -154,8 +155,8 @@ impl Grid {
         self.rows.len()
     }
 
-    /// Returns the index and name of each column that has a value in the first `most` rows.
-    pub(crate) fn columns(&self, max_rows: usize) -> Vec<(usize, &'static str)> {
+    /// Returns the index and label of each column that has a value in the first `most` rows.
+    pub(crate) fn columns(&self, max_rows: usize) -> Vec<(usize, Label)> {
         let has_any = |i: usize| self.rows.iter().take(max_rows).any(|row| !row.cells[i].is_empty());
         self.header
             .iter()
@@ -167,10 +168,10 @@ impl Grid {
 
     /// Returns the header and at most `most` rows as lines that fit into `width`. A table without rows has no lines.
     pub(super) fn lines(&self, max_rows: usize, width: usize) -> Vec<Line> {
-        let column = |(i, name): (usize, &str)| {
+        let column = |(i, label): (usize, Label)| {
             Column::new(
-                self.column_kind(name),
-                name,
+                self.column_kind(label.name()),
+                label.name(),
                 self.rows.iter().take(max_rows).map(|row| &row.cells[i]),
             )
         };

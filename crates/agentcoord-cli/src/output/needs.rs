@@ -6,6 +6,7 @@ use agentcoord_system::quote::shell_quote;
 use agentcoord_team::find_reviewed_branch;
 use serde::{Serialize, Serializer};
 
+use super::Label;
 use super::grid::Grid;
 use super::page::Page;
 use super::text::{brief, count};
@@ -157,7 +158,15 @@ pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, m
         page.toned(Tone::Faint, format!("{more}: agentcoord board"));
     }
 
-    let header = ["ID", "NEEDS YOU", "AGENT", "WHAT", "SINCE", "EXPIRES", "WHERE"];
+    let header = [
+        Label::Id("ID"),
+        Label::Plain("NEEDS YOU"),
+        Label::Agent("AGENT"),
+        Label::Subject("WHAT"),
+        Label::Plain("SINCE"),
+        Label::Plain("EXPIRES"),
+        Label::Plain("WHERE"),
+    ];
     let mut grid = Grid::new(header).prose(["WHAT", "WHERE"]);
     for need in &needs {
         add_row(&mut grid, need);

@@ -9,6 +9,7 @@ use agentcoord_util::escape::{escape_block, escape_line};
 use terminal_size::{Height, Width, terminal_size_of};
 
 use super::grid::{Grid, Row, Total};
+use super::label::Label;
 use super::text;
 use super::tone::{Colour, Line, Tone};
 
@@ -18,23 +19,17 @@ const DEFAULT_WIDTH: usize = 120;
 const UNLIMITED_WIDTH: usize = 1 << 16;
 /// The height to assume if the terminal's is unknown.
 const DEFAULT_HEIGHT: usize = 40;
-/// Field names that only make sense on the command line, and what `top` and the dashboard show instead, if anything.
-const FIELD_ALIASES: [(&str, Option<&str>); 4] = [
-    ("digest", None),
-    ("token", None),
-    ("session", None),
-    ("payload", Some("details")),
-];
 
 /// One element of a page. Its text may be untrusted, and is escaped when it's displayed.
 #[derive(Debug)]
 pub(crate) enum Part {
     Line(Tone, String),
     Gap,
-    /// Names and values.
-    Fields(Vec<(String, String)>),
+    Fields(Vec<(Label, String)>),
     /// Several lines, indented.
     Block(usize, String),
+    /// The same, for text that's written for people.
+    Prose(usize, String),
     /// A unified diff, indented.
     Diff(usize, String),
     /// A table, and how many of its rows to show.
@@ -123,22 +118,17 @@ impl Page {
         self.height.unwrap_or(DEFAULT_HEIGHT).saturating_sub(3).max(10)
     }
 
-    /// Adds a line. If it labels the text that follows, as in `payload, NAME`, the label is renamed like a field.
     pub(crate) fn line(&mut self, line: impl Into<String>) {
-        let line = line.into();
-        let (name, part) = line.split_at(line.find(',').unwrap_or(line.len()));
-        let line = self
-            .display_name(name)
-            .map_or(line.clone(), |word| format!("{word}{part}"));
         self.toned(Tone::Plain, line);
     }
 
-    /// Returns the name to display for a field, or `None` if this reader doesn't need the field.
-    fn display_name<'a>(&self, name: &'a str) -> Option<&'a str> {
-        let known = FIELD_ALIASES
-            .iter()
-            .find(|(known, _)| self.translate_command.is_some() && *known == name);
-        known.map_or(Some(name), |(_, word)| *word)
+    /// Returns what to call a payload. That word only makes sense to those who know the flag.
+    pub(crate) fn payload_heading(&self) -> &'static str {
+        if self.is_command_line() { "payload" } else { "details" }
+    }
+
+    fn is_command_line(&self) -> bool {
+        self.translate_command.is_none()
     }
 
     /// Adds a styled line. A faint line that starts with `agentcoord` is treated as a suggested command.
@@ -191,6 +181,11 @@ impl Page {
         self.parts.push(Part::Block(indent, lines.into()));
     }
 
+    /// Like [`Self::block`], for text that's written for people.
+    pub(crate) fn prose(&mut self, lines: impl Into<String>, indent: usize) {
+        self.parts.push(Part::Prose(indent, lines.into()));
+    }
+
     /// Adds indented text. A diff is colored, and anything else is added as a block.
     pub(crate) fn text(&mut self, text: &str, indent: usize) {
         if text::is_diff(text) {
@@ -213,10 +208,12 @@ impl Page {
     }
 
     /// Adds names and values, one pair per line. Fields without a value are left out.
-    pub(crate) fn fields<'a>(&mut self, fields: impl IntoIterator<Item = (&'a str, Option<String>)>) {
-        let known = |(name, value): (&str, Option<String>)| Some((self.display_name(name)?.to_owned(), value?));
-        let fields = fields.into_iter().filter_map(known).collect();
-        self.parts.push(Part::Fields(fields));
+    pub(crate) fn fields(&mut self, fields: impl IntoIterator<Item = (impl Into<Label>, Option<String>)>) {
+        let fields = fields
+            .into_iter()
+            .filter_map(|(label, value)| Some((label.into(), value?)));
+        let fields = fields.filter(|(label, _)| self.is_command_line() || !matches!(label, Label::Argument(_)));
+        self.parts.push(Part::Fields(fields.collect()));
     }
 
     /// Adds one page of a list. If there are more rows, it also says how many are shown and how to see the rest, using
@@ -318,11 +315,12 @@ impl Part {
             Self::Line(tone, line) => vec![(*tone, escape_line(line))],
             Self::Gap => vec![(Tone::Plain, String::new())],
             Self::Fields(fields) => {
-                let width = fields.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
-                let line = |(name, value): &(String, String)| format!("{name:width$}  {}", escape_line(value));
+                let width = fields.iter().map(|(label, _)| label.name().len()).max().unwrap_or(0);
+                let line =
+                    |(label, value): &(Label, String)| format!("{:width$}  {}", label.name(), escape_line(value));
                 fields.iter().map(|field| (Tone::Plain, line(field))).collect()
             }
-            Self::Block(indent, lines) => escape_block(lines)
+            Self::Block(indent, lines) | Self::Prose(indent, lines) => escape_block(lines)
                 .lines()
                 .map(|line| (Tone::Plain, indented(*indent, line)))
                 .collect(),

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::operations::blocked::Block;
 use crate::output::text::{brief, join_nonempty};
-use crate::output::{Grid, Page, Stamp, Tone, ago};
+use crate::output::{Grid, Label, Page, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct AgentView {
@@ -229,7 +229,16 @@ pub(crate) fn summarize_states(agents: &[AgentView]) -> String {
 }
 
 pub(crate) fn build_grid(agents: &[AgentView]) -> Grid {
-    let header = ["NAME", "ROLE", "STATE", "DOING", "WAITS FOR", "FILES", "WHERE", "SEEN"];
+    let header = [
+        Label::Agent("NAME"),
+        Label::Plain("ROLE"),
+        Label::Plain("STATE"),
+        Label::Prose("DOING"),
+        Label::Plain("WAITS FOR"),
+        Label::Plain("FILES"),
+        Label::Plain("WHERE"),
+        Label::Plain("SEEN"),
+    ];
     let mut grid = Grid::new(header)
         .prose(["DOING", "WAITS FOR", "FILES", "WHERE"])
         .path("FILES");
@@ -279,29 +288,29 @@ pub(super) fn print_details(agent: &AgentView, page: &mut Page) {
 
     page.set_state(StateStyle::new(agent.state).label);
     page.fields([
-        ("name", Some(agent.name.clone())),
-        ("id", Some(agent.id.clone())),
-        ("role", Some(agent.role.clone())),
-        ("state", Some(agent.state_style().label.to_owned())),
-        ("status", agent.shown_status.clone()),
-        ("doing", agent.doing.clone()),
-        ("working on", working_on),
-        ("busy for", busy_for),
-        ("waits for", agent.waiting_for.clone()),
-        ("blocked by", blocked_by),
-        ("can", join_nonempty(&agent.capabilities)),
-        ("locks", join_nonempty(&agent.locks)),
-        ("tasks", Some(agent.tasks.to_string())),
-        ("heartbeat", Some(ago(agent.last_heartbeat))),
-        ("progress", Some(ago(agent.last_progress))),
-        ("started", Some(ago(agent.started_at))),
-        ("host", Some(agent.host.clone())),
-        ("directory", agent.directory.clone()),
-        ("branch", agent.branch.clone()),
-        ("terminal", agent.terminal.clone()),
-        ("pid", agent.pid.map(|pid| pid.to_string())),
-        ("session", Some(agent.session.clone())),
-        ("ended", ended),
+        (Label::Subject("name"), Some(agent.name.clone())),
+        (Label::Id("id"), Some(agent.id.clone())),
+        (Label::Plain("role"), Some(agent.role.clone())),
+        (Label::Plain("state"), Some(agent.state_style().label.to_owned())),
+        (Label::Status("status"), agent.shown_status.clone()),
+        (Label::Plain("doing"), agent.doing.clone()),
+        (Label::Plain("working on"), working_on),
+        (Label::Plain("busy for"), busy_for),
+        (Label::Plain("waits for"), agent.waiting_for.clone()),
+        (Label::Plain("blocked by"), blocked_by),
+        (Label::Plain("can"), join_nonempty(&agent.capabilities)),
+        (Label::Plain("locks"), join_nonempty(&agent.locks)),
+        (Label::Plain("tasks"), Some(agent.tasks.to_string())),
+        (Label::Plain("heartbeat"), Some(ago(agent.last_heartbeat))),
+        (Label::Plain("progress"), Some(ago(agent.last_progress))),
+        (Label::Plain("started"), Some(ago(agent.started_at))),
+        (Label::Plain("host"), Some(agent.host.clone())),
+        (Label::Plain("directory"), agent.directory.clone()),
+        (Label::Plain("branch"), agent.branch.clone()),
+        (Label::Plain("terminal"), agent.terminal.clone()),
+        (Label::Plain("pid"), agent.pid.map(|pid| pid.to_string())),
+        (Label::Argument("session"), Some(agent.session.clone())),
+        (Label::Plain("ended"), ended),
     ]);
 }
 

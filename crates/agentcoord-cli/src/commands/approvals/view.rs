@@ -12,7 +12,7 @@ use serde::Serialize;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::text::{join_nonempty, shorten_digest};
-use crate::output::{Grid, Page, Render, Stamp, Tone, ago};
+use crate::output::{Grid, Label, Page, Render, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct ApprovalView {
@@ -130,12 +130,14 @@ impl ApprovalView {
 
     /// Returns the number of valid approving votes and the quorum, as in `1 of 2`.
     fn format_tally(&self) -> String {
-        let yes = self
-            .votes
-            .iter()
+        format!("{} of {}", self.count_approving(), self.quorum)
+    }
+
+    fn count_approving(&self) -> usize {
+        let votes = self.votes.iter();
+        votes
             .filter(|vote| vote.verdict == Verdict::Approve && vote.refused.is_none())
-            .count();
-        format!("{yes} of {}", self.quorum)
+            .count()
     }
 
     /// Returns the state, and whether the approval was used.
@@ -148,14 +150,14 @@ impl ApprovalView {
     pub(super) fn print_action(&self, page: &mut Page) {
         page.set_state(self.status.word());
         page.fields([
-            ("id", Some(self.id.clone())),
-            ("action", Some(self.action_type.clone())),
-            ("what", Some(self.description.clone())),
+            (Label::Id("id"), Some(self.id.clone())),
+            (Label::Plain("action"), Some(self.action_type.clone())),
+            (Label::Subject("what"), Some(self.description.clone())),
             (
-                "asked by",
+                Label::Plain("asked by"),
                 Some(format!("{}, {}", self.requested_by, ago(self.requested_at))),
             ),
-            ("digest", Some(shorten_digest(&self.digest).to_owned())),
+            (Label::Argument("digest"), Some(shorten_digest(&self.digest).to_owned())),
         ]);
 
         let Some(details) = &self.details else { return };
@@ -178,12 +180,17 @@ impl ApprovalView {
     pub(super) fn print_votes(&self, page: &mut Page) {
         let pending = self.status == ApprovalStatus::Pending;
         let eligible = join_nonempty(&self.eligible);
+        let votes = if self.quorum == 1 && self.count_approving() == 0 {
+            Label::Implied
+        } else {
+            Label::Plain
+        };
         page.fields([
-            ("status", Some(self.describe_status())),
-            ("votes", Some(self.format_tally())),
-            ("may vote", eligible),
-            ("expires", pending.then(|| self.expires_at.ahead())),
-            ("decided", self.decided_at.map(ago)),
+            (Label::Status("status"), Some(self.describe_status())),
+            (votes("votes"), Some(self.format_tally())),
+            (Label::Plain("may vote"), eligible),
+            (Label::Plain("expires"), pending.then(|| self.expires_at.ahead())),
+            (Label::Plain("decided"), self.decided_at.map(ago)),
         ]);
 
         for vote in &self.votes {
@@ -215,7 +222,7 @@ impl ApprovalView {
 /// Prints a payload. An object's multiline strings are repeated below it, so that they can be read line by line.
 fn print_payload(page: &mut Page, payload: &JsonText) {
     page.gap();
-    page.line("payload");
+    page.line(page.payload_heading());
     match payload.to_text() {
         Some(text) => page.text(&text, 2),
         None => page.block(payload.pretty(), 2),
@@ -226,7 +233,7 @@ fn print_payload(page: &mut Page, payload: &JsonText) {
     for (name, text) in fields.iter().filter_map(|(name, value)| Some((name, value.to_text()?))) {
         if text.trim_end().contains('\n') {
             page.gap();
-            page.line(format!("payload, {name}"));
+            page.line(format!("{}, {name}", page.payload_heading()));
             page.text(&text, 2);
         }
     }

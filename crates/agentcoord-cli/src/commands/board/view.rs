@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::operations::board::SentPost;
 use crate::operations::tags::join_tags;
 use crate::output::text::join_nonempty;
-use crate::output::{Grid, Page, Render, Stamp, Tone, ago};
+use crate::output::{Grid, Label, Page, Render, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct ThreadView {
@@ -81,7 +81,15 @@ impl From<Message> for MessageView {
 
 pub(super) fn build_grid(items: &[ThreadView], is_for_terminal: bool) -> Grid {
     let mut grid = Grid::new([
-        "ID", "PRIO", "TITLE", "BY", "AGE", "MESSAGES", "STATUS", "TAGS", "ABOUT",
+        Label::Id("ID"),
+        Label::Priority("PRIO"),
+        Label::Title("TITLE"),
+        Label::Agent("BY"),
+        Label::Plain("AGE"),
+        Label::Plain("MESSAGES"),
+        Label::Plain("STATUS"),
+        Label::Plain("TAGS"),
+        Label::Plain("ABOUT"),
     ]);
 
     for thread in items {
@@ -140,17 +148,17 @@ impl Render for OneThread {
         let thread = &self.thread;
         page.set_state(thread.status.word());
         page.fields([
-            ("id", Some(thread.id.clone())),
-            ("title", Some(thread.title.clone())),
-            ("status", Some(thread.status.word().to_owned())),
-            ("priority", Some(thread.priority.word().to_owned())),
-            ("tags", join_nonempty(&thread.tags)),
-            ("about", thread.link.clone()),
+            (Label::Id("id"), Some(thread.id.clone())),
+            (Label::Title("title"), Some(thread.title.clone())),
+            (Label::Status("status"), Some(thread.status.word().to_owned())),
+            (Label::Plain("priority"), Some(thread.priority.word().to_owned())),
+            (Label::Plain("tags"), join_nonempty(&thread.tags)),
+            (Label::Plain("about"), thread.link.clone()),
             (
-                "posted",
+                Label::Plain("posted"),
                 Some(format!("{} by {}", ago(thread.posted_at), thread.posted_by)),
             ),
-            ("resolved", thread.resolved_at.map(ago)),
+            (Label::Plain("resolved"), thread.resolved_at.map(ago)),
         ]);
 
         for message in thread.messages.iter().flatten() {

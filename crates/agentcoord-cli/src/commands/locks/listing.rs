@@ -10,7 +10,7 @@ use crate::error::CliError;
 use crate::operations::locks::committed::committed_locks;
 use crate::operations::locks::conflicts::collect_roles;
 use crate::output::text::brief;
-use crate::output::{Grid, Page, Render, Tone, Total, ago, items};
+use crate::output::{Grid, Label, Page, Render, Tone, Total, ago, items};
 
 /// A list of locks, sorted by path.
 #[derive(Debug, Serialize)]
@@ -35,7 +35,14 @@ impl Render for LockList {
 
 fn build_grid(items: &[&LockView]) -> Grid {
     let mut grid = Grid::new([
-        "PATH", "HOLDER", "WORKTREE", "SINCE", "ENDS", "WAITING", "TASK", "INTENT",
+        Label::Plain("PATH"),
+        Label::Agent("HOLDER"),
+        Label::Plain("WORKTREE"),
+        Label::Plain("SINCE"),
+        Label::Plain("ENDS"),
+        Label::Plain("WAITING"),
+        Label::Plain("TASK"),
+        Label::Plain("INTENT"),
     ])
     .prose(["TASK", "INTENT"])
     .path("PATH");

@@ -13,7 +13,7 @@ use crate::error::CliError;
 use crate::operations::agents::{AgentScope, list_agents};
 use crate::operations::locks::committed::release_committed;
 use crate::operations::locks::conflicts::{LockAgent, collect_roles};
-use crate::output::{Page, Render, ago, json};
+use crate::output::{Label, Page, Render, ago, json};
 
 /// Arguments for `locks show`.
 #[derive(Debug, clap::Args)]
@@ -41,18 +41,21 @@ impl Render for View {
         for lock in &self.items {
             page.set_state(lock.state());
             page.fields([
-                ("path", Some(lock.path.clone())),
+                (Label::Subject("path"), Some(lock.path.clone())),
                 (
-                    "holder",
+                    Label::Plain("holder"),
                     lock.holder.as_ref().map(|who| format!("{} ({})", who.name, who.id)),
                 ),
-                ("role", lock.holder.as_ref().and_then(|who| who.role.clone())),
-                ("worktree", lock.worktree.clone()),
-                ("task", lock.task.as_ref().map(LockTask::label)),
-                ("intent", lock.intent.clone()),
-                ("token", lock.token.map(|token| token.to_string())),
-                ("taken", lock.since.map(ago)),
-                ("ends", lock.deadline.map(|at| at.ahead())),
+                (
+                    Label::Plain("role"),
+                    lock.holder.as_ref().and_then(|who| who.role.clone()),
+                ),
+                (Label::Plain("worktree"), lock.worktree.clone()),
+                (Label::Plain("task"), lock.task.as_ref().map(LockTask::label)),
+                (Label::Plain("intent"), lock.intent.clone()),
+                (Label::Argument("token"), lock.token.map(|token| token.to_string())),
+                (Label::Plain("taken"), lock.since.map(ago)),
+                (Label::Plain("ends"), lock.deadline.map(|at| at.ahead())),
             ]);
 
             for waiter in &lock.waiters {

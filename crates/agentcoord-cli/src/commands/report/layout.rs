@@ -61,7 +61,10 @@ impl<'a> Layout<'a> {
     fn add_markdown_table(&mut self, grid: &Grid) {
         let columns = grid.columns(usize::MAX);
         let mut add_row = |cell: &dyn Fn(usize, &str) -> String| {
-            let cells: Vec<_> = columns.iter().map(|&(index, name)| cell(index, name)).collect();
+            let cells: Vec<_> = columns
+                .iter()
+                .map(|&(index, label)| cell(index, label.name()))
+                .collect();
             self.page.line(format!("| {} |", cells.join(" | ")));
         };
 

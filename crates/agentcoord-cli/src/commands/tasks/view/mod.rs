@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::outcome_view::{OutcomeView, print_outcomes};
 use crate::operations::tags::join_tags;
 use crate::output::text::join_nonempty;
-use crate::output::{Grid, Page, Render, Stamp, Tone, ago};
+use crate::output::{Grid, Label, Page, Render, Stamp, Tone, ago};
 use crate::story::StoryView;
 
 /// The maximum number of dependencies or failed attempts to print.
@@ -210,15 +210,15 @@ impl TaskView {
 
 pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
     let mut grid = Grid::new([
-        "ID",
-        "STATUS",
-        "PRIO",
-        "TITLE",
-        "TAGS",
-        "CLAIMED BY",
-        "AGE",
-        "PROGRESS",
-        "ENDED",
+        Label::Id("ID"),
+        Label::Plain("STATUS"),
+        Label::Priority("PRIO"),
+        Label::Title("TITLE"),
+        Label::Plain("TAGS"),
+        Label::Agent("CLAIMED BY"),
+        Label::Plain("AGE"),
+        Label::Plain("PROGRESS"),
+        Label::Plain("ENDED"),
     ]);
 
     for task in items {
@@ -291,54 +291,71 @@ fn print_details(task: &TaskView, is_claimed: bool, page: &mut Page) {
 
     page.set_state(task.status.word());
     page.fields([
-        ("id", Some(task.id.clone())),
-        ("issue", task.issue.map(|number| format!("#{number}{closes}"))),
-        ("title", Some(task.title.clone())),
-        ("status", unless_claimed(task.state.word().to_owned())),
-        ("priority", unless_claimed(task.priority.to_string())),
-        ("tags", join_nonempty(&task.tags)),
-        ("requires", join_nonempty(&task.requires)),
-        ("touches", join_nonempty(&task.touches)),
-        ("waits for", waits_for),
+        (Label::Id("id"), Some(task.id.clone())),
         (
-            "not before",
+            Label::Plain("issue"),
+            task.issue.map(|number| format!("#{number}{closes}")),
+        ),
+        (Label::Title("title"), Some(task.title.clone())),
+        (Label::Status("status"), unless_claimed(task.state.word().to_owned())),
+        (Label::Plain("priority"), unless_claimed(task.priority.to_string())),
+        (Label::Plain("tags"), join_nonempty(&task.tags)),
+        (Label::Plain("requires"), join_nonempty(&task.requires)),
+        (Label::Plain("touches"), join_nonempty(&task.touches)),
+        (Label::Plain("waits for"), waits_for),
+        (
+            Label::Plain("not before"),
             start.map(|at| format!("{} ({})", at.rfc3339(), at.ahead())),
         ),
-        ("next try", task.retry_at.filter(|_| is_current).map(Stamp::ahead)),
         (
-            "stranded",
+            Label::Plain("next try"),
+            task.retry_at.filter(|_| is_current).map(Stamp::ahead),
+        ),
+        (
+            Label::Plain("stranded"),
             task.stranded
                 .then(|| "no live agent has all required capabilities".to_owned()),
         ),
-        ("claimed by", task.claimed_by.clone().and_then(unless_claimed)),
-        ("claimed", task.claimed_at.map(ago).and_then(unless_claimed)),
-        ("deadline", task.deadline.map(Stamp::ahead)),
-        ("token", task.token.map(|t| t.to_string()).and_then(unless_claimed)),
         (
-            "attempt",
+            Label::Agent("claimed by"),
+            task.claimed_by.clone().and_then(unless_claimed),
+        ),
+        (
+            Label::Plain("claimed"),
+            task.claimed_at.map(ago).and_then(unless_claimed),
+        ),
+        (Label::Plain("deadline"), task.deadline.map(Stamp::ahead)),
+        (
+            Label::Argument("token"),
+            task.token.map(|t| t.to_string()).and_then(unless_claimed),
+        ),
+        (
+            Label::Plain("attempt"),
             if task.attempt + task.crashes > 1 {
                 Some(attempt)
             } else {
                 unless_claimed(attempt)
             },
         ),
-        ("progress", progress.filter(|_| !task.status.is_final())),
-        ("error", task.error.clone()),
+        (Label::Plain("progress"), progress.filter(|_| !task.status.is_final())),
+        (Label::Plain("error"), task.error.clone()),
         (
-            "created",
+            Label::Plain("created"),
             unless_claimed(format!("{} by {}", ago(task.created_at), task.created_by)),
         ),
-        ("ended", task.completed_at.map(ago)),
+        (Label::Plain("ended"), task.completed_at.map(ago)),
     ]);
 
     let Some(details) = &task.details else { return };
     print_dependencies(&details.dependencies, page);
     print_failed_attempts(&details.failed_attempts, page);
 
+    let outcome = details.result.as_ref().and_then(describe_outcome);
+    let result = details.result.as_ref().filter(|_| outcome.is_none());
     let texts = [
         ("description", details.description.clone()),
-        ("payload", details.payload.as_ref().map(JsonText::pretty)),
-        details.result.as_ref().map_or(("result", None), describe_result),
+        (page.payload_heading(), details.payload.as_ref().map(JsonText::pretty)),
+        ("result", result.map(JsonText::pretty)),
     ];
     for (name, text) in texts {
         if let Some(text) = text {
@@ -346,6 +363,11 @@ fn print_details(task: &TaskView, is_claimed: bool, page: &mut Page) {
             page.line(name);
             page.block(&text, 2);
         }
+    }
+    if let Some(outcome) = outcome {
+        page.gap();
+        page.line("outcome");
+        page.prose(outcome, 2);
     }
 
     let outcomes = task.dependency_results.iter().flatten();
@@ -369,26 +391,16 @@ struct LandingResult {
     _onto: Option<String>,
 }
 
-/// Returns a heading and a text for a result.
-fn describe_result(result: &JsonText) -> (&'static str, Option<String>) {
-    let json = result.pretty();
-    let Ok(LandingResult {
-        commit,
-        summary,
-        unchanged,
-        ..
-    }) = serde_json::from_str(&json)
-    else {
-        return ("result", Some(json));
-    };
-
-    let outcome = match commit {
+/// Puts a result into words, if it's a [`LandingResult`].
+fn describe_outcome(result: &JsonText) -> Option<String> {
+    let result: LandingResult = serde_json::from_str(result.get()).ok()?;
+    let outcome = match result.commit {
         Some(commit) => format!("Landed as {commit:.8}."),
-        None if unchanged => "No change was needed.".to_owned(),
-        None => return ("result", Some(json)),
+        None if result.unchanged => "No change was needed.".to_owned(),
+        None => return None,
     };
-    let text = format!("{outcome} {}", summary.unwrap_or_default());
-    ("outcome", Some(text.trim_end().to_owned()))
+    let text = format!("{outcome} {}", result.summary.unwrap_or_default());
+    Some(text.trim_end().to_owned())
 }
 
 /// Prints a task's dependencies, starting with the ones that aren't completed.
@@ -401,7 +413,7 @@ fn print_dependencies(all: &[DependencyView], page: &mut Page) {
     page.line("depends on");
     let is_done = |dependency: &DependencyView| dependency.status == Some(TaskStatus::Completed);
     let (done, open): (Vec<_>, Vec<_>) = all.iter().partition(|dependency| is_done(dependency));
-    let mut grid = Grid::new(["ID", "STATUS", "TITLE"]);
+    let mut grid = Grid::new([Label::Id("ID"), Label::Plain("STATUS"), Label::Title("TITLE")]);
 
     // The list may be truncated, and the open dependencies are the ones that hold up the task.
     for DependencyView { id, title, status } in open.into_iter().chain(done) {

@@ -8,12 +8,10 @@ use super::prose::{render_prose, render_prose_block, render_row_text};
 use super::style::{label_class, render_agent_link, tone_class};
 use super::table::render_table;
 use crate::output::page::Part;
-use crate::output::{Answer, Grid, Page, Tone};
+use crate::output::{Answer, Grid, Label, Page, Tone};
 
 /// Wide enough that nothing is truncated. The browser does the layout.
 const PAGE_COLUMNS: usize = 1000;
-/// The fields that can serve as the title of a row.
-const TITLE_FIELDS: [&str; 4] = ["title", "what", "name", "path"];
 
 /// The details of a row, split into its title and everything else.
 pub(in crate::ui::dashboard) struct DetailsPage<'a> {
@@ -45,11 +43,11 @@ pub(in crate::ui::dashboard) fn render_details<'a>(page: &'a Page, show_command:
         };
     };
 
-    let title_field = fields.iter().find(|(name, _)| TITLE_FIELDS.contains(&name.as_str()));
+    let title_field = fields.iter().find(|(label, _)| label.is_title());
     let other_fields = fields
         .iter()
         .filter(|field| Some(*field) != title_field)
-        .filter(|(name, value)| name != "id" && value != id);
+        .filter(|(label, value)| !matches!(label, Label::Id(_)) && value != id);
 
     DetailsPage {
         title: match title_field {
@@ -67,6 +65,7 @@ pub(in crate::ui::dashboard) fn render_part(part: &Part) -> Markup {
         Part::Gap => Markup::default(),
         Part::Fields(fields) => render_fields("", fields.iter()),
         Part::Block(_, text) => html! { pre tabindex="0" { (escape_block(text)) } },
+        Part::Prose(_, text) => html! { pre.prose { (render_prose_block(text)) } },
         Part::Diff(_, diff) => html! { pre.diff tabindex="0" { (render_diff(diff)) } },
         Part::Table(grid, _) => render_table(grid, &grid.rows().iter().collect::<Vec<_>>()),
     }
@@ -74,15 +73,9 @@ pub(in crate::ui::dashboard) fn render_part(part: &Part) -> Markup {
 
 /// Renders the parts of a row's details.
 fn render_row_parts(show_command: &str, parts: &[Part]) -> Markup {
-    let follows_prose_label = |index: usize| {
-        let label = index.checked_sub(1).map(|before| &parts[before]);
-        matches!(label, Some(Part::Line(_, label)) if label == "outcome")
-    };
-
     html! {
-        @for (index, part) in parts.iter().enumerate() {
+        @for part in parts {
             @match part {
-                Part::Block(_, text) if follows_prose_label(index) => pre.prose { (render_prose_block(text)) },
                 Part::Line(tone, line) => p class=(tone_class(*tone)) { (render_value(show_command, line)) },
                 Part::Fields(fields) => (render_fields(show_command, fields.iter())),
                 // Other blocks may be data, such as a task's payload.
@@ -97,16 +90,17 @@ fn render_value(show_command: &str, text: &str) -> Markup {
     render_row_text(show_command, &shorten_principals(text))
 }
 
-fn render_fields<'a>(show_command: &str, fields: impl Iterator<Item = &'a (String, String)>) -> Markup {
-    // The buttons already imply that a single vote decides.
-    let fields = fields.filter(|(name, value)| !(name == "votes" && value == "0 of 1"));
-
+fn render_fields<'a>(show_command: &str, fields: impl Iterator<Item = &'a (Label, String)>) -> Markup {
     html! {
         dl {
-            @for (name, value) in fields {
-                div class={ (label_class(name)) @if name == "status" { " is-" (label_class(value.split(' ').next().unwrap_or_default())) } } {
-                    dt { (name) }
-                    dd { @if name == "claimed by" { (render_agent_link(value)) } @else { (render_value(show_command, value)) } }
+            @for (label, value) in fields.filter(|(label, _)| !matches!(label, Label::Implied(_))) {
+                @let state = value.split(' ').next().filter(|_| matches!(label, Label::Status(_)));
+                div class={ (label_class(label.name())) @if let Some(state) = state { " is-" (label_class(state)) } } {
+                    dt { (label.name()) }
+                    @match label {
+                        Label::Agent(_) => dd { (render_agent_link(value)) },
+                        _ => dd { (render_value(show_command, value)) },
+                    }
                 }
             }
         }

@@ -6,15 +6,8 @@ use maud::{Markup, html};
 use super::prose::render_prose;
 use super::style::{label_class, render_agent, render_agent_link, tone_class};
 use crate::output::grid::Row;
-use crate::output::{Grid, Tone};
+use crate::output::{Grid, Label, Tone};
 use crate::ui::dashboard::view::details_url;
-
-/// The columns that contain the name of an agent.
-const AGENT_COLUMNS: [&str; 5] = ["NAME", "HOLDER", "AGENT", "CLAIMED BY", "BY"];
-/// The columns that can serve as the title of a row.
-const TITLE_COLUMNS: [&str; 2] = ["TITLE", "WHAT"];
-/// The columns whose text is written for people, as opposed to names, paths and commands.
-const PROSE_COLUMNS: [&str; 2] = ["TITLE", "DOING"];
 
 /// Consecutive rows under an optional heading.
 pub(super) struct RowGroup<'a> {
@@ -25,7 +18,7 @@ pub(super) struct RowGroup<'a> {
 struct Column {
     /// The position of its cell in each row.
     index: usize,
-    name: &'static str,
+    label: Label,
 }
 
 pub(in crate::ui::dashboard) fn render_table(grid: &Grid, rows: &[&Row]) -> Markup {
@@ -43,7 +36,7 @@ pub(super) fn render_grouped_table(grid: &Grid, groups: &[RowGroup<'_>]) -> Mark
             thead {
                 tr {
                     @for column in &columns {
-                        th class=(label_class(column.name)) scope="col" { (column.name.to_lowercase()) }
+                        th class=(label_class(column.label.name())) scope="col" { (column.label.name().to_lowercase()) }
                     }
                 }
             }
@@ -57,17 +50,17 @@ fn choose_columns(grid: &Grid, groups: &[RowGroup<'_>]) -> Vec<Column> {
     let mut columns: Vec<Column> = grid
         .columns(usize::MAX)
         .into_iter()
-        .map(|(index, name)| Column { index, name })
+        .map(|(index, label)| Column { index, label })
         .collect();
     let title_index = columns
         .iter()
-        .find(|column| TITLE_COLUMNS.contains(&column.name))
+        .find(|column| column.label.is_title())
         .map(|column| column.index);
 
-    columns.retain(|column| match column.name {
+    columns.retain(|column| match column.label {
         // Next to a title, the ID adds nothing.
-        "ID" => title_index.is_none(),
-        "PRIO" => has_differing_cells(column, groups),
+        Label::Id(_) => title_index.is_none(),
+        Label::Priority(_) => has_differing_cells(column, groups),
         _ => groups.iter().any(|group| says_more_than_heading(column, group)),
     });
     columns.sort_by_key(|column| Some(column.index) != title_index);
@@ -113,12 +106,12 @@ fn render_row(row: &Row, columns: &[Column]) -> Markup {
     html! {
         tr class=[class] {
             @for (position, column) in columns.iter().enumerate() {
-                td class=(label_class(column.name)) {
+                td class=(label_class(column.label.name())) {
                     @match &row.subject {
                         Some(subject) if position == 0 => {
                             a href=(details_url(subject.show_command, &subject.id)) { (render_cell(row, column)) }
                         }
-                        _ if AGENT_COLUMNS.contains(&column.name) && !row.cells[column.index].is_empty() => {
+                        _ if matches!(column.label, Label::Agent(_)) && !row.cells[column.index].is_empty() => {
                             (render_agent_link(&row.cells[column.index]))
                         }
                         _ => (render_cell(row, column)),
@@ -132,11 +125,9 @@ fn render_row(row: &Row, columns: &[Column]) -> Markup {
 fn render_cell(row: &Row, column: &Column) -> Markup {
     let text = &row.cells[column.index];
 
-    if AGENT_COLUMNS.contains(&column.name) && !text.is_empty() {
-        render_agent(text)
-    } else if PROSE_COLUMNS.contains(&column.name) {
-        render_prose(text)
-    } else {
-        html! { (escape_line(text)) }
+    match column.label {
+        Label::Agent(_) if !text.is_empty() => render_agent(text),
+        Label::Title(_) | Label::Prose(_) => render_prose(text),
+        _ => html! { (escape_line(text)) },
     }
 }
