@@ -4,9 +4,11 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Write};
 use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 pub use agentcoord_fs::notes::{Note as LockedFile, all as list, is_open};
 use agentcoord_system::files;
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -90,27 +92,82 @@ impl<T: DeserializeOwned> DurableFile<T> {
 
     /// Reads the file. Only a missing file is `None`; one that can't be read or parsed is an error.
     pub fn read(&self) -> Result<Option<T>, StateFileError> {
+        self.read_json()?.map_or(Ok(None), |json| self.parse(&json))
+    }
+
+    fn read_json(&self) -> Result<Option<Vec<u8>>, StateFileError> {
         match fs::read(&self.0) {
-            Ok(json) => serde_json::from_slice(&json).map_err(|error| StateFileError::Damaged(self.0.clone(), error)),
+            Ok(json) => Ok(Some(json)),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(error) => Err(StateFileError::Io("read", self.0.clone(), error)),
         }
+    }
+
+    fn parse(&self, json: &[u8]) -> Result<Option<T>, StateFileError> {
+        serde_json::from_slice(json).map_err(|error| StateFileError::Damaged(self.0.clone(), error))
     }
 }
 
 impl<T: Serialize> DurableFile<T> {
     /// Replaces the file. The caller makes sure that there's only one writer.
     pub fn write(&self, value: &T) -> Result<(), StateFileError> {
+        self.replace(value).map(drop)
+    }
+
+    /// Returns what it has written.
+    fn replace(&self, value: &T) -> Result<Vec<u8>, StateFileError> {
         let replace = || {
+            let json = serde_json::to_vec(value)?;
             let draft = self.0.with_extension("new");
             let mut file = File::create(&draft)?;
-            file.write_all(&serde_json::to_vec(value)?)?;
+            file.write_all(&json)?;
             // Otherwise a power cut could leave an empty file under the real name.
             file.sync_data()?;
             drop(file);
-            files::replace(&draft, &self.0)
+            files::replace(&draft, &self.0).map(|()| json)
         };
         replace().map_err(|error| StateFileError::Io("write", self.0.clone(), error))
+    }
+}
+
+/// A [`DurableFile`] that's read far more often than it changes. Each read still sees the latest bytes, but only parses
+/// them if they're new.
+#[derive(Debug)]
+pub struct MemoizedFile<T> {
+    file: DurableFile<T>,
+    last: Mutex<Option<(Vec<u8>, Arc<T>)>>,
+}
+
+impl<T: Default + Serialize + DeserializeOwned> MemoizedFile<T> {
+    /// Names a file without opening it.
+    pub fn new(path: impl Into<PathBuf>) -> Self {
+        Self {
+            file: DurableFile::new(path),
+            last: Mutex::new(None),
+        }
+    }
+
+    /// Reads the file. If it's missing, it counts as empty.
+    pub fn read(&self) -> Result<Arc<T>, StateFileError> {
+        // Threads that are woken by the same change wait for one of them to parse it.
+        let mut last = self.last.lock();
+        let Some(json) = self.file.read_json()? else {
+            return Ok(Arc::default());
+        };
+        if let Some((_, value)) = last.as_ref().filter(|(known, _)| *known == json) {
+            return Ok(Arc::clone(value));
+        }
+
+        let value = Arc::new(self.file.parse(&json)?.unwrap_or_default());
+        *last = Some((json, Arc::clone(&value)));
+        Ok(value)
+    }
+
+    /// Like [`DurableFile::write`].
+    pub fn write(&self, value: T) -> Result<(), StateFileError> {
+        let json = self.file.replace(&value)?;
+        *self.last.lock() = Some((json, Arc::new(value)));
+        Ok(())
     }
 }
 
@@ -146,4 +203,31 @@ pub fn write_private(path: &Path, text: &str) -> io::Result<()> {
 fn open_private(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
     files::create_private_directories(path.parent().unwrap_or(path))?;
     files::open_following_links(options.create(true), path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memoized_file_parses_each_version_once_and_misses_none() -> Result<(), StateFileError> {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let path = dir.path().join("state.json");
+        let ours = MemoizedFile::<u32>::new(&path);
+
+        ours.write(1)?;
+        assert!(Arc::ptr_eq(&ours.read()?, &ours.read()?));
+
+        // Neither the size nor, on most file systems, the time tells these apart.
+        for value in [2, 3, 2] {
+            DurableFile::new(&path).write(&value)?;
+            assert_eq!(*ours.read()?, value);
+        }
+
+        fs::write(&path, "").expect("a writable file");
+        assert!(matches!(ours.read(), Err(StateFileError::Damaged(..))));
+        remove(&path)?;
+        assert_eq!(*ours.read()?, 0);
+        Ok(())
+    }
 }

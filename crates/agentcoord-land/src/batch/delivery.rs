@@ -299,12 +299,7 @@ impl Deliverer<'_> {
         let branch = &self.own.target.branch;
 
         let mut messages = Vec::new();
-        for notice in queue
-            .read()?
-            .notices
-            .into_iter()
-            .filter(|notice| notice.target == *branch)
-        {
+        for notice in queue.read()?.notices.iter().filter(|notice| notice.target == *branch) {
             if !checkout
                 .checkouts_of(branch)?
                 .iter()
@@ -318,7 +313,7 @@ impl Deliverer<'_> {
                 }
                 messages.push(notice.message.clone());
             }
-            queue.update(|state| state.notices.retain(|other| *other != notice))?;
+            queue.update(|state| state.notices.retain(|other| other != notice))?;
         }
         Ok(messages)
     }

@@ -7,10 +7,11 @@
 
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use agentcoord::core::ids::Id;
-use agentcoord::state_file::DurableFile;
+use agentcoord::state_file::MemoizedFile;
 use agentcoord_git::{Checkout, raw_path};
 use agentcoord_system::files;
 use agentcoord_system::locks::{self, LockFile};
@@ -91,12 +92,18 @@ impl Contents {
 #[derive(Clone, Debug)]
 pub struct Queue {
     pub(super) dir: PathBuf,
+    state: Arc<MemoizedFile<Contents>>,
 }
 
 impl Queue {
+    pub(super) fn in_dir(dir: PathBuf) -> Self {
+        let state = Arc::new(MemoizedFile::new(dir.join("submissions.json")));
+        Self { dir, state }
+    }
+
     /// Lists the submissions in the order of the queue, including those that have an outcome.
     pub fn submissions(&self) -> Result<Vec<Submission>> {
-        Ok(self.read()?.submissions)
+        Ok(self.read()?.submissions.clone())
     }
 
     /// Returns the directory that has its files.
@@ -136,12 +143,8 @@ impl Queue {
         self.dir_of(id).join(format!("check-{}.log", &key[..8]))
     }
 
-    fn file(&self) -> DurableFile<Contents> {
-        DurableFile::new(self.dir.join("submissions.json"))
-    }
-
-    pub(crate) fn read(&self) -> Result<Contents> {
-        Ok(self.file().read()?.unwrap_or_default())
+    pub(crate) fn read(&self) -> Result<Arc<Contents>> {
+        Ok(self.state.read()?)
     }
 
     /// Changes the state. Every other landing waits in the meantime, so `change` must be quick.
@@ -149,10 +152,10 @@ impl Queue {
         let _lock = lock_file(&self.dir.join("submissions.lock"))?;
 
         let before = self.read()?;
-        let mut contents = before.clone();
+        let mut contents = Contents::clone(&before);
         let result = change(&mut contents);
-        if contents != before {
-            self.file().write(&contents)?;
+        if contents != *before {
+            self.state.write(contents)?;
             self.wake_workers();
         }
         Ok(result)

@@ -2,6 +2,7 @@
 
 use std::fs::{File, TryLockError};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord::core::ids::Id;
@@ -23,7 +24,7 @@ const WORKER_LOCK: &str = "worker.lock";
 #[derive(Debug)]
 pub(crate) struct Feed {
     /// Gets the state after each change, and at least once a second.
-    pub(crate) latest: watch::Receiver<Contents>,
+    pub(crate) latest: watch::Receiver<Arc<Contents>>,
     _waker: Waker,
 }
 

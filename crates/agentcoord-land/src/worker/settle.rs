@@ -207,10 +207,10 @@ async fn tidy_up(context: LandContext<'_>, submission: &Submission, landed: &Com
     }
 
     // The target passes its check again.
-    for broken in context.queue.read()?.broken_targets {
+    for broken in &context.queue.read()?.broken_targets {
         if broken.0 == submission.target.branch {
             resolve_thread(context, broken.1.clone()).await?;
-            let forget = |contents: &mut Contents| contents.broken_targets.retain(|other| *other != broken);
+            let forget = |contents: &mut Contents| contents.broken_targets.retain(|other| other != broken);
             context.queue.update(forget)?;
         }
     }

@@ -24,9 +24,7 @@ impl Queue {
     pub fn open(root: &Path, settings: &Settings) -> Result<Self> {
         // For a linked worktree, the path leads through a directory that's removed along with it.
         let common_dir = common_dir_of(root);
-        let queue = Self {
-            dir: real(&common_dir).unwrap_or(common_dir).join("agentcoord/land"),
-        };
+        let queue = Self::in_dir(real(&common_dir).unwrap_or(common_dir).join("agentcoord/land"));
 
         let has_first = queue.dir.join(first::STATE_FILE).exists();
         let has_second = queue.dir.join(second::STATE_FILE).exists();
