@@ -1,5 +1,6 @@
 //! Reads, writes and lists commits.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 
 use agentcoord_system::files::path_of;
@@ -192,6 +193,20 @@ impl Git {
             })
         };
         list.stdin(range).memoized().text()?.lines().map(revision).collect()
+    }
+
+    /// Returns those of `commits` that are in the history of `tip`. The others needn't exist.
+    pub fn filter_ancestors<'a>(
+        &self,
+        commits: impl IntoIterator<Item = &'a CommitId>,
+        tip: &CommitId,
+    ) -> Result<BTreeSet<CommitId>> {
+        let ids: String = commits.into_iter().map(|commit| format!("{commit}\n")).collect();
+        let list = |option: &str| -> Result<BTreeSet<CommitId>> {
+            let list = self.command(["rev-list", "--ignore-missing", option, "--stdin"]);
+            list.stdin(ids.clone()).text()?.lines().map(CommitId::parse).collect()
+        };
+        Ok(&list("--no-walk")? - &list(&format!("^{tip}"))?)
     }
 
     /// Returns the messages of some commits as UTF-8, in the given order.

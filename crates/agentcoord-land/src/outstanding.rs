@@ -94,7 +94,7 @@ impl LandContext<'_> {
             _ => None,
         };
 
-        self.queue.update_one(id, |stored| stored.seen = Seen::Shown)?;
+        self.queue.mark_seen(id)?;
         Ok(obstacle.map(|why| {
             format!(
                 "{branch} wasn't moved to the commit that landed, because {why}. You can keep working there; only what's \

@@ -94,12 +94,14 @@ impl Team {
         let mut changes = RunChanges::default();
         let Some(tip) = tip else { return Ok(changes) };
 
-        for (entry, commit) in record.list_landed() {
-            if !self.refs.contains(tip, commit)? {
-                continue;
-            }
+        let ends = record
+            .list_landed()
+            .flat_map(|(entry, commit)| entry.landed_on.iter().chain([commit]));
+        let on_target = git.filter_ancestors(ends, tip)?;
+
+        for (entry, commit) in record.list_landed().filter(|(_, commit)| on_target.contains(commit)) {
             let from = match &entry.landed_on {
-                Some(from) if self.refs.contains(commit, from)? => from.clone(),
+                Some(from) if on_target.contains(from) => from.clone(),
                 _ => git.parent_of(commit)?,
             };
             changes

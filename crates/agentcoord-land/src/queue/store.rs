@@ -122,6 +122,11 @@ impl Queue {
         lock_file(&checkout.private_dir("")?.join("land.lock"))
     }
 
+    /// Records that an outcome has been shown.
+    pub fn mark_seen(&self, id: &Id) -> Result<()> {
+        self.update_one(id, |submission| submission.seen = Seen::Shown)
+    }
+
     /// Has an outcome announced again, because it wasn't shown after all.
     pub fn mark_unseen(&self, id: &Id) -> Result<()> {
         self.update_one(id, |submission| submission.seen = Seen::Nothing)

@@ -371,7 +371,7 @@ impl LandContext<'_> {
                 && matches!(one.state, State::Failed(LandingFailure::Conflict(_)))
         };
         if let Some(known) = draft.intent.replaced.iter().find(is_same) {
-            return self.queue.update_one(&known.id, |known| known.seen = Seen::Shown);
+            return self.queue.mark_seen(&known.id);
         }
 
         draft.submission.seen = Seen::Shown;

@@ -155,7 +155,7 @@ impl Job<'_> {
 
         // Submitting it again shows the conflict, which would otherwise be recorded twice.
         if !matches!(submission.state, State::Failed(LandingFailure::Conflict(_))) {
-            context.acknowledge(&submission)?;
+            context.queue.mark_seen(&submission.id)?;
         }
         self.judge(&submission).await
     }
