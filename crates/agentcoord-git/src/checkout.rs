@@ -64,8 +64,6 @@ pub struct Checkout {
     pub git_dir: PathBuf,
     /// The git directory that all worktrees share.
     pub common_dir: PathBuf,
-    /// The directory that git runs hooks from.
-    pub hooks_dir: PathBuf,
     /// Whether git could open it from its root.
     pub(crate) was_opened: bool,
 }
@@ -89,21 +87,20 @@ impl Checkout {
             "--git-dir",
             "--git-common-dir",
         ];
-        let output = Git::at(dir).command(query).args(["--git-path", "hooks"]).run()?;
+        let output = Git::at(dir).command(query).run()?;
 
         let paths: Vec<PathBuf> = output
             .trim_ascii_end()
             .split(|byte| *byte == b'\n')
             .map(path_of)
             .collect();
-        let [root, git_dir, common_dir, hooks_dir] = paths.try_into().map_err(|_| GitError::unexpected(&output))?;
+        let [root, git_dir, common_dir] = paths.try_into().map_err(|_| GitError::unexpected(&output))?;
         let root = real(&root).map_err(GitError::io("find", &root))?;
         Ok(Self {
             git: Git::at(&root),
             root,
             git_dir,
             common_dir,
-            hooks_dir,
             was_opened: true,
         })
     }
@@ -253,8 +250,9 @@ impl Checkout {
 
     /// Returns whether a commit here would run a hook, counting only hook files whose text `counts` accepts.
     pub fn has_commit_hooks(&self, counts: impl Fn(&str) -> bool) -> Result<bool> {
+        let hooks_dir = self.git.hooks_dir()?;
         let runs = |name: &&str| {
-            let file = self.hooks_dir.join(name);
+            let file = hooks_dir.join(name);
             let is_executable = file.metadata().is_ok_and(|found| is_executable(&found));
             is_executable && std::fs::read_to_string(&file).map_or(true, |text| counts(&text))
         };

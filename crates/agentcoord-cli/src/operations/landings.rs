@@ -25,7 +25,7 @@ impl Repository {
             None => CliError::new(
                 Exit::Refused,
                 "REFUSED",
-                format!("{} isn't in a git repository", cwd.display()),
+                format!("{} isn't in a git checkout", cwd.display()),
             )
             .next("run the command in your branch's worktree", "cd WORKTREE"),
         })?;

@@ -58,8 +58,13 @@ pub(super) fn for_scratch_worktree(request: &CommitRequest<'_>, worktree: &Prepa
         .env_remove("GIT_REFLOG_ACTION");
 
     // Git would look for these hooks in the scratch worktree, which lacks the ones that aren't committed.
-    if !checkout.hooks_dir.starts_with(&checkout.common_dir) {
-        command.args(["-c", &format!("core.hooksPath={}", checkout.hooks_dir.display())]);
+    let git = &checkout.git;
+    if git
+        .command(["config", "--get", "core.hooksPath"])
+        .run_optional()?
+        .is_some()
+    {
+        command.args(["-c", &format!("core.hooksPath={}", git.hooks_dir()?.display())]);
     }
 
     let excludes_file = write_excludes_file(request, &worktree.provided_paths())?;

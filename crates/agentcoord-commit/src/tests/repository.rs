@@ -68,8 +68,9 @@ impl Repository {
     }
 
     pub(super) fn install_pre_commit_hook(&self, script: &str) {
-        let hook = self.checkout.hooks_dir.join("pre-commit");
-        fs::create_dir_all(&self.checkout.hooks_dir).expect("a directory for hooks");
+        let hooks_dir = self.checkout.git.hooks_dir().expect("a repository");
+        let hook = hooks_dir.join("pre-commit");
+        fs::create_dir_all(&hooks_dir).expect("a directory for hooks");
         fs::write(&hook, format!("#!/bin/sh\n{script}\n")).expect("a writable hook");
 
         if let Some(executable) = files::permissions(0o755) {

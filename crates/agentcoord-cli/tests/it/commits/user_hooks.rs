@@ -93,6 +93,25 @@ fn hooks_see_the_commit_as_in_the_checkout() {
 }
 
 #[test]
+fn relative_hooks_path_inside_the_git_directory_runs_its_hooks_and_spares_linked_worktrees() {
+    let (repository, terminal) = repository();
+    let root = repository.root();
+    terminal.git(&["config", "core.hooksPath", ".git/hooks"]);
+    hook(&root.join(".git/hooks"), "pre-commit", "echo checked >&2");
+    append(&root.join("a.rs"), "ours");
+    append(&root.join("b.rs"), "of others");
+
+    let said = terminal.run(&["commit", "-m", "one", "a.rs"]);
+    assert_eq!((said.exit, said.stderr.as_str()), (0, "checked\n"));
+
+    // There, `.git` is a file.
+    terminal.git(&["worktree", "add", "--quiet", "linked"]);
+    append(&root.join("linked/a.rs"), "more");
+    let said = terminal.run(&["-C", "linked", "commit", "-m", "two", "a.rs"]);
+    assert_eq!(said.exit, 0, "{}", said.stderr);
+}
+
+#[test]
 fn changes_of_hooks_reach_the_files_that_nobody_has_edited_meanwhile() {
     let (repository, terminal) = repository();
     let root = repository.root();
