@@ -7,7 +7,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
 use agentcoord::core::{boxed, limits};
 use agentcoord::location::AgentLocation;
-use agentcoord_system::files::has_content;
+use agentcoord_system::files::has_dot_git;
 use agentcoord_util::environment::Environment;
 
 use crate::ancestry::nearest_coding_agent;
@@ -91,10 +91,7 @@ impl Invocation {
 
 fn detect_location(environment: &Environment) -> Option<AgentLocation> {
     let cwd = environment.working_dir().ok()?;
-    let checkout = cwd
-        .ancestors()
-        .find(|dir| has_content(&dir.join(".git")))
-        .unwrap_or(&cwd);
+    let checkout = cwd.ancestors().find(|dir| has_dot_git(dir)).unwrap_or(&cwd);
 
     Some(AgentLocation {
         directory: checkout.to_owned(),

@@ -3,18 +3,20 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use agentcoord_system::files::{has_content, path_of};
+use agentcoord_system::files::{has_dot_git, path_of};
 
-/// Finds the root of the innermost checkout or submodule that contains `path`, which needn't exist. Some
-/// sandboxes leave an empty `.git` behind, which isn't a repository.
+/// Finds the root of the innermost checkout or submodule that contains `path`, which needn't exist.
 pub fn find_root(path: &Path) -> Option<&Path> {
-    path.ancestors().find(|directory| has_content(&directory.join(".git")))
+    path.ancestors().find(|directory| has_dot_git(directory))
 }
 
 /// Returns the git directory that only the checkout at `root` uses.
 pub fn git_dir_of(root: &Path) -> PathBuf {
     // In a linked worktree or a submodule, `.git` is a file that names the directory.
     let dot_git = root.join(".git");
+    if dot_git.is_dir() {
+        return dot_git;
+    }
     read_link_file(&dot_git, b"gitdir:").unwrap_or(dot_git)
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use agentcoord_system::files::has_content;
+use agentcoord_system::files::has_dot_git;
 
 use crate::command::Git;
 use crate::error::{GitError, Result};
@@ -22,7 +22,7 @@ pub fn branch_name(full_ref: &str) -> Option<&str> {
 /// Returns the commit that's checked out at `root`, or `None` if there isn't one yet or git can't tell.
 pub fn read_head(root: &Path) -> Option<CommitId> {
     // Git would find an enclosing checkout.
-    has_content(&root.join(".git")).then(|| Git::at(root).find_head().ok()?)?
+    has_dot_git(root).then(|| Git::at(root).find_head().ok()?)?
 }
 
 impl Git {

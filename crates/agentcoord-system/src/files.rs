@@ -25,11 +25,12 @@ pub fn is_link_refused(error: &Error) -> bool {
     is_symlink_error(error)
 }
 
-/// Returns whether a path is a file, or a directory that isn't empty.
+/// Returns whether a directory has a `.git` that's a link file or a repository. Some sandboxes leave an empty one behind.
 #[doc(hidden)]
 #[must_use]
-pub fn has_content(path: &Path) -> bool {
-    let has_entries = || path.read_dir().is_ok_and(|mut entries| entries.next().is_some());
-    path.metadata()
-        .is_ok_and(|metadata| !metadata.is_dir() || has_entries())
+pub fn has_dot_git(dir: &Path) -> bool {
+    let dot_git = dir.join(".git");
+    dot_git
+        .metadata()
+        .is_ok_and(|metadata| !metadata.is_dir() || dot_git.join("HEAD").symlink_metadata().is_ok())
 }

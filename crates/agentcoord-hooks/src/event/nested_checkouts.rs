@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use agentcoord_system::files::has_content;
+use agentcoord_system::files::has_dot_git;
 
 /// How many directories are searched for one command. That's enough for a folder of projects, and keeps
 /// `rm -r node_modules` quick.
@@ -29,7 +29,7 @@ pub(super) fn search_for_checkouts(dirs: &[PathBuf]) -> Vec<PathBuf> {
 }
 
 fn is_checkout(dir: &Path) -> bool {
-    has_content(&dir.join(".git")) || dir.join(".jj").exists()
+    has_dot_git(dir) || dir.join(".jj").exists()
 }
 
 /// Doesn't follow links, because removing a directory doesn't either.

@@ -182,7 +182,7 @@ impl Grouper {
                 continue;
             };
 
-            if real(candidate).is_ok_and(|resolved| resolved == workspace.root) {
+            if target.as_ref() == Some(&workspace.root) {
                 let changes = self.checkout_changes(&workspace);
                 changes.tree_wide_commands.push(cause.to_owned());
                 return;

@@ -3,6 +3,7 @@
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use rustix::fs::statfs;
@@ -27,7 +28,8 @@ pub fn boot_clock_id() -> String {
 
 /// Returns the kernel's ID for this boot, or an empty string if there's no /proc.
 pub fn boot_id() -> String {
-    read_trimmed("/proc/sys/kernel/random/boot_id")
+    static BOOT_ID: LazyLock<String> = LazyLock::new(|| read_trimmed("/proc/sys/kernel/random/boot_id"));
+    BOOT_ID.clone()
 }
 
 /// Returns this installation's ID, or an empty string if it has none.

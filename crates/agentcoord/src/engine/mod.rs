@@ -204,7 +204,7 @@ impl ActiveEngine {
     fn open_sqlite(&self, row: &ModeRow, notifications: &Notifications) -> Result<Opened> {
         let host = self.host();
         let config = host.config();
-        let choice = host.backend_choice();
+        let choice = host.backend_choice_in(Some(row));
 
         // Agents that are meant to coordinate with other hosts mustn't silently work in isolation.
         if config.backend == BackendChoice::Redis || choice == BackendChoice::Redis && row.instance.is_none() {

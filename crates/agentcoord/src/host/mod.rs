@@ -187,7 +187,11 @@ impl Host {
     /// Returns which backends this workspace uses, which is never [`BackendChoice::Auto`]. The settings apply until the
     /// workspace has been created in Redis, and from then on its creator's choice does.
     pub(crate) fn backend_choice(&self) -> BackendChoice {
-        let row = self.namespace().mode_row().ok().flatten();
+        self.backend_choice_in(self.namespace().mode_row().ok().flatten().as_ref())
+    }
+
+    /// Like [`Self::backend_choice`], for a caller that has just read the mode.
+    pub(crate) fn backend_choice_in(&self, row: Option<&ModeRow>) -> BackendChoice {
         let created_in_redis = row.filter(|row| row.instance.is_some());
 
         match (self.config().backend, created_in_redis) {

@@ -138,7 +138,7 @@ fn read_fallback_row(host: &Host) -> Result<Option<ModeRow>> {
     };
 
     let is_sqlite_active = row.engine == ModeEngine::Files && row.phase == Phase::Serving;
-    Ok((is_sqlite_active && host.backend_choice() == BackendChoice::Fallback).then_some(row))
+    Ok((is_sqlite_active && host.backend_choice_in(Some(&row)) == BackendChoice::Fallback).then_some(row))
 }
 
 /// Returns how long Redis must be healthy before a failback, or `None` after a manual switch, which only a person can
