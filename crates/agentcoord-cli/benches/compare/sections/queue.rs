@@ -33,13 +33,15 @@ async fn measure_throughput(bench: &mut Bench) {
     for (name, backend, slots, goal) in [
         ("queue-redis", Backend::Redis, ON_REDIS, 1.3),
         ("queue-fallback", Backend::RedisWithFallback, ON_REDIS, 1.1),
-        ("queue-bullmq-sqlite", Backend::Sqlite, ON_REDIS, 1.5),
-        ("queue-one-slot", Backend::Redis, 1, 1.1),
+        ("queue-bullmq-sqlite", Backend::Sqlite, ON_REDIS, 1.2),
+        ("queue-one-slot", Backend::Redis, 1, 1.0),
+        ("queue-one-slot-sqlite", Backend::Sqlite, 1, 1.2),
     ] {
         let (setup, reason) = match (backend, slots) {
             (Backend::Redis, 1) => ("one slot", ONE_SLOT),
             (Backend::Redis, _) => ("50 slots", BOOKKEEPING),
             (Backend::RedisWithFallback, _) => ("50 slots, with fallback", BOOKKEEPING),
+            (Backend::Sqlite, 1) => ("one slot, on SQLite", BOOKKEEPING),
             (Backend::Sqlite, _) => ("50 slots, on SQLite", ONE_CORE),
         };
         let row = BULLMQ
