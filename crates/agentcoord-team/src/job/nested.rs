@@ -11,9 +11,15 @@ const GITLINK: &[u8] = b"160000";
 pub(crate) fn absorb_new_repositories(worktree: &Checkout, fork: &CommitId) -> Result<()> {
     let git = &worktree.git;
     let declared = std::fs::read_to_string(worktree.root.join(".gitmodules")).unwrap_or_default();
+    let settings = declared.lines().filter_map(|line| line.split_once('='));
+    let declared: Vec<RepoPath> = settings
+        .filter(|(name, _)| name.trim() == "path")
+        .map(|(_, path)| RepoPath::new(path.trim().trim_matches('"')))
+        .collect();
 
-    for path in list_changed_gitlinks(worktree, fork, "--diff-filter=A")? {
-        if !declared.lines().any(|line| line.ends_with(&format!("= {path}"))) {
+    // It's a change of type if a file had that name.
+    for path in list_changed_gitlinks(worktree, fork, "--diff-filter=AT")? {
+        if !declared.contains(&path) {
             git.command(["update-index", "--force-remove", "--"])
                 .arg(path.under(&worktree.root))
                 .run()?;
@@ -39,7 +45,7 @@ pub(crate) fn find_changed_submodule(worktree: &Checkout, fork: &CommitId) -> Re
     if !worktree.root.join(".gitmodules").exists() {
         return Ok(None);
     }
-    Ok(list_changed_gitlinks(worktree, fork, "--diff-filter=AM")?.pop())
+    Ok(list_changed_gitlinks(worktree, fork, "--diff-filter=AMT")?.pop())
 }
 
 fn list_changed_gitlinks(worktree: &Checkout, fork: &CommitId, filter: &str) -> Result<Vec<RepoPath>> {

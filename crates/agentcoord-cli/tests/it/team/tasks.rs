@@ -206,6 +206,22 @@ fn new_repository_lands_as_files() {
 }
 
 #[test]
+fn new_repository_lands_as_files_whatever_had_its_name() {
+    let agent = "case $task in Deleted) rm $task;; Removed | Submodule) git rm -qf $task;; esac
+        git init -q $task; cd $task; echo $task > file; git add .; git -c user.name=a -c user.email=a@b commit -qm a
+        [ $task != Branch ] || (cd ..; git add .)";
+    let project = project(&["Deleted", "Removed", "Submodule", "Branch"], agent);
+    let script = "git branch Branch; touch Deleted Removed
+        git -c protocol.file.allow=always submodule -q add \"$PWD\" Submodule
+        git -c protocol.file.allow=always submodule -q add -b Branch \"$PWD\" lib; save old; team -j 1";
+
+    run(&project, 0, script);
+
+    let files = project.sh("repo", "git grep -h . team/plan -- '*/file' | xargs");
+    assert_eq!(files, "Branch Deleted Removed Submodule");
+}
+
+#[test]
 fn work_in_a_submodule_keeps_its_worktree() {
     let agent = "git -c protocol.file.allow=always submodule -q update --init; echo precious > lib/f; exit 77";
     let project = project(&["One"], agent);
