@@ -195,7 +195,7 @@ impl Git {
         list.stdin(range).memoized().text()?.lines().map(revision).collect()
     }
 
-    /// Returns those of `commits` that are in the history of `tip`. The others needn't exist.
+    /// Returns the `commits` that are in the history of `tip`. The others needn't exist.
     pub fn filter_ancestors<'a>(
         &self,
         commits: impl IntoIterator<Item = &'a CommitId>,
