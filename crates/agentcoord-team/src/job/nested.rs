@@ -10,16 +10,14 @@ const GITLINK: &[u8] = b"160000";
 /// Turns each repository that an agent has created into ordinary files. Project generators often run `git init`.
 pub(crate) fn absorb_new_repositories(worktree: &Checkout, fork: &CommitId) -> Result<()> {
     let git = &worktree.git;
-    let declared = std::fs::read_to_string(worktree.root.join(".gitmodules")).unwrap_or_default();
-    let settings = declared.lines().filter_map(|line| line.split_once('='));
-    let declared: Vec<RepoPath> = settings
-        .filter(|(name, _)| name.trim() == "path")
-        .map(|(_, path)| RepoPath::new(path.trim().trim_matches('"')))
-        .collect();
+    let find_declaration = |path: &RepoPath| {
+        let query = git.command(["config", "--file", ".gitmodules", "--fixed-value", "--get-regexp"]);
+        query.args([r"^submodule\..*\.path$", &path.to_string()]).run_optional()
+    };
 
     // It's a change of type if a file had that name.
     for path in list_changed_gitlinks(worktree, fork, "--diff-filter=AT")? {
-        if !declared.contains(&path) {
+        if find_declaration(&path)?.is_none() {
             git.command(["update-index", "--force-remove", "--"])
                 .arg(path.under(&worktree.root))
                 .run()?;

@@ -222,6 +222,18 @@ fn new_repository_lands_as_files_whatever_had_its_name() {
 }
 
 #[test]
+fn new_submodule_is_never_turned_into_files_however_it_is_declared() {
+    let agent = "git init -q lib; (cd lib; touch file; git add .; git -c user.name=a -c user.email=a@b commit -qm a)
+        printf '[submodule \"lib\"]\\nPath = lib # ours\\nurl = ./lib\\n' > .gitmodules; git add .; exit 77";
+    let project = project(&["One"], agent);
+
+    let summary = run(&project, 1, "team --json").data();
+
+    let worktree = summary["tasks"][0]["worktree"].as_str().unwrap();
+    assert!(std::fs::exists(format!("{worktree}/lib/.git")).unwrap());
+}
+
+#[test]
 fn work_in_a_submodule_keeps_its_worktree() {
     let agent = "git -c protocol.file.allow=always submodule -q update --init; echo precious > lib/f; exit 77";
     let project = project(&["One"], agent);
