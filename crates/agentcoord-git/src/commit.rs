@@ -238,6 +238,26 @@ mod tests {
     use super::*;
 
     #[test]
+    fn later_and_missing_commits_are_not_ancestors() -> Result<()> {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let git = Git::at(dir.path()).with_config(&["user.name=t", "user.email=t@t", "commit.gpgSign=false"]);
+        git.command(["init"]).run()?;
+        let commit = || {
+            git.without_hooks()
+                .command(["commit", "--allow-empty", "-m", "step"])
+                .run()?;
+            git.resolve_head()
+        };
+        let [first, tip, later] = [commit()?, commit()?, commit()?];
+        let missing = CommitId::parse("1".repeat(tip.as_str().len()))?;
+
+        let found = git.filter_ancestors([&first, &tip, &later, &missing], &tip)?;
+
+        assert_eq!(found, BTreeSet::from([first, tip]));
+        Ok(())
+    }
+
+    #[test]
     fn rewriting_a_commit_drops_only_its_signature() {
         let start = format!(
             "tree {0}\nparent {0}\nauthor A <a@b> 1 +0100\ncommitter C <c@d> 2 +0000\n",
