@@ -155,7 +155,7 @@ impl Grid {
         self.rows.len()
     }
 
-    /// Returns the index and label of each column that has a value in the first `most` rows.
+    /// Returns the index and label of each column that has a value in the first `max_rows` rows.
     pub(crate) fn columns(&self, max_rows: usize) -> Vec<(usize, Label)> {
         let has_any = |i: usize| self.rows.iter().take(max_rows).any(|row| !row.cells[i].is_empty());
         self.header
@@ -166,7 +166,7 @@ impl Grid {
             .collect()
     }
 
-    /// Returns the header and at most `most` rows as lines that fit into `width`. A table without rows has no lines.
+    /// Returns the header and at most `max_rows` rows as lines that fit into `width`. A table without rows has no lines.
     pub(super) fn lines(&self, max_rows: usize, width: usize) -> Vec<Line> {
         let column = |(i, label): (usize, Label)| {
             Column::new(

@@ -236,7 +236,7 @@ impl Page {
         self.suggest_command(&format!("{shown} of {total}"), &next);
     }
 
-    /// Adds a table with at most `most` rows, followed by the number of hidden rows and the command that shows them.
+    /// Adds a table with at most `max_rows` rows, followed by the number of hidden rows and the command that shows them.
     pub(crate) fn grid(&mut self, grid: Grid, max_rows: usize, more: &str) {
         let hidden = grid.len().saturating_sub(max_rows);
         self.table(grid, max_rows);
@@ -245,7 +245,7 @@ impl Page {
         }
     }
 
-    /// Adds a table with at most `most` rows, followed by how many more there are.
+    /// Adds a table with at most `max_rows` rows, followed by how many more there are.
     pub(crate) fn excerpt(&mut self, grid: Grid, max_rows: usize) {
         let hidden = grid.len().saturating_sub(max_rows);
         self.table(grid, max_rows);
