@@ -1,6 +1,7 @@
 //! An isolated workspace: a temporary directory, and optionally a private Redis.
 
 use agentcoord::{BackendChoice, Config, CoordinationClient, SessionBuilder};
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
 /// The namespace for workspaces that several hosts share.
@@ -11,7 +12,7 @@ pub(crate) struct TestEnv {
     pub(crate) redis_url: Option<String>,
     pub(crate) backend: BackendChoice,
     /// Killed on drop. A static server would outlive the tests.
-    _server: Option<RedisServer>,
+    server: Option<RedisServer>,
 }
 
 impl TestEnv {
@@ -20,7 +21,7 @@ impl TestEnv {
             dir: tempfile::tempdir().unwrap(),
             redis_url: None,
             backend: BackendChoice::Files,
-            _server: None,
+            server: None,
         }
     }
 
@@ -29,7 +30,7 @@ impl TestEnv {
         let server = RedisServer::start();
         let url = server.url();
         Self {
-            _server: Some(server),
+            server: Some(server),
             ..Self::with_redis_at(&url)
         }
     }
@@ -48,7 +49,7 @@ impl TestEnv {
             dir: tempfile::tempdir().unwrap(),
             redis_url: Some(url.to_owned()),
             backend: BackendChoice::Auto,
-            _server: None,
+            server: None,
         }
     }
 
@@ -60,11 +61,21 @@ impl TestEnv {
         }
     }
 
+    /// Returns whether the test can't stop Redis. Only a busy machine can then delay a reply, and that mustn't count as
+    /// an outage.
+    fn owns_redis(&self) -> bool {
+        self.server.is_some()
+    }
+
     pub(crate) fn config(&self) -> Config {
         let mut config = Config::new(self.dir.path(), self.dir.path().join("state"));
         config.redis_url.clone_from(&self.redis_url);
         config.backend = self.backend;
         config.namespace = (self.backend == BackendChoice::Redis).then(|| SHARED.to_owned());
+        if self.owns_redis() {
+            config.detection = TEST_TIMEOUT;
+            config.patience = TEST_TIMEOUT;
+        }
         config
     }
 
@@ -80,6 +91,9 @@ impl TestEnv {
         }
         if let Some(url) = &self.redis_url {
             builder = builder.redis_url(url);
+        }
+        if self.owns_redis() {
+            builder = builder.detection(TEST_TIMEOUT).patience(TEST_TIMEOUT);
         }
         builder
     }
