@@ -40,9 +40,6 @@ pub(crate) fn absorb_new_repositories(worktree: &Checkout, fork: &CommitId) -> R
 
 /// Finds a submodule that has other commits than at `fork`, or uncommitted changes. Those only exist in this worktree.
 pub(crate) fn find_changed_submodule(worktree: &Checkout, fork: &CommitId) -> Result<Option<RepoPath>> {
-    if !worktree.root.join(".gitmodules").exists() {
-        return Ok(None);
-    }
     Ok(list_changed_gitlinks(worktree, fork, "--diff-filter=AMT")?.pop())
 }
 

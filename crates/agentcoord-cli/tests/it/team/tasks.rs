@@ -235,7 +235,9 @@ fn new_submodule_is_never_turned_into_files_however_it_is_declared() {
 
 #[test]
 fn work_in_a_submodule_keeps_its_worktree() {
-    let agent = "git -c protocol.file.allow=always submodule -q update --init; echo precious > lib/f; exit 77";
+    // The submodule is still there once nothing declares it.
+    let agent = "git -c protocol.file.allow=always submodule -q update --init; echo precious > lib/f
+        rm .gitmodules; exit 77";
     let project = project(&["One"], agent);
     let script = "git -c protocol.file.allow=always submodule -q add \"$PWD\" lib; save lib; team --json";
 
