@@ -50,7 +50,16 @@ impl Serialize for Stamp {
 
 /// Formats a past time as `4m ago`, or `just now`.
 pub(crate) fn ago(at: Stamp) -> String {
-    duration::format_ago(at.0)
+    duration::format_ago(at.0.saturating_add(age_discount()))
+}
+
+/// Returns how many milliseconds to take off every age. Only tests set this, and only a debug build reads it. Ages affect
+/// a table's layout, which would otherwise depend on how long the test has taken.
+fn age_discount() -> u64 {
+    if !cfg!(debug_assertions) {
+        return 0;
+    }
+    std::env::var("AGENTCOORD_TEST_AGE_DISCOUNT").map_or(0, |millis| millis.parse().unwrap_or(0))
 }
 
 #[cfg(test)]

@@ -68,6 +68,8 @@ impl Repository {
             .variable("HOME", self.home().to_str().unwrap())
             .variable("PATH", &std::env::var("PATH").unwrap())
             .variable("COLUMNS", "100")
+            // Whatever a test does has happened "just now", however slow the machine is.
+            .variable("AGENTCOORD_TEST_AGE_DISCOUNT", &TEST_TIMEOUT.as_millis().to_string())
     }
 }
 
@@ -375,7 +377,6 @@ pub(crate) fn check_snapshot(name: &str, text: &str, root: &str) {
     settings.add_filter(r"\b\d{15,16}\b", "[--- token --]");
     settings.add_filter(r"\b[0-9a-f]{8}\b", "[ id   ]");
     settings.add_filter(r"approval [0-9a-f]+…", "approval [id]…");
-    settings.add_filter(r"\b\d+[sm] ago\b", "[age]");
 
     settings.set_prepend_module_to_snapshot(false);
     settings.set_omit_expression(true);

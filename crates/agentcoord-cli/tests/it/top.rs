@@ -61,9 +61,8 @@ fn items_that_need_a_person_come_first() {
     );
 
     let sizes = [("top_80", SMALL, "backend"), ("top_160", LARGE, "more lines below")];
-    // Start both at once, so that they show the same ages.
-    let started = sizes.map(|(name, size, last_text)| (name, terminal.on_screen(size, &["top"]), last_text));
-    for (name, (top, mut screen), last_text) in started {
+    for (name, size, last_text) in sizes {
+        let (top, mut screen) = terminal.on_screen(size, &["top"]);
         check_snapshot(name, &screen.shows(last_text), &repository.root().display().to_string());
         quit(top, screen);
     }
@@ -77,11 +76,7 @@ fn two_hundred_agents_fit_the_screen_and_can_be_searched() {
         sizes.map(|(name, size, last_text)| (name, repository.terminal().on_screen(size, &["top"]), last_text));
 
     for (name, (top, mut screen), last_text) in started {
-        // How long ago the agents were registered depends on the speed of the machine.
-        let text = screen
-            .shows(last_text)
-            .replace("started    just now", "started    [age]");
-        check_snapshot(name, &text, &repository.root().display().to_string());
+        check_snapshot(name, &screen.shows(last_text), &repository.root().display().to_string());
 
         screen.press("/AGENT-17");
         screen.until(|text| text.contains("agent-179") && !text.contains("agent-169"));

@@ -36,11 +36,7 @@ fn listings_show_what_needs_a_person_and_nothing_internal() {
     let screens = ["status", "inbox", "board", "tasks", "locks"]
         .map(|command| format!("$ agentcoord {command}\n{}\n", show(&project, &[command])));
 
-    // The run takes a few seconds on a slow machine.
-    let mut settings = insta::Settings::clone_current();
-    settings.add_filter(r"just now|\b\d+[sm] ago", "[age]");
-    settings.add_filter(r" {2,}", "  ");
-    settings.bind(|| check_snapshot("everyday_80", &screens.join("\n"), "[none]"));
+    check_snapshot("everyday_80", &screens.join("\n"), "[none]");
 }
 
 #[test]
