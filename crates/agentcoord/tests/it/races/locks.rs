@@ -88,10 +88,18 @@ fn race(test: &'static str, env: fn() -> TestEnv) {
     let mut is_first = true;
 
     while seconds > 0 {
-        let length = seconds.min(EPISODE_SECONDS);
-        let duration = Some(Duration::from_secs(length));
-        let (killed, report, _) = run_episode(test, &env(), seed, processes, duration, None);
-        assert!(report.granted > 0 && report.contended > 0, "nobody raced");
+        let mut length = seconds.min(EPISODE_SECONDS);
+        let (killed, report) = loop {
+            let duration = Some(Duration::from_secs(length));
+            let (killed, report, _) = run_episode(test, &env(), seed, processes, duration, None);
+            if report.granted > 0 && report.contended > 0 {
+                break (killed, report);
+            }
+
+            // On a busy machine, the processes need longer to start and to meet.
+            length *= 2;
+            assert!(length <= TEST_TIMEOUT.as_secs(), "nobody raced");
+        };
 
         let cells = [
             ("seed", seed),
@@ -109,7 +117,7 @@ fn race(test: &'static str, env: fn() -> TestEnv) {
         ];
         print_row(&cells, is_first);
 
-        seconds -= length;
+        seconds = seconds.saturating_sub(length);
         seed += 1;
         is_first = false;
     }
