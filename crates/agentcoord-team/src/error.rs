@@ -70,6 +70,9 @@ pub enum TeamError {
     #[error("other machines may share this workspace, and they can only get the landed work through a git remote")]
     NoRemote,
 
+    #[error("the URL of {remote} is the relative path {url}, which git won't find from the agents' worktrees")]
+    RelativeRemote { remote: String, url: String, path: PathBuf },
+
     #[error(transparent)]
     Plan(PlanError),
 

@@ -1,11 +1,14 @@
 //! Reads and moves a run's branches outside the merge queue, here and on the remote.
 
+use std::path::Path;
+
 use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord_git::{Attributes, Checkout, CommitId, Git, Interrupt, RepoPath, TreeEntry, TreeId, branch_ref};
 use agentcoord_land::{
     Delivery, LandContext, LandError, Target, ensure_nothing_is_restored, find_free_name, follow, push_branch,
     record_merge,
 };
+use agentcoord_system::files;
 use agentcoord_util::digest::short_digest;
 
 use crate::error::{Result, TeamError};
@@ -53,6 +56,23 @@ impl Refs {
         let branch = self.git().current_branch()?.unwrap_or_default();
         let root = self.checkout.root.to_string_lossy();
         Ok(short_digest([&agentcoord::machine_name(), &*root, &branch]))
+    }
+
+    /// Fails if the remote is a relative path. Git resolves that from each worktree, and the agents' are elsewhere.
+    pub(crate) fn ensure_remote_is_absolute(&self) -> Result<()> {
+        let Some(remote) = &self.remote else { return Ok(()) };
+        let url = self.git().command(["ls-remote", "--get-url", "--", remote]).text()?;
+
+        // Git returns the name itself if there's no such remote.
+        let is_relative = url != *remote && Path::new(&url).is_relative();
+        match files::real(&self.checkout.root.join(&url)) {
+            Ok(path) if is_relative => Err(TeamError::RelativeRemote {
+                remote: remote.clone(),
+                url,
+                path,
+            }),
+            _ => Ok(()),
+        }
     }
 
     /// Returns the commit of a branch on the remote, or of the local one if there's no remote.

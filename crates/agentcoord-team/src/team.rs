@@ -150,6 +150,7 @@ impl Team {
         identity.map_err(|_| TeamError::NoIdentity)?;
 
         let refs = Refs::new(context);
+        refs.ensure_remote_is_absolute()?;
         Records(&refs).fetch()?;
         let digest = work
             .file()

@@ -90,6 +90,14 @@ impl From<TeamError> for CliError {
             TeamError::BranchInTheWay => refused.next("rename that branch", "git branch --move team NAME"),
             TeamError::SubmoduleChanged(_) | TeamError::UncheckedCommit { .. } => refused,
             TeamError::NoRemote => refused.next("name the remote", "export AGENTCOORD_LAND_REMOTE=origin"),
+            TeamError::RelativeRemote { remote, path, .. } => refused.next(
+                "make it absolute",
+                format!(
+                    "git remote set-url {} {}",
+                    shell_quote(&remote),
+                    shell_quote(&path.to_string_lossy())
+                ),
+            ),
             TeamError::Plan(error) => error.into(),
             TeamError::NoTasks(_) => Self::new(Exit::NotFound, "NOT_FOUND", message)
                 .next("list them in a Markdown file, like this", "- [ ] Add a login page"),

@@ -112,6 +112,18 @@ fn what_was_done_without_the_remote_is_not_repeated_with_it() {
 }
 
 #[test]
+fn remote_with_a_relative_path_is_refused_before_any_agent_starts() {
+    let project = project(&["A"], "echo $turn >> $task");
+    let online = "export AGENTCOORD_LAND_REMOTE=origin; team";
+    project.sh("repo", "add_origin; git remote set-url origin ../server");
+
+    let refusal = run(&project, 5, online);
+    run(&project, 0, &format!("{}; {online}", advice(&refusal)));
+
+    assert_eq!(project.sh("server", "git show team/plan:A"), "1");
+}
+
+#[test]
 fn task_lands_once_even_from_a_clone_with_a_queue_of_its_own() {
     // Both clones have their own work in the check at the same time.
     let check = "ls work-* || exit 0; touch $TOP/checking-$(ls work-*)
