@@ -104,8 +104,7 @@ impl Store {
         let blockers = self.blockers().await?;
         let stuck: HashSet<&str> = blockers
             .iter()
-            .flat_map(|blocker| &blocker.dependents)
-            .flat_map(|dependent| dependent.behind.iter().chain([&dependent.task]))
+            .flat_map(Blocker::stuck_tasks)
             .map(|task| task.key.as_str())
             .collect();
         blocked.retain(|task| !stuck.contains(task.key.as_str()));

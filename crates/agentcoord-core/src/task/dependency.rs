@@ -59,6 +59,15 @@ pub struct Blocker {
     pub dependents: Vec<Dependent>,
 }
 
+impl Blocker {
+    /// Lists the tasks that can't start because of it, starting with those that depend on it directly.
+    #[doc(hidden)]
+    pub fn stuck_tasks(&self) -> impl Iterator<Item = &Keyed<TaskRecord>> {
+        let direct = self.dependents.iter().map(|dependent| &dependent.task);
+        direct.chain(self.dependents.iter().flat_map(|dependent| &dependent.behind))
+    }
+}
+
 /// A blocked task that depends on a [`Blocker`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]

@@ -49,9 +49,7 @@ pub(super) async fn find_needs(store: &Store) -> Result<(Vec<Need>, usize)> {
 }
 
 fn all_dependents(blocker: &Blocker) -> Vec<BlockedTask> {
-    let direct = blocker.dependents.iter().map(|dependent| &dependent.task);
-    let indirect = blocker.dependents.iter().flat_map(|dependent| &dependent.behind);
-    direct.chain(indirect).map(BlockedTask::from).collect()
+    blocker.stuck_tasks().map(BlockedTask::from).collect()
 }
 
 fn task_need(id: String, task: TaskRecord, dependents: Vec<BlockedTask>, reason: fn(UnfinishedTask) -> Reason) -> Need {

@@ -274,6 +274,27 @@ fn worker_until_done_waits_for_a_worker_that_starts_after_it() {
 }
 
 #[test]
+fn worker_that_runs_out_of_tasks_reports_those_that_can_never_start() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let build = add(&terminal, "build");
+    terminal.data(&["tasks", "add", "test", "--tag", "test", "--depends-on", &build]);
+    work(&terminal, &["--limit", "1"], "exit 65").finish();
+    let notice = format!("1 task can't start, because {} didn't complete", &build[..8]);
+
+    for (tag, flag) in [
+        ("test", "--until-done"),
+        ("test", "--until-empty"),
+        ("docs", "--until-done"),
+    ] {
+        let output = work(&terminal, &["--tag", tag, flag], "true").finish();
+
+        assert_eq!(output.exit, 0, "{}", output.stderr);
+        assert_eq!(output.stderr.contains(&notice), tag == "test", "{}", output.stderr);
+    }
+}
+
+#[test]
 fn command_that_outlasts_its_claim_neither_overlaps_with_nor_settles_the_next_attempt() {
     let repository = Repository::new();
     let terminal = repository.terminal();

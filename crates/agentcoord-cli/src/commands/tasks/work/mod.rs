@@ -17,7 +17,7 @@ use agentcoord_work::{ExitCodes, Job, ResultFormat, Shutdown, SnoozeRule};
 use serde::Serialize;
 use tokio::sync::Notify;
 
-use self::report::{Console, announce_shutdown, report_crashed_tasks, report_fate, summarize};
+use self::report::{Console, announce_shutdown, report_crashed_tasks, report_fate, report_stuck_tasks, summarize};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -213,6 +213,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     // Close the session before returning an error, so that its tasks go straight back to the queue.
     close_session(&client, "claimed tasks will return to the queue when it expires").await;
     let worked = outcome?;
+    if (args.until_empty || args.until_done)
+        && !is_quiet
+        && let Ok(store) = context.store().await
+    {
+        report_stuck_tasks(&store, &args.tags).await;
+    }
     let has_crashed_task = report_crashed_tasks(context, args.tags, started).await;
 
     if result.is_none() && !is_quiet {

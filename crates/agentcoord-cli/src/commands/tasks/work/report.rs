@@ -1,12 +1,13 @@
 //! What a worker shows: its commands' output, and what becomes of their tasks.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use agentcoord::core::limits;
 use agentcoord::core::task::TaskDetail;
-use agentcoord::{Fate, Task, TaskOutcome, WorkerSummary};
-use agentcoord_util::duration;
+use agentcoord::{Fate, Store, Task, TaskOutcome, WorkerSummary};
 use agentcoord_util::escape::escape_line;
+use agentcoord_util::{duration, text};
 use agentcoord_work::{Cause, FrontEnd, Stream};
 
 use crate::commands::tasks::view::TaskView;
@@ -16,6 +17,8 @@ use crate::operations::tasks::lookup::list_dead_tasks;
 use crate::output;
 use crate::output::text::count;
 use crate::process::start_failure_exit;
+
+const MAX_LISTED_TASKS: usize = 5;
 
 /// The worker's own stdout and stderr.
 pub(super) struct Console {
@@ -126,6 +129,31 @@ pub(super) async fn report_crashed_tasks(context: &Context, tags: Vec<String>, s
         ));
     }
     !tasks.is_empty()
+}
+
+/// Reports the tasks with any of `tags` that can never start. The worker didn't wait for them, but they aren't done.
+pub(super) async fn report_stuck_tasks(store: &Store, tags: &[String]) {
+    let mut stuck = BTreeSet::new();
+    let mut causes = BTreeSet::new();
+    // The worker's own tasks are settled, so this check isn't worth failing for.
+    let blockers = store.blockers().await.unwrap_or_default();
+
+    for blocker in &blockers {
+        for task in blocker.stuck_tasks() {
+            if tags.is_empty() || tags.iter().any(|tag| task.tags.contains(tag)) {
+                stuck.insert(&task.key);
+                causes.insert(&blocker.key);
+            }
+        }
+    }
+
+    if !stuck.is_empty() {
+        output::write_stderr(&format!(
+            "{} can't start, because {} didn't complete; see `agentcoord status`\n",
+            count(stuck.len() as u64, "task"),
+            text::summarize(causes, MAX_LISTED_TASKS)
+        ));
+    }
 }
 
 pub(super) fn summarize(worked: &WorkerSummary) -> String {
