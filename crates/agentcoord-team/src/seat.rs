@@ -110,6 +110,8 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         if run.has_job(mark_of(task)) {
             return Ok(Err(Release::Snooze(RETRY_DELAY, "its work is being saved".to_owned())));
         }
+        // Tasks land before they're done, so only a target that's read after this is sure to have their work.
+        let is_waiting = run.list_awaited(task).await?.iter().any(is_open);
         let target = run.land_context().fetch_target()?;
 
         // Another machine may have landed it, or the backend may have lost its completion.
@@ -121,7 +123,7 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         if questions.iter().any(|question| question.answer.is_none()) {
             return Ok(Err(until_answered()));
         }
-        if run.list_awaited(task).await?.iter().any(is_open) {
+        if is_waiting {
             return Ok(Err(until_others_are_done()));
         }
         if !self.crew.is_available() {

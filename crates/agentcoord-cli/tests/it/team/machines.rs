@@ -124,6 +124,32 @@ fn remote_with_a_relative_path_is_refused_before_any_agent_starts() {
 }
 
 #[test]
+fn task_has_the_work_that_it_waited_for_even_if_that_lands_while_it_starts() {
+    let agent =
+        "case $task$turn in T11) touch T1; echo 'WAIT FOR: T2';; T21) echo 'QUESTION: who?';; *) cp T2 T1;; esac";
+    let project = project(&["T1", "T2"], agent);
+    let online = "export AGENTCOORD_LAND_REMOTE=origin; team";
+    run(&project, 6, &format!("add_origin; {online}"));
+
+    // Someone else finishes T2 just after the fetch with which a seat begins T1.
+    let server = r#"git upload-pack "$1"; exec >&2; cd $TOP/repo
+        [ -n "$(agentcoord tasks list --status claimed -o id)" ] && mkdir $TOP/raced || exit 0
+        git -C ../other push -q origin HEAD:team/plan
+        agentcoord tasks done $(agentcoord tasks list --status scheduled -o id)"#;
+    project.sh(
+        "repo",
+        &format!(
+            "program $TOP/upload '{server}'; git config remote.origin.uploadpack $TOP/upload
+            git clone -q -b team/plan ../server ../other; cd ../other; change T2 done"
+        ),
+    );
+    run(&project, 0, online);
+
+    assert_eq!(project.sh("server", "git show team/plan:T1"), "done");
+    assert_eq!(project.count_lines("turns-T1"), 2);
+}
+
+#[test]
 fn task_lands_once_even_from_a_clone_with_a_queue_of_its_own() {
     // Both clones have their own work in the check at the same time.
     let check = "ls work-* || exit 0; touch $TOP/checking-$(ls work-*)

@@ -23,7 +23,7 @@ if grep -qs '^<<<' shared; then grep -v '^[<=>|]' shared > merged; mv merged sha
 step=$(sed -n ${turn}p $TOP/script-$task)
 [ "$step" != needless ] || { say "NOTHING NEEDED: it exists"; exit; }
 awaited=$(sed -n '/^# Finished tasks/,/^# The other/s/^\(T[0-9]*\).*/\1/p' $prompt)
-for other in $(cat $TOP/after-$task) $awaited; do [ -e $other -o -e $TOP/needless-$other ] || touch $TOP/too-early; done
+for other in $(cat $TOP/after-$task) $awaited; do [ -e $other -o -e $TOP/needless-$other ] || echo "$task, turn $turn: $other" >> $TOP/too-early; done
 echo "turn $turn" >> $task; echo "turn $turn" >> $TOP/wrote-$task; rm -f bad half needs-local
 
 case $step in
@@ -103,8 +103,9 @@ fn promises_hold_whatever_agents_and_runners_do() {
             tasks(project).iter().all(|task| task["status"] == "completed"),
             "{journal}"
         );
-        assert!(
-            !project.path("too-early").exists(),
+        assert_eq!(
+            std::fs::read_to_string(project.path("too-early")).ok(),
+            None,
             "a task began without its dependencies:\n{journal}"
         );
         assert_eq!(
