@@ -27,6 +27,8 @@ struct Writer<'a> {
     tags: Vec<String>,
     /// The tasks to create, each after those that it waits for.
     new: VecDeque<NewTask>,
+    /// The IDs of the tasks that have landed but are still claimed, as after a crash. The run will complete them.
+    landed: BTreeSet<String>,
 }
 
 impl Team {
@@ -44,6 +46,7 @@ impl Team {
             actor: context.invocation.principal(IfUnknown::Register).await?.actor,
             tags: record.tags(),
             new: VecDeque::new(),
+            landed: BTreeSet::new(),
         };
 
         let threads = Threads::list(&writer.store).await?;
@@ -72,6 +75,9 @@ impl Team {
             let task = tasks.get(&entry.mark);
             if let Some(task) = task {
                 writer.update(entry, task).await?;
+                if entry.commit().is_some() && task.session.is_some() {
+                    writer.landed.insert(task.key.clone());
+                }
             }
             match entry.outcome {
                 None => open.push(entry),
@@ -175,7 +181,7 @@ impl Writer<'_> {
             return Ok(BTreeSet::new());
         }
         let mut dependencies = self.store.dependencies(&task.key).await?;
-        dependencies.retain(|other| other.state != DependencyState::Done);
+        dependencies.retain(|other| other.state != DependencyState::Done && !self.landed.contains(&other.key));
         Ok(dependencies.into_iter().map(|other| other.key).collect())
     }
 

@@ -2,7 +2,7 @@
 
 use agentcoord_testkit::redis_server::RedisServer;
 
-use super::fixture::{SPLITTER, TEAM, advice, project, run, states};
+use super::fixture::{SPLITTER, TEAM, advice, project, run, states, tasks};
 use crate::land::fixture::{Project, expect_exit};
 use crate::readme::code_blocks;
 
@@ -147,6 +147,23 @@ fn task_has_the_work_that_it_waited_for_even_if_that_lands_while_it_starts() {
 
     assert_eq!(project.sh("server", "git show team/plan:T1"), "done");
     assert_eq!(project.count_lines("turns-T1"), 2);
+}
+
+#[test]
+fn tasks_stay_the_same_if_a_runner_dies_between_landing_a_dependency_and_completing_it() {
+    let project = project(&["T1", "T2 (depends on T1)"], "echo $PPID > $TOP/runner; touch $task");
+    let online = "export AGENTCOORD_LAND_REMOTE=origin; team";
+    let hook = "git cat-file -e team/plan:T1 && mkdir $TOP/killed && kill -9 $(cat $TOP/runner)";
+    project.sh(
+        "repo",
+        &format!("add_origin; program ../server/hooks/post-receive '{hook}'"),
+    );
+
+    run(&project, 137, online);
+    run(&project, 0, online);
+
+    let statuses = Vec::from_iter(tasks(&project).iter().map(|task| task["status"].clone()));
+    assert_eq!(statuses, ["completed"; 2]);
 }
 
 #[test]

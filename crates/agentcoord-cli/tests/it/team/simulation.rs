@@ -99,10 +99,9 @@ fn promises_hold_whatever_agents_and_runners_do() {
             }
         }
 
-        assert!(
-            tasks(project).iter().all(|task| task["status"] == "completed"),
-            "{journal}"
-        );
+        let mut open = tasks(project);
+        open.retain(|task| task["status"] != "completed");
+        assert!(open.is_empty(), "these tasks aren't completed: {open:#?}\n{journal}");
         assert_eq!(
             std::fs::read_to_string(project.path("too-early")).ok(),
             None,
