@@ -153,7 +153,7 @@ fn task_has_the_work_that_it_waited_for_even_if_that_lands_while_it_starts() {
 fn tasks_stay_the_same_if_a_runner_dies_between_landing_a_dependency_and_completing_it() {
     let project = project(&["T1", "T2 (depends on T1)"], "echo $PPID > $TOP/runner; touch $task");
     let online = "export AGENTCOORD_LAND_REMOTE=origin; team";
-    let hook = "git cat-file -e team/plan:T1 && mkdir $TOP/killed && kill -9 $(cat $TOP/runner)";
+    let hook = "git cat-file -e team/plan:T1 && mkdir $TOP/killed && kill -9 $(cat $TOP/runner) && sleep 600";
     project.sh(
         "repo",
         &format!("add_origin; program ../server/hooks/post-receive '{hook}'"),
