@@ -71,7 +71,12 @@ pub enum TeamError {
     NoRemote,
 
     #[error("the URL of {remote} is the relative path {url}, which git won't find from the agents' worktrees")]
-    RelativeRemote { remote: String, url: String, path: PathBuf },
+    RelativeRemote {
+        remote: String,
+        url: String,
+        path: PathBuf,
+        is_for_push: bool,
+    },
 
     #[error(transparent)]
     Plan(PlanError),

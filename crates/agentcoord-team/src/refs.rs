@@ -1,7 +1,5 @@
 //! Reads and moves a run's branches outside the merge queue, here and on the remote.
 
-use std::path::Path;
-
 use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord_git::{Attributes, Checkout, CommitId, Git, Interrupt, RepoPath, TreeEntry, TreeId, branch_ref};
 use agentcoord_land::{
@@ -61,18 +59,27 @@ impl Refs {
     /// Fails if the remote is a relative path. Git resolves that from each worktree, and the agents' are elsewhere.
     pub(crate) fn ensure_remote_is_absolute(&self) -> Result<()> {
         let Some(remote) = &self.remote else { return Ok(()) };
-        let url = self.git().command(["ls-remote", "--get-url", "--", remote]).text()?;
 
-        // Git returns the name itself if there's no such remote.
-        let is_relative = url != *remote && Path::new(&url).is_relative();
-        match files::real(&self.checkout.root.join(&url)) {
-            Ok(path) if is_relative => Err(TeamError::RelativeRemote {
-                remote: remote.clone(),
-                url,
-                path,
-            }),
-            _ => Ok(()),
+        for is_for_push in [false, true] {
+            let query = self.git().command(["remote", "get-url"]);
+            // If there's no such remote, the first fetch says so.
+            let Ok(url) = query.args(is_for_push.then_some("--push")).args(["--", remote]).text() else {
+                break;
+            };
+
+            // A scheme, a host and a drive all end with a colon.
+            let first = url.split('/').next().unwrap_or_default();
+            if !(first.is_empty() || first.starts_with(['~', '\\']) || first.contains(':')) {
+                let path = self.checkout.root.join(&url);
+                return Err(TeamError::RelativeRemote {
+                    remote: remote.clone(),
+                    path: files::real(&path).unwrap_or(path),
+                    url,
+                    is_for_push,
+                });
+            }
         }
+        Ok(())
     }
 
     /// Returns the commit of a branch on the remote, or of the local one if there's no remote.

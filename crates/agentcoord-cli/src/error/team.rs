@@ -90,10 +90,16 @@ impl From<TeamError> for CliError {
             TeamError::BranchInTheWay => refused.next("rename that branch", "git branch --move team NAME"),
             TeamError::SubmoduleChanged(_) | TeamError::UncheckedCommit { .. } => refused,
             TeamError::NoRemote => refused.next("name the remote", "export AGENTCOORD_LAND_REMOTE=origin"),
-            TeamError::RelativeRemote { remote, path, .. } => refused.next(
+            TeamError::RelativeRemote {
+                remote,
+                path,
+                is_for_push,
+                ..
+            } => refused.next(
                 "make it absolute",
                 format!(
-                    "git remote set-url {} {}",
+                    "git remote set-url {}{} {}",
+                    if is_for_push { "--push " } else { "" },
                     shell_quote(&remote),
                     shell_quote(&path.to_string_lossy())
                 ),

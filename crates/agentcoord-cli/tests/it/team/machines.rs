@@ -113,14 +113,21 @@ fn what_was_done_without_the_remote_is_not_repeated_with_it() {
 
 #[test]
 fn remote_with_a_relative_path_is_refused_before_any_agent_starts() {
-    let project = project(&["A"], "echo $turn >> $task");
     let online = "export AGENTCOORD_LAND_REMOTE=origin; team";
-    project.sh("repo", "add_origin; git remote set-url origin ../server");
 
-    let refusal = run(&project, 5, online);
-    run(&project, 0, &format!("{}; {online}", advice(&refusal)));
+    // Git adds the suffix `.git` if it has to.
+    for url in ["../server", "../link", "--push ../server"] {
+        let project = project(&["A"], "echo $turn >> $task");
+        project.sh(
+            "repo",
+            &format!("add_origin; ln -s server ../link.git; git remote set-url origin {url}"),
+        );
 
-    assert_eq!(project.sh("server", "git show team/plan:A"), "1");
+        let refusal = run(&project, 5, online);
+        run(&project, 0, &format!("{}; {online}", advice(&refusal)));
+
+        assert_eq!(project.sh("server", "git show team/plan:A"), "1", "{url}");
+    }
 }
 
 #[test]
