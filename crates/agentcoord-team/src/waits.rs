@@ -34,8 +34,11 @@ pub(crate) fn is_open(task: &Task) -> bool {
 }
 
 fn waits_for(task: &Task, other: &Task) -> bool {
-    let mut marks = task.tags.iter().filter_map(|tag| tag.strip_prefix(TAG_PREFIX));
-    marks.any(|mark| mark == mark_of(other))
+    list_awaited_marks(task).any(|mark| mark == mark_of(other))
+}
+
+fn list_awaited_marks(task: &Task) -> impl Iterator<Item = &str> {
+    task.tags.iter().filter_map(|tag| tag.strip_prefix(TAG_PREFIX))
 }
 
 /// Finds the tasks that a closing line names by their IDs or labels.
@@ -61,6 +64,24 @@ impl Run {
         let mut tasks = self.list_tasks(&[]).await?;
         tasks.retain(|other| waits_for(task, other));
         Ok(tasks)
+    }
+
+    /// Returns whether all that a task has waited for is done, rather than cancelled or edited out of the plan.
+    pub(crate) async fn is_wait_fulfilled(&self, task: &Task) -> Result<bool> {
+        let record = &self.team.record;
+        let tasks = self.list_awaited(task).await?;
+
+        let completed = tasks.iter().filter(|other| other.status == TaskStatus::Completed);
+        let recorded = record
+            .entries
+            .iter()
+            .chain(&record.retired)
+            .filter(|entry| entry.is_done());
+        let done: BTreeSet<&str> = completed
+            .map(mark_of)
+            .chain(recorded.map(|entry| entry.mark.as_str()))
+            .collect();
+        Ok(list_awaited_marks(task).all(|mark| done.contains(mark)))
     }
 
     /// Makes a task wait for `others`, and returns whether it can. It can't if they're waiting for it.

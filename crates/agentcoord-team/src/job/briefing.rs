@@ -7,8 +7,8 @@ use agentcoord_git::CommitId;
 use agentcoord_util::escape::excerpt;
 use serde_json::Value;
 
-use super::Job;
 use super::leftovers::ATTACHMENTS_DIR;
+use super::{Job, State};
 use crate::error::Result;
 use crate::marks::mark_of;
 use crate::prompt::Briefing;
@@ -17,6 +17,9 @@ use crate::record::Entry;
 use crate::tasks::quote;
 
 const MAX_LOG_BYTES: u64 = 4 << 20;
+
+const LOST_WAIT_ADVICE: &str = "A task that you waited for has been cancelled or edited, so your worktree doesn't have \
+    its work. If another task has replaced it, wait for that one. Otherwise do without it, or ask a question.";
 
 impl Job<'_> {
     pub(super) async fn brief(&self, detail: &TaskDetail, target: &CommitId, is_resumed: bool) -> Result<Briefing> {
@@ -50,6 +53,11 @@ impl Job<'_> {
         } else if !is_resumed {
             briefing.diff = branch.diff()?;
             briefing.subjects = branch.list_recent_subjects()?;
+        }
+        if self.state() == State::Waiting && !run.is_wait_fulfilled(&detail.task).await? {
+            briefing.feedback.push(LOST_WAIT_ADVICE.to_owned());
+            let remark = "its wait ended without the work, because the other task was cancelled or edited";
+            run.remark_on(&self.task, &self.mark, vec![remark.to_owned()]).await;
         }
         if !record.marked.is_empty() {
             let files: Vec<String> = record.marked.iter().map(|path| quote(&path.to_string())).collect();

@@ -147,6 +147,32 @@ fn wait_is_refused_if_it_could_never_end_and_blocks_if_the_other_task_fails() {
 }
 
 #[test]
+fn agent_and_person_are_told_if_a_wait_ends_without_the_work() {
+    let agent = "case $task$turn in T11) echo 'WAIT FOR: T2';; T21) echo 'QUESTION: why?';; *) touch $task;; esac";
+
+    for (change, is_lost) in [
+        ("agentcoord tasks cancel T2", true),
+        ("put PLAN.md '- [ ] T1' '- [ ] T2 reworded'; save edit", true),
+        (
+            "agentcoord board reply $(agentcoord board --tag team-question -o id) yes",
+            false,
+        ),
+    ] {
+        let project = project(&["T1", "T2"], agent);
+        run(&project, 6, "team");
+
+        let report = run(&project, 0, &format!("{change}; team")).text();
+
+        assert_eq!(report.contains("without the work"), is_lost, "{change}:\n{report}");
+        assert_eq!(
+            prompt(&project, "T1").contains("doesn't have its work"),
+            is_lost,
+            "{change}"
+        );
+    }
+}
+
+#[test]
 fn command_that_echoes_its_prompt_has_no_closing_line() {
     let project = project(&["Echo"], "cat $prompt; touch work");
 
