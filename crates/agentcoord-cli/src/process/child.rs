@@ -16,7 +16,7 @@ use crate::exit::Exit;
 use crate::output;
 
 /// How long a command has to exit after SIGTERM, before it's killed.
-const KILL_GRACE_PERIOD: Duration = Duration::from_secs(10);
+pub(crate) const KILL_GRACE_PERIOD: Duration = Duration::from_secs(10);
 const MAX_PROGRAM_NAME_CHARS: usize = 64;
 
 /// Builds a command from a program and its arguments. Clap has already made sure that there is a program.
@@ -51,16 +51,17 @@ pub(crate) async fn supervise(command: Command, signals: &mut Signals, stop: imp
     supervise_with_pid(command, signals, stop, |_| {}).await
 }
 
-/// Like [`supervise`], but passes the command's process ID to `on_start`.
-pub(crate) async fn supervise_with_pid(
+/// Like [`supervise`], but passes the command's process ID to `on_start`, and keeps what that returns until the
+/// command exits.
+pub(crate) async fn supervise_with_pid<T>(
     mut command: Command,
     signals: &mut Signals,
     stop: impl Future<Output = ()>,
-    on_start: impl FnOnce(u32),
+    on_start: impl FnOnce(u32) -> T,
 ) -> Exit {
     match spawn(&mut command) {
         Ok(child) => {
-            on_start(child.id().unwrap_or_default());
+            let _guard = on_start(child.id().unwrap_or_default());
             wait_for_exit(child, signals, stop).await
         }
         Err(error) => {

@@ -8,7 +8,8 @@ mod stop;
 pub(crate) mod threads;
 
 pub(crate) use self::child::{
-    build_command, program_name, spawn_in_own_group, start_failure_exit, supervise, supervise_with_pid,
+    KILL_GRACE_PERIOD, build_command, program_name, spawn_in_own_group, start_failure_exit, supervise,
+    supervise_with_pid,
 };
 pub(crate) use self::signals::Signals;
 pub(crate) use self::stop::StopConditions;

@@ -6,6 +6,7 @@ compile_error!("AgentCoord supports Linux, macOS and Windows; another Unix needs
 pub(crate) mod files;
 pub(crate) mod fork;
 pub(crate) mod groups;
+mod guards;
 pub mod locks;
 pub mod machine;
 pub(crate) mod processes;

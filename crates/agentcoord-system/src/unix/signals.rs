@@ -1,13 +1,15 @@
 //! Sends signals to other processes, and catches those sent to this one.
 
 use std::io::Result;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::task::Poll;
 
 use rustix::process::{Pid, kill_current_process_group, kill_process, kill_process_group, setsid};
 use tokio::signal::unix::{SignalKind, signal};
 
 pub use rustix::process::Signal;
+
+pub use super::guards::{GroupGuard, OrphanGuard};
 
 /// The signals that ask a process to exit.
 pub const ENDING: &[Signal] = &[Signal::INT, Signal::TERM, Signal::HUP];
@@ -115,50 +117,4 @@ pub fn detach_from_terminal() {
 #[must_use]
 pub fn exit_signal(status: ExitStatus) -> Option<i32> {
     std::os::unix::process::ExitStatusExt::signal(&status)
-}
-
-/// Kills a process group when it's dropped, and also if this process is killed first.
-#[derive(Debug)]
-pub struct GroupGuard {
-    group: u32,
-    watchdog: Option<Child>,
-}
-
-impl GroupGuard {
-    /// Guards the group of a command that was started with [`in_new_group`].
-    #[must_use]
-    pub fn new(group: u32) -> Self {
-        // The watchdog reads from a pipe that only this process holds, so the read ends when this process does.
-        let mut shell = Command::new("/bin/sh");
-        shell
-            .args(["-c", r#"read -r line; kill -9 "-$0""#, &group.to_string()])
-            .current_dir("/");
-        in_new_group(&mut shell)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null());
-
-        // Without a watchdog, the group is still killed on drop.
-        Self {
-            group,
-            watchdog: shell.spawn().ok(),
-        }
-    }
-
-    /// Stops guarding, and leaves the group running.
-    pub fn release(mut self) {
-        // No process has this ID, so dropping the guard only stops the watchdog.
-        self.group = 0;
-    }
-}
-
-impl Drop for GroupGuard {
-    fn drop(&mut self) {
-        send_to_group(self.group, Signal::KILL);
-        if let Some(watchdog) = &mut self.watchdog {
-            // These fail only if it has already exited.
-            drop(watchdog.kill());
-            drop(watchdog.wait());
-        }
-    }
 }

@@ -6,6 +6,7 @@ use std::os::windows::io::OwnedHandle;
 use std::os::windows::process::CommandExt;
 use std::process::{Command, ExitStatus};
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::signal::windows::{CtrlBreak, CtrlC, CtrlClose, ctrl_break, ctrl_c, ctrl_close};
@@ -192,5 +193,17 @@ impl GroupGuard {
 impl Drop for GroupGuard {
     fn drop(&mut self) {
         send_to_group(self.0, Signal::KILL);
+    }
+}
+
+/// Does nothing. Unlike on Unix, a command keeps running if this process is killed.
+#[derive(Debug)]
+pub struct OrphanGuard;
+
+impl OrphanGuard {
+    /// Returns a guard that has no effect.
+    #[must_use]
+    pub fn new(_: u32, _: Duration) -> Self {
+        Self
     }
 }

@@ -10,6 +10,7 @@ use agentcoord::{Connection, CoordinationClient, Error, Permit, Standing};
 use agentcoord_build_queue::BuildQueue;
 use agentcoord_caller::lock_variables;
 use agentcoord_caller::variables::PERMIT;
+use agentcoord_system::signals::OrphanGuard;
 use agentcoord_util::duration;
 use tokio::process::Command;
 
@@ -250,7 +251,11 @@ impl<'a> LockGuard<'a> {
     /// Runs a command under the lock, and returns its exit code.
     pub(crate) async fn supervise(&mut self, mut command: Command) -> Exit {
         command.envs(self.variables());
-        process::supervise(command, &mut self.signals, self.lock.monitor()).await
+
+        // The lock is also lost if this process is killed.
+        let is_guarded = self.lock.on_loss == OnLoss::Kill;
+        let on_start = |pid| is_guarded.then(|| OrphanGuard::new(pid, process::KILL_GRACE_PERIOD));
+        process::supervise_with_pid(command, &mut self.signals, self.lock.monitor(), on_start).await
     }
 
     /// Waits for a signal that asks us to stop, and returns its exit code. It warns if the lock is lost in the meantime.

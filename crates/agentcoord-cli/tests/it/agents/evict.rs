@@ -118,6 +118,26 @@ fn on_loss_kill_stops_the_command_when_its_lock_is_revoked() {
 }
 
 #[test]
+fn on_loss_kill_stops_the_command_when_locks_run_itself_is_killed() {
+    let repository = Repository::new();
+    let script = "trap 'echo forwarded' USR1; trap 'echo ignored' TERM; echo locked
+        for second in $(seq 90); do sleep 1; done; echo survived";
+    let args = ["locks", "run", "src/", "--on-loss", "kill", "--", "sh", "-c", script];
+    let mut running = repository.terminal().start(&args);
+    let mut lines = BufReader::new(running.child().stdout.take().unwrap())
+        .lines()
+        .map(Result::unwrap);
+
+    assert_eq!(lines.next().unwrap(), "locked");
+    // Signals are only forwarded once the command is being guarded.
+    running.signal(Signal::USR1);
+    assert_eq!(lines.next().unwrap(), "forwarded");
+    running.signal(Signal::KILL);
+
+    assert_eq!(Vec::from_iter(lines), ["ignored"]);
+}
+
+#[test]
 fn command_continues_with_a_warning_when_its_lock_is_revoked() {
     let repository = Repository::new();
     let mut running = start_and_revoke(&repository.terminal(), &[]);
