@@ -49,7 +49,7 @@ impl<'a> Handover<'a> {
         let refs = Refs::new(context);
         Records(&refs).fetch()?;
         let record = Records(&refs).find(branch)?;
-        let Some((base, record)) = record.and_then(|record| Some((record.base.clone()?, record))) else {
+        let Some((base, mut record)) = record.and_then(|record| Some((record.base.clone()?, record))) else {
             let records = Records(&refs)
                 .list()?
                 .into_iter()
@@ -68,6 +68,10 @@ impl<'a> Handover<'a> {
         }
         let tip = find_reviewed_tip(&refs, branch)?;
         refs.ensure_base_is_intact(branch, &tip, &base, &context.landing_on(&base).resolve_target()?)?;
+
+        // A runner that was killed hasn't recorded its landings.
+        let store = context.invocation.store().await?;
+        record.copy_outcomes(&store, refs.git(), Some(&tip)).await?;
         let absent = refs.list_absent(record.list_landed().collect(), &tip)?;
         Ok(Self {
             dropped: absent.iter().map(|(entry, _)| entry.part.title.clone()).collect(),

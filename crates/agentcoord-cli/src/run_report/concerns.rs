@@ -37,7 +37,7 @@ impl<'a> RunReport<'a> {
             });
         let abandoned = self.0.abandoned.iter().map(|task| {
             let mut concern = examine(task);
-            concern.points.insert(0, "no longer in the plan".to_owned());
+            concern.points.insert(0, "no longer part of the run".to_owned());
             concern
         });
 

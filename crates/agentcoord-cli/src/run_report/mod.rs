@@ -147,11 +147,13 @@ pub(crate) fn find_run(context: &Context, branch: &str) -> Result<Summary, CliEr
     let (found, others): (Vec<Summary>, Vec<Summary>) = runs.partition(|summary| summary.target == branch);
 
     found.into_iter().next().ok_or_else(|| {
+        let hint = "A run writes its report when it stops. If it was killed, repeat the command that started it.";
         let error = CliError::new(
             Exit::NotFound,
             "NOT_FOUND",
             format!("this clone has no report on a run for {branch}"),
-        );
+        )
+        .notes(vec![hint.to_owned()]);
         let suggest = |error: CliError, other: &Summary| error.next("there's one for", shell_quote(&other.target));
         others.iter().fold(error, suggest)
     })

@@ -51,8 +51,10 @@ impl Team {
 
         let threads = Threads::list(&writer.store).await?;
         for entry in &record.retired {
-            if let Some(task) = tasks.get(&entry.mark).filter(|_| !entry.is_done()) {
-                writer.remove(task, "it's no longer part of the plan").await?;
+            // After a crash, a task may be open although it has landed.
+            let is_unwanted = |task: &&Task| !entry.is_done() || !task.status.is_final();
+            if let Some(task) = tasks.get(&entry.mark).filter(is_unwanted) {
+                writer.remove(task, "it's no longer part of the run").await?;
             }
         }
         for entry in record

@@ -60,6 +60,16 @@ fn landing_an_unfinished_run_names_what_is_left() {
 }
 
 #[test]
+fn landing_a_killed_run_only_names_what_is_left() {
+    let agent = "[ $task = T1 ] || kill -9 $PPID; touch $task";
+    let project = project(&["T1", "T2 (depends on T1)"], agent);
+    run(&project, 137, "team");
+
+    run(&project, 3, "agentcoord report team/plan").assert_mentions(&["If it was killed, repeat the command"]);
+    run(&project, 0, "agentcoord land team/plan").assert_mentions(&["started the team: T2 (depends on T1)\n"]);
+}
+
+#[test]
 fn suggested_reply_works_and_so_does_the_tasks_id() {
     for uses_task_id in [false, true] {
         let project = after_first_run();

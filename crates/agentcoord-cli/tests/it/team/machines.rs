@@ -156,8 +156,8 @@ fn task_has_the_work_that_it_waited_for_even_if_that_lands_while_it_starts() {
     assert_eq!(project.count_lines("turns-T1"), 2);
 }
 
-#[test]
-fn tasks_stay_the_same_if_a_runner_dies_between_landing_a_dependency_and_completing_it() {
+/// Returns a project whose runner was killed between landing T1 and completing it, and the command that started it.
+fn kill_runner_as_it_lands() -> (Project, &'static str) {
     let project = project(&["T1", "T2 (depends on T1)"], "echo $PPID > $TOP/runner; touch $task");
     let online = "export AGENTCOORD_LAND_REMOTE=origin; team";
     let hook = "git cat-file -e team/plan:T1 && mkdir $TOP/killed && kill -9 $(cat $TOP/runner) && sleep 600";
@@ -167,10 +167,27 @@ fn tasks_stay_the_same_if_a_runner_dies_between_landing_a_dependency_and_complet
     );
 
     run(&project, 137, online);
+    (project, online)
+}
+
+#[test]
+fn tasks_stay_the_same_if_a_runner_dies_between_landing_a_dependency_and_completing_it() {
+    let (project, online) = kill_runner_as_it_lands();
+
     run(&project, 0, online);
 
     let statuses = Vec::from_iter(tasks(&project).iter().map(|task| task["status"].clone()));
     assert_eq!(statuses, ["completed"; 2]);
+}
+
+#[test]
+fn fresh_start_does_not_continue_a_task_that_has_landed_without_being_completed() {
+    let (project, online) = kill_runner_as_it_lands();
+
+    run(&project, 0, &format!("{online} --fresh"));
+
+    let completed = tasks(&project).into_iter().filter(|task| task["status"] == "completed");
+    assert_eq!(completed.count(), 2);
 }
 
 #[test]
