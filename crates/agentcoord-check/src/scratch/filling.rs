@@ -41,6 +41,7 @@ struct Inventory {
 pub(super) struct Filling {
     settings: ScratchSettings,
     inventory: Inventory,
+    pub(super) gitlinks: Vec<RepoPath>,
     pub(super) imports: Imports,
     pub(super) needs_setup: bool,
     /// The hash of the setup command's inputs, if the project lists them.
@@ -113,6 +114,7 @@ impl Filling {
         Ok(Self {
             settings: settings.clone(),
             variables: redirect_variables(&classifier, &tracked, &imports),
+            gitlinks: tracked.list_gitlinks(),
             inventory,
             imports,
             needs_setup,

@@ -67,6 +67,11 @@ impl<'a> TrackedFiles<'a> {
         similar.any(|(own, _)| own.starts_with(path))
     }
 
+    pub(super) fn list_gitlinks(&self) -> Vec<RepoPath> {
+        let gitlinks = self.entries.iter().filter(|entry| entry.mode == Mode::Submodule);
+        gitlinks.map(|entry| entry.path.clone()).collect()
+    }
+
     pub(super) fn list_manifests(&self) -> Vec<RepoPath> {
         let is_manifest = |path: &&RepoPath| Ecosystem::of_manifest(path).is_some();
         self.modes.keys().filter(is_manifest).cloned().collect()

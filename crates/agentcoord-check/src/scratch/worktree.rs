@@ -92,6 +92,11 @@ impl PreparedWorktree {
         command
     }
 
+    /// Lists the tree's submodules, whether or not they're checked out.
+    pub fn submodules(&self) -> &[RepoPath] {
+        &self.filling.gitlinks
+    }
+
     /// Lists the ignored files and directories that were brought over from a checkout.
     pub fn provided_paths(&self) -> Vec<RepoPath> {
         self.filling.imports.provided_paths()

@@ -168,10 +168,14 @@ impl Transcript {
     }
 
     /// Returns the words that best explain a failure, as one line with its secrets masked.
-    pub(crate) fn last_words(&self) -> String {
+    pub(crate) fn find_last_words(&self) -> Option<String> {
         let lines = [&self.message, &self.stderr].map(|text| text.trim().lines().next_back());
         let words = self.error.as_deref().or(lines.into_iter().flatten().next());
-        excerpt(&redact::secrets(words.unwrap_or("it said nothing")))
+        words.map(|words| excerpt(&redact::secrets(words)))
+    }
+
+    pub(crate) fn last_words(&self) -> String {
+        self.find_last_words().unwrap_or_else(|| "it said nothing".to_owned())
     }
 }
 

@@ -72,7 +72,10 @@ impl Job<'_> {
         }
         self.record.reminder = Some(reminder);
         let change = if is_plain { Change::Fail } else { Change::Remind };
-        self.set_back(change, &format!("{reason}, and said: {}", transcript.last_words()))
+        match transcript.find_last_words() {
+            Some(words) => self.set_back(change, &format!("{reason}, and said: {words}")),
+            None => self.set_back(change, reason),
+        }
     }
 
     async fn ask(&mut self, question: &str) -> Result<Next> {
@@ -128,6 +131,15 @@ impl Job<'_> {
         let has_work = is_midway || self.branch(&target).has_work()?;
         let is_needless = closing.keyword == Some(Keyword::NothingNeeded);
 
+        if let Some(submodule) = self.branch(&target).find_unseen_work()? {
+            return Ok(Err(Objection {
+                reminder: format!(
+                    "The files in {submodule} can't land, because that's a submodule. Move them or delete them. If the \
+                    task needs changes there, ask a question."
+                ),
+                reason: "its agent wrote files inside a submodule",
+            }));
+        }
         if is_needless && !(has_work && (is_plain || is_midway)) {
             // It may mean that nothing *more* is needed.
             if has_work && !(is_repeated && self.state() == State::Unclear) {

@@ -6,7 +6,7 @@ use std::path::Path;
 use agentcoord_git::{Checkout, CommitId, Git, RepoPath, TreeId, branch_ref};
 use agentcoord_land::{find_free_name, find_series_start};
 
-use super::nested::{absorb_new_repositories, find_changed_submodule};
+use super::nested::{absorb_new_repositories, find_changed_submodule, list_unseen_files};
 use crate::error::{Result, TeamError};
 
 /// The subject of a commit that only keeps work safe. It's taken apart again when the work continues.
@@ -20,6 +20,7 @@ pub(crate) struct Branch<'a> {
     pub(crate) provided: &'a BTreeSet<RepoPath>,
     /// What the setup has added.
     pub(crate) installed: &'a BTreeSet<RepoPath>,
+    pub(crate) submodules: &'a [RepoPath],
     /// The root of the person's checkout, which has the originals.
     pub(crate) originals: &'a Path,
     /// Where the target is.
@@ -92,7 +93,7 @@ impl Branch<'_> {
                 .run()?;
         }
 
-        match find_changed_submodule(self.worktree, &self.fork()?)? {
+        match find_changed_submodule(self.worktree, &self.fork()?)?.or(self.find_unseen_work()?) {
             Some(path) => Err(TeamError::SubmoduleChanged(path)),
             None => Ok(!is_midway),
         }
@@ -153,6 +154,17 @@ impl Branch<'_> {
         let fork = self.fork()?;
         let has_changed = tree != self.git().tree_of(&fork)?;
         Ok(has_changed || find_changed_submodule(self.worktree, &fork)?.is_some())
+    }
+
+    /// Finds a submodule that isn't checked out, but has files from the agent.
+    pub(crate) fn find_unseen_work(&self) -> Result<Option<RepoPath>> {
+        for submodule in self.submodules {
+            let files = list_unseen_files(self.worktree, submodule)?;
+            if !files.iter().all(|file| self.is_provided(file)) {
+                return Ok(Some(submodule.clone()));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns whether the staged files have conflict markers that the target lacks.

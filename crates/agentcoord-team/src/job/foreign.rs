@@ -8,6 +8,7 @@ use agentcoord_util::digest::short_digest;
 
 use super::Job;
 use super::leftovers::ATTACHMENTS_DIR;
+use super::nested::list_unseen_files;
 use crate::error::{Result, TeamError};
 
 impl Job<'_> {
@@ -28,7 +29,11 @@ impl Job<'_> {
             installed.extend(git.files_outside_index(&others)?);
         }
         installed.extend(select(StatusEntry::is_untracked).chain([RepoPath::new(ATTACHMENTS_DIR)]));
+        for submodule in prepared.submodules() {
+            installed.extend(list_unseen_files(&self.worktree, submodule)?);
+        }
 
+        self.record.submodules = prepared.submodules().to_vec();
         self.record.installed = installed.into_iter().collect();
         self.record.provided = prepared.provided_files().into_iter().collect();
         self.record.loose = select(StatusEntry::is_untracked)

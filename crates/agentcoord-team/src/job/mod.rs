@@ -199,6 +199,7 @@ impl<'a> Job<'a> {
             worktree: &self.worktree,
             provided: &self.record.provided,
             installed: &self.record.installed,
+            submodules: &self.record.submodules,
             originals: &self.run.team.refs.checkout.root,
             target,
         }

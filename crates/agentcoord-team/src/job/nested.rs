@@ -43,6 +43,27 @@ pub(crate) fn find_changed_submodule(worktree: &Checkout, fork: &CommitId) -> Re
     Ok(list_changed_gitlinks(worktree, fork, "--diff-filter=AMT")?.pop())
 }
 
+/// Lists what's in the directory of a submodule that isn't checked out. No git command reports those files.
+pub(crate) fn list_unseen_files(worktree: &Checkout, submodule: &RepoPath) -> Result<Vec<RepoPath>> {
+    let dir = submodule.under(&worktree.root);
+    if dir.is_symlink() || !dir.is_dir() || dir.join(".git").exists() {
+        return Ok(Vec::new());
+    }
+
+    let mut files = Vec::new();
+    for entry in std::fs::read_dir(&dir).map_err(TeamError::io("read", &dir))? {
+        let name = entry.map_err(TeamError::io("read", &dir))?.file_name();
+        files.push(submodule.join(name.as_encoded_bytes()));
+    }
+
+    // The agent may have turned it into an ordinary directory.
+    let tracked = || worktree.git.command(["ls-files", "-z", "--"]).arg(submodule.pathspec());
+    if !files.is_empty() && !tracked().list_paths()?.contains(submodule) {
+        files.clear();
+    }
+    Ok(files)
+}
+
 fn list_changed_gitlinks(worktree: &Checkout, fork: &CommitId, filter: &str) -> Result<Vec<RepoPath>> {
     let options = ["diff-index", "-z", "--ignore-submodules=none", filter];
     let output = worktree.git.command(options).arg(fork).arg("--").run()?;

@@ -34,6 +34,8 @@ pub(crate) struct JobRecord {
     pub(super) installed: BTreeSet<RepoPath>,
     /// Those that git didn't ignore even then, with a digest of each.
     pub(super) loose: Vec<(RepoPath, String)>,
+    /// The submodules that the branch had when the worktree was filled.
+    pub(super) submodules: Vec<RepoPath>,
     /// The ignored files that its agent has written, which are set aside while it's parked.
     pub(super) set_aside: Vec<RepoPath>,
     /// The files that got conflict markers when the tasks that it has waited for were merged in.

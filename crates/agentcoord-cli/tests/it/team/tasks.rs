@@ -251,6 +251,41 @@ fn work_in_a_submodule_keeps_its_worktree() {
 }
 
 #[test]
+fn files_in_a_submodule_that_is_not_checked_out_keep_their_worktree() {
+    let agent = "rm -rf $task/.git; echo precious > $task/file; touch beside-$task";
+    let project = project(&["Absent", "Undeclared", "Emptied"], agent);
+    let script = "git submodule -q add \"$PWD\" Absent; git submodule -q add \"$PWD\" Emptied
+        git submodule -q deinit -f Absent; git clone -q . Undeclared; save submodules; team --json";
+
+    let output = run(&project, 8, script);
+
+    assert_eq!(states(&output), "failed failed failed");
+    for task in output.data()["tasks"].as_array().unwrap() {
+        assert_eq!(task["reason"], "its agent wrote files inside a submodule");
+        let [worktree, title] = ["worktree", "title"].map(|field| task[field].as_str().unwrap());
+        let content = std::fs::read_to_string(format!("{worktree}/{title}/file"));
+        assert_eq!(content.unwrap(), "precious\n");
+    }
+}
+
+#[test]
+fn agent_can_move_its_files_out_of_a_submodule_or_make_that_an_ordinary_directory() {
+    let agent = "case $task$turn in
+            *1) touch $task/file;;
+            Moved2) grep -q \"The files in Moved can't land\" $prompt; mv Moved/file moved;;
+            Vendored2) git rm -q --cached Vendored;;
+        esac; say 'DONE: it'";
+    let project = project(&["Moved", "Vendored"], agent);
+    let script = "git clone -q . Moved; git clone -q . Vendored; save submodules
+        rm -rf Moved Vendored; mkdir Moved Vendored
+        AGENTCOORD_SETUP='touch Moved/from-setup' crew claude";
+
+    run(&project, 0, script);
+
+    assert_eq!(landed(&project), "Vendored Vendored/file moved");
+}
+
+#[test]
 fn what_the_setup_writes_is_not_the_agents_work() {
     let project =
         project(&["One"], "echo no; [ $turn = 1 ] || exit 77").with_variable("AGENTCOORD_SETUP", "echo new > f");
