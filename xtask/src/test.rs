@@ -17,7 +17,7 @@ pub(crate) const FULL_SIZE: (&str, &str) = ("AGENTCOORD_TEST_SIZE", "full");
 const MODELS: &str = "_model::";
 
 /// The slowest tests, which the README's command leaves to the check tier. It still runs others of each kind.
-const SLOW: [&str; 33] = [
+const SLOW: [&str; 34] = [
     "commits::authorship::",
     "crashes::matrix::",
     "crashes::stopped::",
@@ -49,6 +49,7 @@ const SLOW: [&str; 33] = [
     "team::runs::",
     "team::simulation::",
     "team::splitting::",
+    "team::submodules::",
     "team::tasks::",
     "untrusted::named_pipes",
 ];

@@ -1,5 +1,6 @@
 //! The index, and how the files of a checkout differ from it.
 
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 
 use crate::command::{Git, split_nul};
@@ -101,6 +102,18 @@ impl Git {
     /// Lists the tracked files that match a pathspec, including deleted ones, relative to the directory git runs in.
     pub fn match_tracked_files(&self, pathspec: &str) -> Result<Vec<RepoPath>> {
         self.command(["ls-files", "-z", "--", pathspec]).list_paths()
+    }
+
+    /// Lists the submodules in the index, with their commits.
+    pub fn list_submodules(&self) -> Result<BTreeMap<RepoPath, ObjectId>> {
+        let mut submodules = BTreeMap::new();
+        for record in split_nul(&self.command(["ls-files", "--stage", "-z"]).run()?) {
+            let ([mode, id, _], path) = split_record(record)?;
+            if mode == Mode::Submodule.octal().as_bytes() {
+                submodules.insert(path, ObjectId::parse(id)?);
+            }
+        }
+        Ok(submodules)
     }
 
     /// Lists the conflicted files.

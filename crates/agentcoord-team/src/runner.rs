@@ -130,9 +130,10 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
             drop(client.run(WakeTask { key: task.key.clone() }).await);
         }
 
+        let retired = run.team.record.retired.iter().find(|entry| entry.mark == mark);
         let unnamed = || TaskName {
             id: mark.clone(),
-            title: String::new(),
+            title: retired.map(|entry| entry.part.title.clone()).unwrap_or_default(),
         };
         let Some(job) = Job::take_over(run, task.map_or_else(unnamed, TaskName::from), &mark)? else {
             continue;

@@ -123,6 +123,16 @@ impl Submodules<'_> {
         git.command(["update-ref", "--no-deref", "HEAD", commit]).run()?;
         self.checked_out.push(path.clone());
 
+        // An agent needs the remote to upgrade the submodule.
+        if let Some(declaration) = &declaration
+            && git.config("remote.origin.url")?.is_none()
+        {
+            git.command(["remote", "add", "--", "origin", &declaration.url]).run()?;
+            // `git submodule update --remote` reads this ref, which only a clone would create.
+            let head = "+HEAD:refs/remotes/origin/HEAD";
+            git.command(["config", "--add", "remote.origin.fetch", head]).run()?;
+        }
+
         let files = git.list_tree(commit)?;
         let url = declaration.map(|declaration| declaration.url).unwrap_or_default();
         let nested = Superproject {

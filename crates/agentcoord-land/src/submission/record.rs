@@ -47,7 +47,7 @@ pub struct Options {
     /// The description of its pull request, instead of one that's made from its commits.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// Whether untracked files have been left out on purpose.
+    /// Whether untracked files, and changes inside submodules, have been left out on purpose.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub leaves_untracked: bool,
 }

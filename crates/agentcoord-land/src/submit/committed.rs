@@ -9,7 +9,8 @@ use crate::submission::Options;
 pub(super) fn ensure_committed(checkout: &Checkout, options: &Options) -> Result<()> {
     let mut paths = Vec::new();
     let mut has_untracked = false;
-    let status = checkout.git.status(&["--ignore-submodules=none"], &[])?;
+    let ignored = if options.leaves_untracked { "all" } else { "none" };
+    let status = checkout.git.status(&[&format!("--ignore-submodules={ignored}")], &[])?;
 
     for entry in status.into_iter().filter(|entry| options.must_commit(entry)) {
         if !(entry.is_unstaged() && is_outdated_submodule(checkout, &entry.path)?) {

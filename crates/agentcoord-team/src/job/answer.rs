@@ -131,13 +131,13 @@ impl Job<'_> {
         let has_work = is_midway || self.branch(&target).has_work()?;
         let is_needless = closing.keyword == Some(Keyword::NothingNeeded);
 
-        if let Some(submodule) = self.branch(&target).find_unseen_work()? {
+        if let Some(submodule) = self.branch(&target).find_edited_submodule()? {
             return Ok(Err(Objection {
                 reminder: format!(
-                    "The files in {submodule} can't land, because that's a submodule. Move them or delete them. If the \
-                    task needs changes there, ask a question."
+                    "Your changes in {submodule} can't land, because that's a submodule. Move them elsewhere, or undo \
+                    them. If the task needs them there, ask a question."
                 ),
-                reason: "its agent wrote files inside a submodule",
+                reason: "its agent changed files inside a submodule",
             }));
         }
         if is_needless && !(has_work && (is_plain || is_midway)) {
@@ -191,6 +191,7 @@ impl Job<'_> {
             self.record.subject = Some(closing.line.chars().take(MAX_SUBJECT_CHARS).collect());
         }
 
+        self.record_submodule_commits(&target)?;
         self.record.marked.clear();
         self.set_feedback(None, None);
         self.apply(Change::Finish).map(|_| Ok(Next::Work))

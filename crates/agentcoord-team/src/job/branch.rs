@@ -1,12 +1,14 @@
 //! Turns whatever an agent has left in a worktree into commits on its task's branch.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use agentcoord::settings::Settings;
 use agentcoord_git::{Checkout, CommitId, Git, RepoPath, TreeId, branch_ref};
 use agentcoord_land::{find_free_name, find_series_start};
 
-use super::nested::{absorb_new_repositories, find_changed_submodule, list_unseen_files};
+use super::nested::absorb_new_repositories;
+use super::submodules::Submodule;
 use crate::error::{Result, TeamError};
 
 /// The subject of a commit that only keeps work safe. It's taken apart again when the work continues.
@@ -20,7 +22,9 @@ pub(crate) struct Branch<'a> {
     pub(crate) provided: &'a BTreeSet<RepoPath>,
     /// What the setup has added.
     pub(crate) installed: &'a BTreeSet<RepoPath>,
-    pub(crate) submodules: &'a [RepoPath],
+    /// What its submodules had before the first turn.
+    pub(crate) submodules: &'a BTreeMap<RepoPath, Submodule>,
+    pub(crate) settings: &'a Settings,
     /// The root of the person's checkout, which has the originals.
     pub(crate) originals: &'a Path,
     /// Where the target is.
@@ -92,11 +96,7 @@ impl Branch<'_> {
             git.command(["commit", "--quiet", "--no-verify", "-m", UNFINISHED])
                 .run()?;
         }
-
-        match find_changed_submodule(self.worktree, &self.fork()?)?.or(self.find_unseen_work()?) {
-            Some(path) => Err(TeamError::SubmoduleChanged(path)),
-            None => Ok(!is_midway),
-        }
+        Ok(!is_midway)
     }
 
     /// Puts the worktree's files on a spare branch.
@@ -133,11 +133,13 @@ impl Branch<'_> {
         };
         let conflicted = git.unmerged_files()?.into_iter().map(|file| file.path);
         let conflicted: Vec<RepoPath> = conflicted.filter(|path| !is_sure || has_markers(path)).collect();
-        let changes = git.status(&["--untracked-files=all", "--ignore-submodules=all"], &[])?;
+        let outdated = self.list_outdated_submodules()?;
+        let mut changes = git.status(&["--untracked-files=all", "--ignore-submodules=all"], &[])?;
+        changes.retain(|change| !conflicted.contains(&change.path) && !outdated.contains_key(&change.path));
 
         let mut own = Vec::new();
         let mut provided = Vec::new();
-        for change in changes.into_iter().filter(|change| !conflicted.contains(&change.path)) {
+        for change in changes {
             match self.is_provided(&change.path) {
                 true if change.is_staged() => provided.push(change.path),
                 false if change.is_unstaged() => own.push(change.path),
@@ -150,21 +152,7 @@ impl Branch<'_> {
 
     /// Returns whether the agent has changed anything, whether or not it has committed that.
     pub(crate) fn has_work(&self) -> Result<bool> {
-        let tree = self.snapshot()?;
-        let fork = self.fork()?;
-        let has_changed = tree != self.git().tree_of(&fork)?;
-        Ok(has_changed || find_changed_submodule(self.worktree, &fork)?.is_some())
-    }
-
-    /// Finds a submodule that isn't checked out, but has files from the agent.
-    pub(crate) fn find_unseen_work(&self) -> Result<Option<RepoPath>> {
-        for submodule in self.submodules {
-            let files = list_unseen_files(self.worktree, submodule)?;
-            if !files.iter().all(|file| self.is_provided(file)) {
-                return Ok(Some(submodule.clone()));
-            }
-        }
-        Ok(None)
+        Ok(self.snapshot()? != self.git().tree_of(&self.fork()?)?)
     }
 
     /// Returns whether the staged files have conflict markers that the target lacks.
@@ -287,8 +275,12 @@ impl Branch<'_> {
 
     fn stage(&self) -> Result<TreeId> {
         let git = self.git();
-        absorb_new_repositories(self.worktree, &self.fork()?)?;
+        let outdated = self.list_outdated_submodules()?;
+        absorb_new_repositories(self.worktree, &self.fork()?, &Vec::from_iter(outdated.keys().cloned()))?;
         git.command(["add", "--all", "--sparse"]).run()?;
+        for (path, origin) in outdated {
+            git.reset_index(origin, &[path])?;
+        }
 
         // A file such as `.env` may have moved along with its directory.
         let foreign = self.provided.iter().chain(self.installed);

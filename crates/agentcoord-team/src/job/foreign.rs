@@ -8,7 +8,7 @@ use agentcoord_util::digest::short_digest;
 
 use super::Job;
 use super::leftovers::ATTACHMENTS_DIR;
-use super::nested::list_unseen_files;
+use super::submodules::Submodule;
 use crate::error::{Result, TeamError};
 
 impl Job<'_> {
@@ -16,7 +16,8 @@ impl Job<'_> {
     pub(super) fn record_foreign_files(&mut self, prepared: &PreparedWorktree) -> Result<()> {
         let git = &self.worktree.git;
         let copied = prepared.provided_paths();
-        let status = git.status(&["--ignored=matching", "--untracked-files=all"], &[])?;
+        let options = ["--ignored=matching", "--untracked-files=all", "--ignore-submodules=all"];
+        let status = git.status(&options, &[])?;
         let select = |is_wanted: fn(&StatusEntry) -> bool| {
             let wanted = status.iter().filter(move |entry| is_wanted(entry));
             wanted.map(|entry| entry.path.clone())
@@ -29,11 +30,13 @@ impl Job<'_> {
             installed.extend(git.files_outside_index(&others)?);
         }
         installed.extend(select(StatusEntry::is_untracked).chain([RepoPath::new(ATTACHMENTS_DIR)]));
-        for submodule in prepared.submodules() {
-            installed.extend(list_unseen_files(&self.worktree, submodule)?);
+
+        self.record.submodules.clear();
+        for path in prepared.submodules() {
+            let submodule = Submodule::read(&path.under(&self.worktree.root), &self.run.team.settings)?;
+            self.record.submodules.insert(path.clone(), submodule);
         }
 
-        self.record.submodules = prepared.submodules().to_vec();
         self.record.installed = installed.into_iter().collect();
         self.record.provided = prepared.provided_files().into_iter().collect();
         self.record.loose = select(StatusEntry::is_untracked)
@@ -67,6 +70,7 @@ impl Job<'_> {
     pub(super) fn list_uncommitted_work(&self) -> Result<Vec<RepoPath>> {
         let mut withheld = self.worktree.git.uncommitted_files(&[])?;
         withheld.retain(|path| !self.is_generated(path) && !self.record.loose.contains(&self.digest(path.clone())));
+        withheld.retain(|path| !self.record.submodules.contains_key(path));
         Ok([self.list_ignored_work()?, withheld].concat())
     }
 

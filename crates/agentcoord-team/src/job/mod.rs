@@ -11,6 +11,7 @@ mod leftovers;
 mod nested;
 mod record;
 mod state;
+mod submodules;
 mod turn;
 
 use std::ffi::OsString;
@@ -29,7 +30,7 @@ use self::record::{JobRecord, digest_text};
 pub(crate) use self::state::State;
 use self::state::{Change, Verdict};
 pub(crate) use self::turn::Turn;
-use crate::error::Result;
+use crate::error::{Result, TeamError};
 use crate::event::{Event, TaskName};
 use crate::marks::mark_of;
 use crate::record::CATCH_UP;
@@ -200,6 +201,7 @@ impl<'a> Job<'a> {
             provided: &self.record.provided,
             installed: &self.record.installed,
             submodules: &self.record.submodules,
+            settings: &self.run.team.settings,
             originals: &self.run.team.refs.checkout.root,
             target,
         }
@@ -238,6 +240,9 @@ impl<'a> Job<'a> {
         let target = self.run.find_target()?;
         self.clear_leftovers(&target)?;
         let is_reusable = self.state() != State::Conflicted && self.branch(&target).park()?;
+        if let Some(path) = self.branch(&target).find_changed_submodule()? {
+            return Err(TeamError::SubmoduleChanged(path));
+        }
         if !is_reusable {
             self.record.progress.apply(Change::AbortConflict, self.max_tries);
             self.set_feedback(None, None);

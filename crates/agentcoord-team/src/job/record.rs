@@ -1,6 +1,6 @@
 //! The little about a job that has to survive its runner.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use agentcoord::core::agent::ProcessIdentity;
@@ -11,6 +11,7 @@ use agentcoord_util::digest::short_digest;
 use serde::{Deserialize, Serialize};
 
 use super::state::{Progress, State};
+use super::submodules::Submodule;
 use crate::agent::Keyword;
 use crate::error::Result;
 use crate::team::Team;
@@ -34,8 +35,8 @@ pub(crate) struct JobRecord {
     pub(super) installed: BTreeSet<RepoPath>,
     /// Those that git didn't ignore even then, with a digest of each.
     pub(super) loose: Vec<(RepoPath, String)>,
-    /// The submodules that the branch had when the worktree was filled.
-    pub(super) submodules: Vec<RepoPath>,
+    /// What the submodules had once the setup had run.
+    pub(super) submodules: BTreeMap<RepoPath, Submodule>,
     /// The ignored files that its agent has written, which are set aside while it's parked.
     pub(super) set_aside: Vec<RepoPath>,
     /// The files that got conflict markers when the tasks that it has waited for were merged in.

@@ -15,5 +15,6 @@ mod runs;
 mod simulation;
 mod splitting;
 mod starting;
+mod submodules;
 mod tasks;
 mod weeks;
