@@ -61,7 +61,7 @@ pub enum TeamError {
     #[error("git can't create branches called team/… while there's one called team")]
     BranchInTheWay,
 
-    #[error("the submodule {0} has changes, which a branch can't hold")]
+    #[error("the submodule {0} has files or a commit that may only exist there")]
     SubmoduleChanged(RepoPath),
 
     #[error("an agent has committed {} directly on {branch}, without the check; review or revert it", commit.short())]

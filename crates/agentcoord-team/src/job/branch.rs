@@ -1,15 +1,14 @@
 //! Turns whatever an agent has left in a worktree into commits on its task's branch.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
-use agentcoord::settings::Settings;
 use agentcoord_git::{Checkout, CommitId, Git, RepoPath, TreeId, branch_ref};
 use agentcoord_land::{find_free_name, find_series_start};
 
 use super::nested::absorb_new_repositories;
-use super::submodules::Submodule;
+use super::submodule_state::Submodule;
 use crate::error::{Result, TeamError};
+use crate::team::Team;
 
 /// The subject of a commit that only keeps work safe. It's taken apart again when the work continues.
 const UNFINISHED: &str = "Unfinished work, saved by agentcoord team";
@@ -24,9 +23,7 @@ pub(crate) struct Branch<'a> {
     pub(crate) installed: &'a BTreeSet<RepoPath>,
     /// What its submodules had before the first turn.
     pub(crate) submodules: &'a BTreeMap<RepoPath, Submodule>,
-    pub(crate) settings: &'a Settings,
-    /// The root of the person's checkout, which has the originals.
-    pub(crate) originals: &'a Path,
+    pub(crate) team: &'a Team,
     /// Where the target is.
     pub(crate) target: &'a CommitId,
 }
@@ -133,13 +130,11 @@ impl Branch<'_> {
         };
         let conflicted = git.unmerged_files()?.into_iter().map(|file| file.path);
         let conflicted: Vec<RepoPath> = conflicted.filter(|path| !is_sure || has_markers(path)).collect();
-        let outdated = self.list_outdated_submodules()?;
-        let mut changes = git.status(&["--untracked-files=all", "--ignore-submodules=all"], &[])?;
-        changes.retain(|change| !conflicted.contains(&change.path) && !outdated.contains_key(&change.path));
+        let changes = git.status(&["--untracked-files=all", "--ignore-submodules=dirty"], &[])?;
 
         let mut own = Vec::new();
         let mut provided = Vec::new();
-        for change in changes {
+        for change in changes.into_iter().filter(|change| !conflicted.contains(&change.path)) {
             match self.is_provided(&change.path) {
                 true if change.is_staged() => provided.push(change.path),
                 false if change.is_unstaged() => own.push(change.path),
@@ -275,12 +270,9 @@ impl Branch<'_> {
 
     fn stage(&self) -> Result<TreeId> {
         let git = self.git();
-        let outdated = self.list_outdated_submodules()?;
-        absorb_new_repositories(self.worktree, &self.fork()?, &Vec::from_iter(outdated.keys().cloned()))?;
+        self.update_submodules()?;
+        absorb_new_repositories(self.worktree, &self.fork()?)?;
         git.command(["add", "--all", "--sparse"]).run()?;
-        for (path, origin) in outdated {
-            git.reset_index(origin, &[path])?;
-        }
 
         // A file such as `.env` may have moved along with its directory.
         let foreign = self.provided.iter().chain(self.installed);
@@ -316,9 +308,9 @@ impl Branch<'_> {
     /// Returns whether a path was there before the first turn without being tracked. A file that the
     /// agent has added to copied dependencies, as in `vendor`, is its own work.
     pub(crate) fn is_provided(&self, path: &RepoPath) -> bool {
-        let is_new_in = |dir: &RepoPath| {
-            dir.under(self.originals).is_dir() && path.under(self.originals).symlink_metadata().is_err()
-        };
+        let originals = &self.team.refs.checkout.root;
+        let is_new_in =
+            |dir: &RepoPath| dir.under(originals).is_dir() && path.under(originals).symlink_metadata().is_err();
         let mut prefixes = path.parents().chain([path.clone()]);
         prefixes
             .any(|prefix| self.installed.contains(&prefix) || self.provided.contains(&prefix) && !is_new_in(&prefix))

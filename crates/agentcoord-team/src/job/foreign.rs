@@ -8,7 +8,7 @@ use agentcoord_util::digest::short_digest;
 
 use super::Job;
 use super::leftovers::ATTACHMENTS_DIR;
-use super::submodules::Submodule;
+use super::submodule_state::Submodule;
 use crate::error::{Result, TeamError};
 
 impl Job<'_> {

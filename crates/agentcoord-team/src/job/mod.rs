@@ -11,6 +11,7 @@ mod leftovers;
 mod nested;
 mod record;
 mod state;
+mod submodule_state;
 mod submodules;
 mod turn;
 
@@ -201,8 +202,7 @@ impl<'a> Job<'a> {
             provided: &self.record.provided,
             installed: &self.record.installed,
             submodules: &self.record.submodules,
-            settings: &self.run.team.settings,
-            originals: &self.run.team.refs.checkout.root,
+            team: &self.run.team,
             target,
         }
     }

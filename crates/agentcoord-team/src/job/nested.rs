@@ -8,9 +8,7 @@ use crate::error::{Result, TeamError};
 const GITLINK: &[u8] = b"160000";
 
 /// Turns each repository that an agent has created into ordinary files. Project generators often run `git init`.
-///
-/// The `outdated` ones are left from submodules that the target has removed.
-pub(crate) fn absorb_new_repositories(worktree: &Checkout, fork: &CommitId, outdated: &[RepoPath]) -> Result<()> {
+pub(crate) fn absorb_new_repositories(worktree: &Checkout, fork: &CommitId) -> Result<()> {
     let git = &worktree.git;
     let find_declaration = |path: &RepoPath| {
         let query = git.command(["config", "--file", ".gitmodules", "--fixed-value", "--get-regexp"]);
@@ -31,11 +29,12 @@ pub(crate) fn absorb_new_repositories(worktree: &Checkout, fork: &CommitId, outd
         .run()?;
     for directory in untracked
         .split(|byte| *byte == 0)
-        .filter_map(|path| path.strip_suffix(b"/").map(RepoPath::new))
-        .filter(|directory| !outdated.contains(directory))
+        .filter_map(|path| path.strip_suffix(b"/"))
     {
-        let git_dir = directory.under(&worktree.root).join(".git");
-        std::fs::remove_dir_all(&git_dir).map_err(TeamError::io("remove", &git_dir))?;
+        let git_dir = RepoPath::new(directory).under(&worktree.root).join(".git");
+        // In a former submodule, it's a file that points to the repository.
+        let removed = std::fs::remove_file(&git_dir).or_else(|_| std::fs::remove_dir_all(&git_dir));
+        removed.map_err(TeamError::io("remove", &git_dir))?;
     }
     Ok(())
 }

@@ -11,7 +11,7 @@ use agentcoord_util::digest::short_digest;
 use serde::{Deserialize, Serialize};
 
 use super::state::{Progress, State};
-use super::submodules::Submodule;
+use super::submodule_state::Submodule;
 use crate::agent::Keyword;
 use crate::error::Result;
 use crate::team::Team;

@@ -1,57 +1,28 @@
-//! Tells what an agent has done in a submodule from what was there before its first turn.
+//! Tells what an agent has done in a submodule from what was there before, and keeps the rest up to date.
 //!
 //! Git can't do that. It doesn't update a submodule when the branch moves, so an old checkout looks like a downgrade.
 //! And it reports nothing below a submodule that isn't checked out.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::slice;
 
-use agentcoord::settings::Settings;
-use agentcoord_check::{ScratchSettings, is_generated};
-use agentcoord_git::{Checkout, CommitId, ObjectId, RepoPath};
-use agentcoord_util::digest::short_digest;
-use serde::{Deserialize, Serialize};
+use agentcoord_git::{CommitId, Mode, ObjectId, RepoPath};
 
 use super::Job;
 use super::branch::Branch;
+use super::submodule_state::{Submodule, has_own_commit, read_commit};
 use crate::error::{Result, TeamError};
-
-/// What was in the directory of a submodule.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Submodule {
-    /// The commit that was checked out when the agent's last work was accepted, or else before its first turn.
-    commit: Option<ObjectId>,
-    /// A digest of each file that differs from that, including in its own submodules.
-    changes: BTreeSet<String>,
-}
-
-impl Submodule {
-    /// Leaves out untracked files that look like the usual output of tools.
-    pub(super) fn read(dir: &Path, settings: &Settings) -> Result<Self> {
-        let scratch = ScratchSettings::from_settings(settings);
-        let is_source = |path: &RepoPath| !is_generated(&scratch, dir, path);
-        let Some(Checkout { git, .. }) = Checkout::open(dir) else {
-            let files = list_files(dir)?.into_iter().filter(is_source);
-            let changes = files.map(|path| digest(dir, &path)).collect();
-            return Ok(Self { commit: None, changes });
-        };
-
-        let mut status = git.status(&["--untracked-files=all", "--ignore-submodules=all"], &[])?;
-        status.retain(|entry| !entry.is_untracked() || is_source(&entry.path));
-        let mut changes: BTreeSet<String> = status.iter().map(|entry| digest(dir, &entry.path)).collect();
-        for nested in git.list_submodules()?.keys() {
-            changes.extend(Self::read(&nested.under(dir), settings)?.changes);
-        }
-
-        let commit = read_commit(dir)?;
-        Ok(Self { commit, changes })
-    }
-}
 
 impl Job<'_> {
     /// Records where a turn has left the submodules. Call this once its work is staged, and before the branch moves.
     pub(super) fn record_submodule_commits(&mut self, target: &CommitId) -> Result<()> {
-        for path in self.branch(target).list_staged_submodules()?.into_keys() {
+        for (path, staged) in self.branch(target).list_staged_submodules()? {
+            // One that the agent has added is all its own work.
+            if !self.record.submodules.contains_key(&path)
+                && !self.branch(target).is_from_target(&path, Some(&staged))?
+            {
+                continue;
+            }
             let commit = read_commit(&path.under(&self.worktree.root))?;
             self.record.submodules.entry(path).or_default().commit = commit;
         }
@@ -60,33 +31,50 @@ impl Job<'_> {
 }
 
 impl Branch<'_> {
-    /// Lists the submodules that the branch has moved or removed by catching up, while their checkouts have stayed as
-    /// they were. Each comes with a commit that has it right.
-    pub(super) fn list_outdated_submodules(&self) -> Result<BTreeMap<RepoPath, CommitId>> {
+    /// Makes each submodule that the agent hasn't touched follow the branch. One that can't is emptied, and so is one
+    /// that the target has removed, which would be in the way of catching up.
+    pub(super) fn update_submodules(&self) -> Result<()> {
+        let git = self.worktree.git.without_hooks();
         let staged = self.list_staged_submodules()?;
-        let mut outdated = BTreeMap::new();
 
         for (path, before) in self.submodules {
-            if before.commit.is_some()
-                && before.commit.as_ref() != staged.get(path)
-                && before.commit == read_commit(&path.under(&self.worktree.root))?
-                && let Some(origin) = self.find_origin(path, staged.get(path))?
-            {
-                outdated.insert(path.clone(), origin);
+            let dir = path.under(&self.worktree.root);
+            let staged = staged.get(path);
+            let has_moved = staged != before.commit.as_ref();
+            if before.commit.is_none() || !has_moved && git.find_object(self.target, path)? == before.commit {
+                continue;
+            }
+            if read_commit(&dir)? != before.commit || has_own_commit(&dir)? || self.is_edited(path)? {
+                continue;
+            }
+
+            let on_target = git.list_files(self.target, slice::from_ref(path))?;
+            let is_kept = on_target
+                .iter()
+                .any(|entry| entry.path == *path && entry.mode == Mode::Submodule);
+            let must_be_emptied = if !is_kept && self.is_from_target(path, staged)? {
+                true
+            } else if has_moved && staged.is_some() {
+                let update = git.command(["submodule", "--quiet", "update", "--checkout"]);
+                drop(update.paths([path]).until(&self.team.refs.limit).run());
+                // Git skips a submodule that the person hasn't initialized, and still succeeds.
+                read_commit(&dir)?.as_ref() != staged
+            } else {
+                false
+            };
+
+            if must_be_emptied {
+                let emptied = std::fs::remove_dir_all(&dir).and_then(|()| std::fs::create_dir(&dir));
+                emptied.map_err(TeamError::io("empty", &dir))?;
             }
         }
-        Ok(outdated)
+        Ok(())
     }
 
     /// Finds a submodule whose files the agent has changed. A branch can't hold those.
     pub(super) fn find_edited_submodule(&self) -> Result<Option<RepoPath>> {
-        let staged = self.list_staged_submodules()?.into_keys();
-        let untouched = Submodule::default();
-
-        for path in staged.chain(self.list_outdated_submodules()?.into_keys()) {
-            let before = self.submodules.get(&path).unwrap_or(&untouched);
-            let now = Submodule::read(&path.under(&self.worktree.root), self.settings)?;
-            if !now.changes.is_subset(&before.changes) {
+        for path in self.list_staged_submodules()?.into_keys() {
+            if self.is_edited(&path)? {
                 return Ok(Some(path));
             }
         }
@@ -96,21 +84,25 @@ impl Branch<'_> {
     /// Finds a submodule that the agent has edited or moved. Its new commit may only exist in this worktree.
     pub(super) fn find_changed_submodule(&self) -> Result<Option<RepoPath>> {
         for (path, commit) in self.list_staged_submodules()? {
-            if self.find_origin(&path, Some(&commit))?.is_none() {
+            if !self.is_from_target(&path, Some(&commit))? {
                 return Ok(Some(path));
             }
         }
         self.find_edited_submodule()
     }
 
-    /// Finds the commit of the target that a staged entry comes from. Without one, the entry is the agent's work.
-    fn find_origin(&self, path: &RepoPath, staged: Option<&ObjectId>) -> Result<Option<CommitId>> {
-        for commit in [self.fork()?, self.target.clone()] {
-            if self.worktree.git.find_object(&commit, path)?.as_ref() == staged {
-                return Ok(Some(commit));
-            }
-        }
-        Ok(None)
+    fn is_edited(&self, path: &RepoPath) -> Result<bool> {
+        let now = Submodule::read(&path.under(&self.worktree.root), &self.team.settings)?;
+        Ok(match self.submodules.get(path) {
+            Some(before) => !now.changes.is_subset(&before.changes),
+            None => !now.changes.is_empty(),
+        })
+    }
+
+    /// Returns whether a staged entry comes from the target. Otherwise it's the agent's work.
+    fn is_from_target(&self, path: &RepoPath, staged: Option<&ObjectId>) -> Result<bool> {
+        let find = |commit: &CommitId| self.worktree.git.find_object(commit, path);
+        Ok(find(&self.fork()?)?.as_ref() == staged || find(self.target)?.as_ref() == staged)
     }
 
     fn list_staged_submodules(&self) -> Result<BTreeMap<RepoPath, ObjectId>> {
@@ -120,34 +112,4 @@ impl Branch<'_> {
         }
         Ok(self.worktree.git.list_submodules()?)
     }
-}
-
-fn read_commit(dir: &Path) -> Result<Option<ObjectId>> {
-    let head = Checkout::open(dir).map_or(Ok(None), |checkout| checkout.git.find_head())?;
-    Ok(head.map(|head| ObjectId::parse(head.as_str())).transpose()?)
-}
-
-/// A sparse checkout may not have the directory.
-fn list_files(dir: &Path) -> Result<Vec<RepoPath>> {
-    let mut files = Vec::new();
-    let mut pending = Vec::from_iter(dir.exists().then(RepoPath::default));
-
-    while let Some(path) = pending.pop() {
-        let place = path.under(dir);
-        if place.is_symlink() || !place.is_dir() {
-            files.push(path);
-            continue;
-        }
-        for entry in std::fs::read_dir(&place).map_err(TeamError::io("read", &place))? {
-            let name = entry.map_err(TeamError::io("read", &place))?.file_name();
-            pending.push(path.join(name.as_encoded_bytes()));
-        }
-    }
-    Ok(files)
-}
-
-fn digest(dir: &Path, path: &RepoPath) -> String {
-    // A file that has been deleted has no content.
-    let content = std::fs::read(path.under(dir)).unwrap_or_default();
-    short_digest([path.as_bytes(), &content])
 }

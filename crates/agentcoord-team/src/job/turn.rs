@@ -53,6 +53,7 @@ impl Turn<'_, '_> {
             job.bring_up_to_date(&target)?;
             job.branch(&target).unpark()?;
         }
+        job.branch(&target).update_submodules()?;
 
         let is_here = |session: &Session| session.agent == self.crew.agent.name() && session.worktree == job.number;
         let resumed = job.record.session.clone().filter(is_here);

@@ -103,9 +103,11 @@ fn changes_at_any_depth_keep_their_worktree() {
     let agent = "touch $task; case $task in
         Absent) echo precious > lib/inner/f;;
         Edited) rm -rf lib/inner/src; git submodule -q update --init --recursive; echo precious > lib/inner/f;;
+        Committed) rm -rf lib/inner/src; git submodule -q update --init --recursive
+            cd lib/inner; echo precious > f; git commit -qam new --allow-empty;;
         Beside) echo precious > lib/inner/src/f;;
     esac";
-    let project = project(&["Absent", "Edited", "Beside"], agent);
+    let project = project(&["Absent", "Edited", "Committed", "Beside"], agent);
     let setup = "mkdir -p lib/inner/src; touch lib/inner/src/from-setup";
 
     let output = run(
@@ -114,7 +116,7 @@ fn changes_at_any_depth_keep_their_worktree() {
         &format!("{NESTED}; AGENTCOORD_SETUP='{setup}' team --json"),
     );
 
-    assert_eq!(states(&output), "failed failed failed");
+    assert_eq!(states(&output), "failed failed failed failed");
     for task in output.data()["tasks"].as_array().unwrap() {
         assert_eq!(task["reason"], "its agent changed files inside a submodule");
         project.sh("repo", &format!("grep -rq precious {}/lib/inner", task["worktree"]));
@@ -140,8 +142,9 @@ fn task_that_catches_up_does_not_undo_what_another_did_to_a_submodule() {
         ("", upgrade, "touch bad"),
         ("", upgrade, "echo Two > One"),
         ("git submodule -q deinit lib", upgrade, "touch bad"),
-        ("", "git rm -q lib", "touch bad"),
         ("", "git rm -q lib", "echo Two > One"),
+        ("", "git rm -q lib; mkdir lib; touch lib/own", "touch bad"),
+        ("", "git rm -q --cached lib; rm -rf lib/.git", "echo Two > One"),
     ];
     for (before, change, mistake) in cases {
         // The first two turns of Two end in a failed check or a conflict, either of which brings in One's work.
@@ -151,7 +154,7 @@ fn task_that_catches_up_does_not_undo_what_another_did_to_a_submodule() {
                 One*) touch $TOP/failed; exit 1;;
                 Two1) git submodule -q update --init; touch $TOP/ready
                     until git cat-file -e team/plan:One || [ -e $TOP/failed ]; do sleep 0.1; done; touch Two; {mistake};;
-                Two2) echo One > One; touch bad;;
+                Two2) echo One > One; touch bad; git add --all;;
                 *) rm bad;;
             esac"
         );
@@ -163,6 +166,31 @@ fn task_that_catches_up_does_not_undo_what_another_did_to_a_submodule() {
         let touched = project.sh("repo", "git log --format=%s main..team/plan -- lib");
         assert_eq!(touched, "One", "{before}; {change}; {mistake}");
     }
+}
+
+#[test]
+fn upgrade_lands_even_if_it_is_made_while_resolving_a_conflict() {
+    let agent = r#"case $turn in
+        1) echo mine > f; git worktree add -q $TOP/other team/plan; cd $TOP/other; echo theirs > f
+            git commit -qam theirs; git switch -q --detach;;
+        *) echo both > f; git submodule -q update --remote;;
+    esac"#;
+    let project = project(&["One"], agent);
+
+    run(&project, 0, "add_submodule old; (cd ../lib; change lib.sh new); team");
+
+    assert_eq!(landed(&project), "f lib");
+}
+
+#[test]
+fn submodule_that_the_agent_adds_and_then_untracks_lands_as_files() {
+    let agent = "if [ $turn = 1 ]; then git submodule -q add $TOP/repo lib; touch bad
+        else git rm -qf --cached lib; rm bad .gitmodules; fi";
+    let project = project(&["One"], agent);
+
+    run(&project, 0, "team");
+
+    assert_eq!(landed(&project), "lib/PLAN.md lib/f");
 }
 
 #[test]
