@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Records a half-finished `agentcoord team` run, as a release leaves it.
+# Records an `agentcoord team` run as a release leaves it: first half-finished, and then finished but not yet merged.
 #
 # Usage: write-team.sh PROGRAM DIRECTORY, where PROGRAM is that release's binary (27a4bb2c or later). It needs git and
-# sqlite3, and writes DIRECTORY/team:
+# sqlite3, and writes DIRECTORY/team and DIRECTORY/team-finished, each with:
 #
 #   history   main, team/plan, the tasks' branches and the merge queue's refs, as a `git fast-import` stream
 #   git/      AgentCoord's files in .git: the SQLite workspace, the merge queue and the records of the unfinished tasks
 #
-# The plan has four items:
+# The plan has four items. In the half-finished run:
 #
 #   the cart      has landed on team/plan
 #   the taxes     are waiting for the answer to a question, with half of the work on their branch
@@ -19,7 +19,7 @@
 set -euo pipefail
 program=$(realpath "$1")
 mkdir -p "$2"
-out=$(realpath "$2")/team
+out=$(realpath "$2")
 work=/tmp/agentcoord-compat
 mkdir -m 700 "$work"
 trap 'rm -rf "$work"' EXIT
@@ -76,7 +76,20 @@ run_team() {
     fi
 }
 
+finish_run() {
+    local thread
+    thread=$(grep -o '"thread":"[0-9a-f]*"' "$work/summary" | cut -d '"' -f 4)
+    "$program" board reply "$thread" "Nineteen percent" >/dev/null
+
+    cat >"$work/agent" <<'AGENT'
+cat >/dev/null
+echo whole >>"$(printf %s "$AGENTCOORD_TASK" | grep -o '"title":"[^"]*' | grep -oE 'taxes|search|filters')"
+AGENT
+    "$program" --json team PLAN.md --yes -- sh "$work/agent" >"$work/summary" </dev/null
+}
+
 save() {
+    local out=$out/$1
     rm -rf "$out"
     mkdir -p "$out/git"
     git fast-export --branches --glob=refs/agentcoord >"$out/history"
@@ -94,4 +107,6 @@ save() {
 create_repository
 create_agent
 run_team
-save
+save team
+finish_run
+save team-finished

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Writes what a release stores: `write.sh PROGRAM DIRECTORY`, with the program of that release. It fills the same
 # workspace three times, on files, on a Redis that hosts share, and on a Redis with the files as fallback, and stores
-# beside each what the listings of that program say. A test of the command line opens all of them.
+# beside each what the listings of that program say. A fourth copy is an unnamed workspace outside git, with a local
+# Redis. A test of the command line opens all of them.
 set -euo pipefail
 program=$(realpath "$1")
 mkdir -p "$2"
@@ -152,7 +153,7 @@ keep_redis() {
     cp "$work/dump.rdb" "$out/$1/dump.rdb"
 }
 
-rm -rf "$out"/{files,shared,fallback}
+rm -rf "$out"/{files,shared,fallback,outside-git}
 AGENTCOORD_BACKEND=files store files
 keep_state files
 
@@ -166,3 +167,12 @@ redis-cli -s "$work/redis.sock" FLUSHALL >/dev/null
 store fallback
 keep_redis fallback
 keep_state fallback
+
+redis-cli -s "$work/redis.sock" FLUSHALL >/dev/null
+unset AGENTCOORD_NAMESPACE AGENTCOORD_STATE_DIR XDG_STATE_HOME
+mkdir "$work/outside-git" "$out/outside-git"
+(cd "$work/outside-git" && scene >/dev/null && listings) >"$out/outside-git/listings"
+# The state directory is named after the workspace's path.
+mv "$HOME/.local/state/agentcoord/$(printf %s "$work/outside-git" | sha256sum | cut -c 1-16)" "$work/outside-git/state"
+keep_redis outside-git
+keep_state outside-git

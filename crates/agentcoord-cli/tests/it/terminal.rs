@@ -57,6 +57,13 @@ impl Repository {
             .variable("AGENTCOORD_REDIS_URL", url)
     }
 
+    /// Returns a terminal without any settings, in a plain directory next to the repository.
+    pub(crate) fn outside_git(&self, name: &str) -> Terminal {
+        let dir = self.root().with_file_name(name);
+        std::fs::create_dir_all(&dir).unwrap();
+        self.bare().directory(dir)
+    }
+
     /// Returns a terminal without any AgentCoord settings.
     pub(crate) fn bare(&self) -> Terminal {
         let terminal = Terminal {

@@ -5,13 +5,14 @@ use std::fs;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
+use agentcoord::core::op::sha256;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::Value;
 
 use crate::terminal::{Repository, Terminal};
 
 /// The commit of each release.
-const RELEASES: [&str; 5] = ["9d94254", "1863788", "45eb191e", "a40972fd", "27a4bb2c"];
+const RELEASES: [&str; 6] = ["9d94254", "1863788", "45eb191e", "a40972fd", "27a4bb2c", "868d0451"];
 
 /// Fields that are computed rather than stored. The times come from the lease clock, which stands still while no program
 /// runs. An agent's branch is read from its checkout, which no longer exists.
@@ -27,9 +28,12 @@ pub(super) fn fixture_dir(release: &str, fixture: &str) -> PathBuf {
 /// Replaces a repository's state directory with a recorded one. The directory keeps its id, as if it had never moved,
 /// so it still owns its namespace in Redis.
 pub(super) fn restore_state_dir(state: &Path, repository: &Repository) {
+    restore_at(state, &repository.terminal(), repository.root().join(".git/agentcoord"));
+}
+
+fn restore_at(state: &Path, terminal: &Terminal, state_dir: PathBuf) {
     // Let the program record this machine and location in the `host` file.
-    repository.terminal().data(&["status"]);
-    let state_dir = repository.root().join(".git/agentcoord");
+    terminal.data(&["status"]);
     let host = fs::read_to_string(state_dir.join("host")).unwrap();
 
     fs::remove_dir_all(&state_dir).unwrap();
@@ -242,6 +246,25 @@ fn sqlite_fallback_of_every_release_takes_over_when_redis_is_down() {
         let terminal = redis_terminal(&repository, &server);
         assert_intact(&terminal, &fixture);
         resume_work(&terminal, release);
+    }
+}
+
+#[test]
+fn unnamed_workspace_outside_git_stays_where_it_is() {
+    let fixture = fixture_dir("868d0451", "outside-git");
+
+    // `127.1` looks like a shared server, whose URL would mean the namespace `default` in a new directory.
+    for host in ["127.0.0.1", "127.1"] {
+        let repository = Repository::new();
+        let terminal = repository.outside_git("app");
+        let digest = sha256(terminal.cwd().as_os_str().as_encoded_bytes());
+        let state_dir = repository.home().join(".local/state/agentcoord").join(&digest[..16]);
+        restore_at(&fixture.join("state"), &terminal, state_dir);
+
+        let server = RedisServer::start_from_dump(&fixture.join("dump.rdb"));
+        let terminal = terminal.variable("AGENTCOORD_REDIS_URL", &format!("redis://{host}:{}", server.port()));
+        assert_intact(&terminal, &fixture);
+        resume_work(&terminal, "868d0451");
     }
 }
 

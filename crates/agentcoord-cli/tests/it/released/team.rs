@@ -11,7 +11,7 @@ use super::repository::{relocate_state, restore_history};
 use super::stored::{advance_epoch, fixture_dir, restore_state_dir};
 use crate::terminal::{Repository, Terminal};
 
-const RELEASES: [&str; 1] = ["27a4bb2c"];
+const RELEASES: [&str; 2] = ["27a4bb2c", "868d0451"];
 
 /// Appends a line to the task's file, so that the file shows whether saved work was lost or a task was done twice.
 /// It keeps its prompts and a list of its turns next to this script.
@@ -32,6 +32,10 @@ struct Run {
 
 impl Run {
     fn restore(release: &str) -> Self {
+        Self::restore_fixture(release, "team")
+    }
+
+    fn restore_fixture(release: &str, name: &str) -> Self {
         let repository = Repository::init();
         // The recording will outlive the default retention, after which a run may prune the finished task.
         let terminal = repository
@@ -39,7 +43,7 @@ impl Run {
             .variable("AGENTCOORD_RETENTION", "3650d")
             .variable("AGENTCOORD_CHECK", "true");
 
-        let fixture = fixture_dir(release, "team");
+        let fixture = fixture_dir(release, name);
         restore_history(&fixture.join("history"), &terminal);
         terminal.git(&["reset", "--quiet", "--hard"]);
         restore_state_dir(&fixture.join("git/agentcoord"), &repository);
@@ -158,4 +162,19 @@ fn a_landed_task_is_not_repeated_after_it_has_been_pruned() {
 
         run.finish_plan();
     }
+}
+
+#[test]
+fn a_finished_run_can_still_be_landed() {
+    let run = Run::restore_fixture("868d0451", "team-finished");
+
+    run.terminal.data(&["land", "team/plan"]);
+
+    assert_eq!(run.terminal.git(&["branch", "--show-current"]), "main\n");
+    let read = |file| fs::read_to_string(run.repository.root().join(file)).unwrap();
+    assert_eq!(
+        ["cart", "taxes", "search", "filters"].map(read),
+        ["whole\n", "half\nwhole\n", "half\nwhole\n", "whole\n"]
+    );
+    assert_eq!(read("PLAN.md").matches("- [x]").count(), 4);
 }
