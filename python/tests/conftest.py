@@ -29,6 +29,8 @@ def start_redis(directory: Path) -> tuple[subprocess.Popen[str], int]:
     """Starts a private Redis server, and returns it with its port when it is ready."""
     port = free_port()
     options = ["--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir", str(directory)]
+    # Without a log, every program would warn that the server can lose its data.
+    options += ["--appendonly", "yes", "--appendfsync", "no"]
     server = subprocess.Popen(["redis-server", *options], stdout=subprocess.PIPE, text=True)
     assert server.stdout is not None
     assert any("Ready to accept connections" in line for line in server.stdout)

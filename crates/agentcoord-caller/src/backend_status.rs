@@ -38,8 +38,8 @@ impl Invocation {
             Some(condition) => condition,
             None => {
                 // The first connection to a workspace chooses its backend.
-                self.connection().await?;
-                connection.condition().await?.ok_or(CallerError::NoBackendChosen)?
+                let opened = self.connection().await?;
+                opened.condition().await?.ok_or(CallerError::NoBackendChosen)?
             }
         };
 

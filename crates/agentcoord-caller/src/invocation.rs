@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use agentcoord::core::boxed;
 use agentcoord::settings::Settings;
-use agentcoord::{Connection, ProcessLifetime, Store};
+use agentcoord::{Connection, EngineKind, ProcessLifetime, Store};
 use agentcoord_util::environment::Environment;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
@@ -150,13 +150,17 @@ impl Invocation {
 
         connection.record_retention(&self.settings);
         self.report_if_copied(&connection);
-        if is_new_workspace && !self.is_in_repository() {
+        for advisory in connection.advisories().await {
+            self.report(&Notice::Workspace(advisory));
+        }
+
+        let serving = &connection.opened().await?.serving;
+        let is_shared = serving.engine == EngineKind::Redis && !serving.protected;
+        if is_new_workspace && !is_shared && !self.is_in_repository() {
             self.report(&Notice::NotARepository {
                 root: self.settings.root.clone(),
             });
         }
-
-        let serving = &connection.opened().await?.serving;
         if serving.degraded && serving.by_hand.is_none() {
             self.report(&Notice::Fallback(serving.clone()));
         }
@@ -184,6 +188,13 @@ impl Invocation {
         if let Some(adopted) = self.settings.adopted_redis() {
             let notice = Notice::AdoptedRedis(adopted.clone());
             adopted.announce_once(self.reporter.channel(), || self.report(&notice));
+        }
+    }
+
+    /// Reports it if the workspace only seemed empty because it has disappeared from its server.
+    pub fn report_if_lost(&self) {
+        if let Some(advisory) = self.existing_connection().and_then(Connection::loss_advisory) {
+            self.report(&Notice::Workspace(advisory));
         }
     }
 

@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use agentcoord::outage::describe_outage;
 use agentcoord::settings::{AdoptedRedis, Channel};
-use agentcoord::{Risk, Serving};
+use agentcoord::{Advisory, Risk, Serving};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration::format_ago;
 use agentcoord_util::escape::{mention, mention_author, quote, quote_excerpt};
@@ -24,6 +24,8 @@ pub enum Notice {
     NotARepository { root: PathBuf },
     /// The workspace uses the Redis in `REDIS_URL`, which may be meant for another program.
     AdoptedRedis(AdoptedRedis),
+    /// This may not be the workspace that the caller meant.
+    Workspace(Advisory),
     /// SQLite is standing in for Redis.
     Fallback(Serving),
     /// Other machines can't see this workspace, for this reason.
@@ -67,6 +69,7 @@ impl fmt::Display for Notice {
                 )
             }
             Self::AdoptedRedis(adopted) => adopted.fmt(f),
+            Self::Workspace(advisory) => advisory.fmt(f),
             Self::Fallback(serving) => f.write_str(&describe_fallback(serving)),
             Self::NotShared(text) => f.write_str(text),
             // News is stored as a sentence, which may include a task's title or a path.
@@ -155,10 +158,11 @@ impl Reporter for NoticeLog {
             // These are for the person who set up the workspace. A model can't act on them.
             Notice::CopiedStateDir { .. } | Notice::NotARepository { .. } | Notice::Fallback(_) => false,
             // The person may never run a command, so the model has to pass this on.
-            Notice::AdoptedRedis(_) => {
+            Notice::AdoptedRedis(_) | Notice::Workspace(Advisory::Neighbor { .. }) => {
                 self.add(&format!("Tell the user, and leave the decision to them: {notice}"));
                 true
             }
+            Notice::Workspace(_) => false,
             _ => {
                 self.add(&notice.to_string());
                 true

@@ -143,6 +143,7 @@ async fn run_and_print(context: &Context, cli: Cli) -> Result<Exit, CliError> {
     }
 
     if has_reader {
+        context.invocation().report_if_lost();
         operations::reinstall::note_reinstall(context);
     }
     Ok(exit)

@@ -59,6 +59,11 @@ pub(crate) fn namespace_dir(state_dir: &Path, name: &str) -> Result<PathBuf> {
     Ok(namespaces_dir(state_dir).join(name))
 }
 
+/// Returns the start of the names of a namespace's additional directories. It's never a valid namespace name.
+pub(crate) fn additional_prefix(name: &str) -> String {
+    format!("{name}@")
+}
+
 /// Returns the name to give a namespace's directory while it's being deleted. It's never a valid namespace name.
 pub(crate) fn purged_dir(namespace: &Path, id: &Id) -> PathBuf {
     namespace.with_file_name(format!("{PURGED_PREFIX}{id}"))
@@ -119,6 +124,8 @@ pub(crate) struct Files {
     pub(crate) redis_url: PathBuf,
     /// The retention that a command was last configured with.
     pub(crate) retention: PathBuf,
+    /// Which of the namespace's directories was last used to write to a shared server.
+    pub(crate) current: PathBuf,
     /// When a process last pruned and sealed on the leader's behalf.
     pub(crate) upkeep: PathBuf,
 }
@@ -146,8 +153,18 @@ impl Files {
             redis_health: file("redis.health"),
             redis_url: file("redis.url"),
             retention: file("retention"),
+            current: file("current"),
             upkeep: file("upkeep"),
             directory,
+        }
+    }
+
+    /// Returns the files of an additional directory. Those that aren't about one server stay where they are.
+    pub(crate) fn additional(&self, directory_name: &str) -> Self {
+        Self {
+            retention: self.retention.clone(),
+            current: self.current.clone(),
+            ..Self::new(self.directory.with_file_name(directory_name))
         }
     }
 

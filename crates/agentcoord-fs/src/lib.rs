@@ -19,6 +19,7 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
+mod additional;
 mod audit_checkpoint;
 mod change_feed;
 mod engine;

@@ -42,8 +42,10 @@ impl Namespace {
     /// `Invalid` unless the name is 1 to 64 characters from `[A-Za-z0-9._-]` and doesn't start with `.`. `Refused` if a
     /// newer version wrote the namespace, and `Corrupt` if its database file isn't a database.
     pub fn open(state_dir: &StateDir, name: &str) -> Result<Self> {
-        let files = Files::new(layout::namespace_dir(state_dir.path(), name)?);
+        Self::open_files(name, Files::new(layout::namespace_dir(state_dir.path(), name)?))
+    }
 
+    pub(crate) fn open_files(name: &str, files: Files) -> Result<Self> {
         // A symbolic link in place of one of these directories would redirect all files below it.
         for dir in [&files.directory, &files.sessions, &files.journals] {
             open::ensure_private_directory(dir)?;

@@ -60,7 +60,7 @@ impl StateDir {
     #[must_use]
     pub fn is_usable_path(path: &Path) -> bool {
         let nearest = path.ancestors().find(|path| path.exists());
-        nearest.is_some_and(|path| check_writable(path).is_ok() && !open::is_foreign(path))
+        nearest.is_some_and(|path| path.is_dir() && check_writable(path).is_ok() && !open::is_foreign(path))
     }
 
     /// Returns whether the disk has enough free space for changes.
@@ -91,26 +91,27 @@ impl StateDir {
     /// Returns the name of the default namespace. The first call stores it, using `initial_name` if it's given and a
     /// random name otherwise.
     pub fn default_namespace(&self, initial_name: Option<&str>) -> Result<String> {
-        let file = layout::default_namespace_file(&self.path);
-        let read = || -> Result<_, Fault> {
-            let name = open::read_text(&file)?.map(|text| text.trim().to_owned());
-            Ok(name.filter(|name| !name.is_empty()))
-        };
-
-        if let Some(name) = read()? {
+        if let Some(name) = self.stored_default_namespace()? {
             return Ok(name);
         }
 
         // Two processes that start at the same time must not choose different names.
         let _lock = file_lock::lock_directory(&self.path)?;
-        if let Some(name) = read()? {
+        if let Some(name) = self.stored_default_namespace()? {
             return Ok(name);
         }
 
         let name = initial_name.map_or_else(|| Id::random().to_string()[..16].to_owned(), ToOwned::to_owned);
         layout::namespace_dir(&self.path, &name)?;
-        open::replace(&file, &name)?;
+        open::replace(&layout::default_namespace_file(&self.path), &name)?;
         Ok(name)
+    }
+
+    /// Returns the name of the default namespace, if one has been stored.
+    #[doc(hidden)]
+    pub fn stored_default_namespace(&self) -> Result<Option<String>> {
+        let text = open::read_text(&layout::default_namespace_file(&self.path))?;
+        Ok(text.map(|text| text.trim().to_owned()).filter(|name| !name.is_empty()))
     }
 
     /// Changes the default namespace.

@@ -74,8 +74,11 @@ pub(crate) fn open(
         let adopted_url = Environment::process()
             .variable(GENERIC_REDIS_VARIABLE)
             .filter(|_| redis_url.is_none() && use_settings != Some(true));
-        if let Some(url) = redis_url.or_else(|| adopted_url.clone()) {
+        if let Some(url) = redis_url {
             builder = builder.redis_url(url);
+            explicit.push(keys::REDIS_URL);
+        } else if let Some(url) = adopted_url.clone() {
+            builder = builder.inherited_redis_url(url);
             explicit.push(keys::REDIS_URL);
         }
         if let Some(namespace) = namespace {

@@ -216,6 +216,21 @@ impl RedisUrl {
         self.namespace.as_deref()
     }
 
+    /// Returns whether both URLs name the same database of the same server, whatever their credentials and options.
+    ///
+    /// A server is identified by its address, or by its name in Sentinel. Nothing that it reports would do, because a
+    /// server that has lost its data must still count as the same one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_same_server(&self, other: &Self) -> bool {
+        let is_same_address = match (&self.sentinels, &other.sentinels) {
+            (Some(own), Some(other)) => own.primary == other.primary,
+            (None, None) => self.info.addr() == other.info.addr(),
+            _ => false,
+        };
+        is_same_address && self.database() == other.database()
+    }
+
     /// Returns whether the server is on this machine, at a Unix socket or a loopback address.
     #[must_use]
     pub fn is_local(&self) -> bool {
@@ -345,6 +360,24 @@ impl Default for Deadlines {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn server_is_identified_by_its_address_or_sentinel_name_and_its_database() -> Result<()> {
+        for (one, two, is_same) in [
+            ("redis://a", "rediss://me:secret@a:6379/0?namespace=x", true),
+            ("redis://a", "redis://b", false),
+            ("redis://a", "redis://a:6380", false),
+            ("redis://a", "redis://a/1", false),
+            ("redis+sentinel://a,b/shop", "redis+sentinel://c/shop", true),
+            ("redis+sentinel://a/shop", "redis+sentinel://a/other", false),
+            ("redis+sentinel://a/shop", "redis+sentinel://a/shop/1", false),
+            ("redis+sentinel://a/shop", "redis://a:26379", false),
+        ] {
+            let saved = RedisUrl::parse(&RedisUrl::parse(two)?.to_string())?;
+            assert_eq!(RedisUrl::parse(one)?.is_same_server(&saved), is_same, "{one} {two}");
+        }
+        Ok(())
+    }
 
     #[test]
     fn password_is_never_displayed() {

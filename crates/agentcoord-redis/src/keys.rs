@@ -43,7 +43,7 @@ pub(crate) fn meta(namespace: &str) -> Result<String> {
     namespace_key(namespace, "meta")
 }
 
-/// Returns the key that [`probe_server`](crate::probe_server) writes.
+/// Returns the key that [`probe_server`](crate::probe_server) attempts to write.
 pub(crate) fn probe(namespace: &str) -> Result<String> {
     namespace_key(namespace, "probe")
 }
@@ -66,6 +66,19 @@ pub(crate) fn namespace_of(first_commit: &str) -> Result<String> {
 /// Returns the key that records which repository a namespace belongs to.
 pub(crate) fn repository_of(namespace: &str) -> Result<String> {
     namespace_key(namespace, "repository")
+}
+
+/// Returns the key that exists if a namespace is used outside git.
+pub(crate) fn outside_git(namespace: &str) -> Result<String> {
+    namespace_key(namespace, "outside-git")
+}
+
+/// A pattern that matches the meta record of every namespace.
+pub(crate) const ALL_META: &str = "ac:{*}:meta";
+
+/// Returns the namespace that a meta record's key belongs to.
+pub(crate) fn parse_meta(key: &str) -> Option<&str> {
+    key.strip_prefix("ac:{")?.strip_suffix("}:meta")
 }
 
 /// Returns a pattern that matches all of a namespace's keys, in every generation.

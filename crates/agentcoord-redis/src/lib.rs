@@ -10,6 +10,8 @@ mod certificate;
 mod change_feed;
 mod config;
 mod connection;
+#[doc(hidden)]
+pub mod discovery;
 mod engine;
 mod error;
 mod failback_writer;

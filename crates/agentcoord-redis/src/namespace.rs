@@ -3,7 +3,6 @@
 //! Each function opens and closes its own connection. The caller decides which epoch and instance are valid.
 
 use std::collections::HashMap;
-use std::time::Duration;
 
 use agentcoord_core::error::Disposition;
 use agentcoord_core::ids::{Epoch, Id};
@@ -17,9 +16,6 @@ use crate::error::{Fault, SERVER_POLICY};
 use crate::keys::{self, BEGUN_FIELD, Keys};
 use crate::risk::Risk;
 use crate::wire::{ServerConnection, with_server, with_timeout};
-
-/// The TTL of the key that [`probe_server`] writes.
-const PROBE_TTL: Duration = Duration::from_secs(60);
 
 /// A server's replication role.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -158,7 +154,7 @@ impl ProbeResult {
     }
 }
 
-/// Checks a server and a namespace, distinguishing a server that's down from one that's unusable. Writes one small key,
+/// Checks a server and a namespace, distinguishing a server that's down from one that's unusable. Attempts a write,
 /// because a server may respond and still refuse writes.
 ///
 /// # Errors
@@ -324,16 +320,12 @@ async fn substitute_run_id(conn: &ServerConnection, meta_key: &str) -> Result<St
     conn.query(&compare_and_set).await
 }
 
-/// Writes a small key, then calls a nonexistent function to check that the server supports `FCALL` at all.
+/// Attempts a write, then calls a nonexistent function to check that the server supports `FCALL` at all.
 #[boxed]
 async fn try_write(conn: &ServerConnection, probe_key: &str, version: &str) -> Result<(), Fault> {
     let mut pipe = redis::pipe();
-    // The key expires, so nothing has to delete it.
-    pipe.cmd("SET")
-        .arg(probe_key)
-        .arg(1)
-        .arg("PX")
-        .arg(PROBE_TTL.as_millis() as u64);
+    // A server decides whether to accept a write before it looks at the key. With XX, nothing is ever stored.
+    pipe.cmd("SET").arg(probe_key).arg(1).arg("XX").arg("KEEPTTL");
     pipe.cmd("FCALL").arg("none").arg(1).arg(probe_key).ignore_errors();
 
     let mut connection = conn.connection.clone();

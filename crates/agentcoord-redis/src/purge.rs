@@ -62,7 +62,7 @@ pub async fn retire_namespace(
     with_server(url, deadlines, exchange).await.map_err(Fault::into_error)
 }
 
-fn count_sessions(keys: &Keys, bytes: &[u8]) -> Result<i64, Fault> {
+pub(crate) fn count_sessions(keys: &Keys, bytes: &[u8]) -> Result<i64, Fault> {
     let state: State = decode(bytes, "the shared state").map_err(|error| Fault::Corrupt {
         key: keys.hot(),
         detail: error.to_string(),

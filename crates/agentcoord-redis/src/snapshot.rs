@@ -1,7 +1,7 @@
 //! Copies a generation's entire state out of Redis, for when SQLite doesn't have it. `failback_writer` copies in the
 //! other direction.
 //!
-//! SCAN is only used here and for deleting keys, never during a normal operation.
+//! SCAN is only used here, for deleting keys and for listing namespaces, never during a normal operation.
 
 use std::collections::BTreeMap;
 
@@ -129,6 +129,8 @@ async fn read_all(conn: &ServerConnection, keys: &Keys) -> Result<RawSnapshot, F
 pub(crate) struct Cursor {
     pattern: String,
     position: Option<u64>,
+    /// Roughly how many keys the server examines for each batch.
+    pub(crate) page_size: usize,
 }
 
 impl Cursor {
@@ -137,6 +139,7 @@ impl Cursor {
         Self {
             pattern,
             position: Some(0),
+            page_size: PAGE_SIZE,
         }
     }
 
@@ -150,7 +153,7 @@ impl Cursor {
             .arg("MATCH")
             .arg(&self.pattern)
             .arg("COUNT")
-            .arg(PAGE_SIZE);
+            .arg(self.page_size);
         let (next, names): (u64, Vec<String>) = conn.call(&command).await?;
 
         self.position = (next != 0).then_some(next);

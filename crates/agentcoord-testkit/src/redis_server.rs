@@ -175,6 +175,12 @@ impl RedisServer {
         format!("redis://127.0.0.1:{}/", self.port())
     }
 
+    /// Returns a URL that reaches the server, but looks like one on another machine.
+    #[must_use]
+    pub fn remote_url(&self) -> String {
+        format!("redis://127.1:{}", self.port())
+    }
+
     /// Returns the path of the unix socket.
     #[must_use]
     pub fn socket(&self) -> PathBuf {

@@ -125,6 +125,8 @@ pub use approval::{Approval, ApprovalBuilder, Decision};
 pub use approver::Approvers;
 pub use board::{ReplyBuilder, ThreadBuilder};
 pub use config::{BackendChoice, Config, Durability};
+#[doc(hidden)]
+pub use connection::Advisory;
 pub use connection::{Ballot, Connection};
 pub use engine::ProcessLifetime;
 pub use events::{EventStream, StreamItem};

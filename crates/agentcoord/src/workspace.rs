@@ -136,6 +136,14 @@ pub(crate) fn create_relocated_state_dir(root: &Path, state_dir: &Path) -> Resul
     Ok(Some((relocated_dir, default_dir)))
 }
 
+/// Returns whether a directory is anywhere inside a git worktree or a jj workspace.
+pub(crate) fn is_in_repository(dir: &Path) -> bool {
+    // A directory that doesn't exist can still be inside a repository.
+    let dir = real(dir).unwrap_or_else(|_| dir.to_owned());
+    dir.ancestors()
+        .any(|root| git_common_dir(&root.join(".git")).is_some() || first_jj_workspace(root).is_some())
+}
+
 /// Returns the common git directory of the git worktree or jj workspace at `root`.
 fn find_git_dir(root: &Path) -> Option<PathBuf> {
     git_common_dir(&root.join(".git")).or_else(|| git_common_dir(&first_jj_workspace(root)?.join(".git")))

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use agentcoord::Serving;
 use agentcoord::attention::{Backlog, Omitted};
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::outage::name_server;
 use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord::settings::{GENERIC_REDIS_VARIABLE, Settings};
+use agentcoord::{EngineKind, Serving};
 use agentcoord_build_queue::{BUILD, BuildQueue, SlotUsage, describe_busy_slots};
 use agentcoord_caller::is_agent;
 use agentcoord_history::is_internal_lock;
@@ -262,6 +262,13 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
 
     let serving = &connection.opened().await?.serving;
     context.invocation().report_redis_risks(connection).await?;
+    if agents.is_empty()
+        && serving.engine == EngineKind::Redis
+        && progress.parts().is_empty()
+        && let Some(advisory) = connection.explain_empty_workspace().await
+    {
+        context.note(&advisory.to_string());
+    }
 
     let mut landing = list_landings(context).await?;
     let branches = describe_branches(context, &landing);

@@ -33,6 +33,13 @@ impl RedisHealth {
         })
     }
 
+    /// Forgets the saved health, which says nothing about the next outage or another server.
+    #[doc(hidden)]
+    pub fn clear(namespace: &Namespace) -> Result<()> {
+        let path = &namespace.files().redis_health;
+        Ok(open::file(path)?.set_len(0).map_err(Fault::io("write", path))?)
+    }
+
     /// Saves the health for the next command.
     pub fn write(self, namespace: &Namespace, now: &Reading) -> Result<()> {
         let path = &namespace.files().redis_health;

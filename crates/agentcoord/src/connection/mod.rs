@@ -5,10 +5,12 @@
 //! tasks), [`approvals`], [`reads`], [`switching`] (backends) and [`housekeeping`].
 
 mod acquire;
+mod advisories;
 mod approvals;
 mod background;
 mod cancellations;
 mod consumer;
+mod first_write;
 mod housekeeping;
 mod in_doubt;
 mod link;
@@ -28,6 +30,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 pub(crate) use acquire::{FinishResult, UnreadClaim};
+pub use advisories::Advisory;
 use agentcoord_core::engine::{Channel, EngineKind};
 use agentcoord_core::ids::{Epoch, Id, RequestNo, Token};
 use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
@@ -48,6 +51,7 @@ pub(crate) use ticket_watcher::TicketWatcher;
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::config::Config;
+use crate::engine::absent::is_tidying;
 use crate::engine::notifications::Notifications;
 use crate::engine::{ActiveEngine, Opened, ProcessLifetime};
 use crate::host::Host;
@@ -120,12 +124,15 @@ impl Shared {
 impl Connection {
     /// Opens a workspace on its active backend, choosing one if there isn't one yet.
     ///
+    /// A workspace that Redis doesn't have yet reads as empty. The first write creates it.
+    ///
     /// # Errors
     /// `Invalid` if the state directory is unusable. `Unavailable` if the active backend is unreachable. `Refused` if
     /// it isn't the one that `config.backend` requires.
     pub async fn open(config: Config, style: ProcessLifetime) -> Result<Self> {
         let connection = Self::unopened(config, style)?;
         connection.ready().await?;
+        connection.log_advisories().await;
         Ok(connection)
     }
 
@@ -438,6 +445,10 @@ impl Connection {
     }
 
     async fn send_once(&self, call: &Call) -> Result<Vec<u8>> {
+        if !self.host().is_writer() && !is_tidying(call.verb) {
+            self.begin_writing().await?;
+        }
+
         let started = Instant::now();
         let opened = self.opened().await?;
         let call = Call {
@@ -478,6 +489,12 @@ impl Connection {
     /// Returns whether the backend or epoch has changed. If the mode word is unreadable, either may have, so this
     /// returns true and the row is read again.
     pub(crate) fn is_outdated(&self, opened: &Opened) -> bool {
+        if opened.is_absent() {
+            // A writer needs the real workspace, and another process may have started it on SQLite during an outage.
+            let word = self.host().namespace().mode_word();
+            return self.host().is_writer() || word.is_some_and(|word| word.engine == ModeEngine::Files);
+        }
+
         let engine = match opened.serving.engine {
             EngineKind::Redis => ModeEngine::Redis,
             EngineKind::Files | EngineKind::Memory => ModeEngine::Files,

@@ -16,6 +16,7 @@ use tokio::time::Instant as Deadline;
 
 use super::Connection;
 use super::subscription::Subscription;
+use crate::engine::absent::ABSENT_EPOCH;
 
 /// Forwards each read to whichever backend is active at the time. `kind` and `epoch` keep their initial values.
 #[derive(Debug)]
@@ -139,6 +140,10 @@ impl Engine for ActiveReads {
 
     /// Mutations go through [`Connection::run`] instead of here.
     async fn step(&self, call: Call) -> Result<Vec<u8>> {
+        // The caller can't have known the epoch of a workspace that this call creates.
+        if call.epoch == ABSENT_EPOCH && self.epoch == ABSENT_EPOCH {
+            return self.connection.send_once(&call).await;
+        }
         self.connection.opened().await?.store.engine().step(call).await
     }
 

@@ -20,7 +20,13 @@ impl Connection {
     /// `Unavailable` if the state directory can't be read.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn condition(&self) -> Result<Option<Condition>> {
-        condition::read_condition(self.host()).await
+        if let Some(condition) = condition::read_condition(self.host()).await? {
+            return Ok(Some(condition));
+        }
+
+        let opened = self.inner.link.opened.lock().await;
+        let absent = opened.as_ref().filter(|opened| opened.is_absent());
+        Ok(absent.map(|opened| Condition::before_creation(opened.epoch, opened.serving.protected, opened.risks())))
     }
 
     /// Returns whether the configured Redis server is out of memory.
@@ -41,6 +47,7 @@ impl Connection {
         // A workspace that has never been used gets its first backend as usual, which may be the one that's wanted.
         if self.host().namespace().mode_row()?.is_none() {
             self.store().await?;
+            self.begin_writing().await?;
         }
         *self.inner.link.opened.lock().await = None;
 
@@ -49,6 +56,7 @@ impl Connection {
         let switched =
             run_on_own_thread(move || async move { engine::switch_backend(&active, to, &person).await }).await?;
 
+        self.host().namespace().make_current()?;
         self.log_failback(&switched, by, "moved manually").await;
         Ok(switched)
     }
@@ -115,6 +123,11 @@ impl Connection {
     /// `Refused` if SQLite is active. `Unavailable` if Redis doesn't respond.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn share(&self, by: &str) -> Result<()> {
+        // A workspace that belongs to another host can't be opened, but it can be shared.
+        if self.host().is_new() && self.opened().await.is_ok_and(|opened| opened.is_absent()) {
+            self.begin_writing().await?;
+        }
+
         let active = self.engine().clone();
         let by = by.to_owned();
         run_on_own_thread(move || async move { engine::share(&active, &by).await }).await

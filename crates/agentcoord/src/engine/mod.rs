@@ -1,5 +1,6 @@
 //! A workspace's active backend. It's opened as the mode row describes, and replaced when another one takes over.
 
+pub(crate) mod absent;
 pub(crate) mod notifications;
 mod purge;
 mod recover;
@@ -18,15 +19,16 @@ use agentcoord_core::replica::Gap;
 use agentcoord_core::script::Script;
 use agentcoord_core::{Error, Result, Store, boxed};
 use agentcoord_fs::{FsEngine, FsFeed, FsWakes, ModeEngine, ModeRow, ModeWatch};
-use agentcoord_redis::{RedisEngine, RedisFeed, Risk};
+use agentcoord_redis::{RedisEngine, RedisFeed, Risk, ServerInfo};
 use tokio::sync::watch;
 
 use crate::config::{BackendChoice, Config};
 use crate::failover::journaled::{JournaledEngine, JournaledFeed};
 use crate::failover::replicate;
 use crate::host::outage_report::reporting_process;
-use crate::host::{Host, relevant_risks, run_on_own_thread};
-use crate::mode;
+use crate::host::{Host, clones, naming, relevant_risks, run_on_own_thread, servers};
+use crate::mode::{self, Located};
+use absent::{ABSENT_EPOCH, AbsentEngine};
 use notifications::Notifications;
 use witnessed::WitnessedEngine;
 
@@ -77,6 +79,8 @@ pub struct Opened {
     pub(crate) feed: Arc<dyn Feed>,
     /// The Redis backend, if it's active.
     redis: Option<Arc<RedisEngine>>,
+    /// The server, if it doesn't have the workspace. Reads then see an empty one.
+    absent_from: Option<ServerInfo>,
     /// A serial number that increases each time a backend is opened.
     pub(crate) serial: u64,
 }
@@ -90,6 +94,11 @@ impl fmt::Debug for Opened {
 }
 
 impl Opened {
+    /// Returns whether this only stands in for a workspace that its server doesn't have.
+    pub(crate) fn is_absent(&self) -> bool {
+        self.absent_from.is_some()
+    }
+
     /// Returns the Redis backend, but only if this host journals its replies.
     pub(crate) fn journaled(&self) -> Option<&Arc<RedisEngine>> {
         self.redis.as_ref().filter(|_| self.serving.protected)
@@ -112,7 +121,11 @@ impl Opened {
     /// responded.
     #[must_use]
     pub fn risks(&self) -> Vec<Risk> {
-        let server_risks = self.redis.as_ref().map(|redis| redis.risks()).unwrap_or_default();
+        let server_risks = match (&self.redis, &self.absent_from) {
+            (Some(redis), _) => redis.risks(),
+            (None, Some(server)) => server.risks.clone(),
+            (None, None) => Vec::new(),
+        };
         relevant_risks(self.serving.protected, server_risks)
     }
 }
@@ -194,11 +207,37 @@ impl ActiveEngine {
     /// Opens the active backend. Its wake-ups go to `notifications`.
     #[boxed]
     pub(crate) async fn open(&self, notifications: &Notifications) -> Result<Opened> {
-        let row = mode::current_row(self.host()).await?;
+        let row = match mode::locate(self.host()).await? {
+            Located::Active(row) => row,
+            Located::Absent(server) => return self.open_absent(server).await,
+        };
         match row.engine {
             ModeEngine::Files => self.open_sqlite(&row, notifications),
             ModeEngine::Redis => self.open_redis(row, notifications).await,
         }
+    }
+
+    /// Opens an empty stand-in for the workspace that the first write will create on `server`.
+    #[boxed]
+    async fn open_absent(&self, server: ServerInfo) -> Result<Opened> {
+        let host = self.host();
+        host.record_absence();
+
+        let engine = Arc::new(AbsentEngine::connect(host).await?);
+        let serving = Serving {
+            engine: EngineKind::Redis,
+            epoch: ABSENT_EPOCH,
+            degraded: false,
+            protected: host.backend_choice() == BackendChoice::Fallback,
+            reason: None,
+            by_hand: None,
+            redis: Some(host.redacted_url()),
+        };
+
+        Ok(Opened {
+            absent_from: Some(server),
+            ..self.new_opened(engine.clone(), engine.clone(), engine, serving, None)
+        })
     }
 
     fn open_sqlite(&self, row: &ModeRow, notifications: &Notifications) -> Result<Opened> {
@@ -208,16 +247,7 @@ impl ActiveEngine {
 
         // Agents that are meant to coordinate with other hosts mustn't silently work in isolation.
         if config.backend == BackendChoice::Redis || choice == BackendChoice::Redis && row.instance.is_none() {
-            let reason = format!(
-                "this workspace uses SQLite, but you asked for {}; run `agentcoord store use redis` to move it \
-                 there (or `agentcoord store join` if another clone has already done that), or pass \
-                 `--backend sqlite` to stay on SQLite",
-                host.redacted_url()
-            );
-            return Err(Error::Refused {
-                policy: "engine_is_files",
-                reason,
-            });
+            return Err(uses_sqlite_error(host, row));
         }
 
         let sqlite = FsEngine::new(host.namespace(), row.epoch, host.clock(), config.durability);
@@ -250,6 +280,8 @@ impl ActiveEngine {
             });
         }
 
+        servers::ensure_same_server(host.namespace(), &row, &host.url()?)?;
+
         let engine = host.redis_engine(&row)?.with_wake_sink(notifications.sink());
         let is_first = self.inner.serial.load(Ordering::Relaxed) == 0;
         let is_one_shot = self.lifetime() == ProcessLifetime::OneShot && !row.is_journaled();
@@ -276,12 +308,16 @@ impl ActiveEngine {
     /// Finds out why Redis doesn't match `row`, and opens whichever backend is active afterwards.
     async fn open_after_check(&self, row: &ModeRow, notifications: &Notifications) -> Result<Opened> {
         let host = self.host();
-        let current = run_on_own_thread({
+        let located = run_on_own_thread({
             let host = host.clone();
             let row = row.clone();
             move || async move { mode::check_redis(&host, &row).await }
         })
         .await?;
+        let current = match located {
+            Located::Active(current) => current,
+            Located::Absent(server) => return self.open_absent(server).await,
+        };
 
         match current.engine {
             ModeEngine::Files => self.open_sqlite(&current, notifications),
@@ -363,7 +399,28 @@ impl ActiveEngine {
             wakes,
             feed,
             redis,
+            absent_from: None,
             serial,
         }
+    }
+}
+
+/// Builds the error for a workspace that's in SQLite, although the settings ask for a shared server.
+fn uses_sqlite_error(host: &Host, row: &ModeRow) -> Error {
+    let implies_default = host.url().is_ok_and(|url| naming::implies_default(host.config(), &url));
+    let reason = if implies_default && row.instance.is_none() {
+        clones::describe_own_workspace(host)
+    } else {
+        format!(
+            "this workspace uses SQLite, but you asked for {}; run `agentcoord store use redis` to move it there (or \
+             `agentcoord store join` if another clone has already done that), or pass `--backend sqlite` to stay on \
+             SQLite",
+            host.redacted_url()
+        )
+    };
+
+    Error::Refused {
+        policy: "engine_is_files",
+        reason,
     }
 }

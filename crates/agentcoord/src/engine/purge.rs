@@ -17,7 +17,7 @@ use super::notifications::Notifications;
 use super::switch::ensure_no_live_sessions;
 use super::{ActiveEngine, ProcessLifetime};
 use crate::config::{BackendChoice, Config};
-use crate::host::Host;
+use crate::host::{Host, servers};
 use crate::mode;
 
 /// How many times to try closing a Redis namespace while other processes are writing to it.
@@ -201,6 +201,8 @@ impl Purge {
             // Redis holds an unrelated namespace, or an interrupted purge already deleted this one.
             _ if !is_active => Ok(0),
             None if is_same_run => Ok(0),
+            // A shared workspace's directory only ever goes with one server, so the URL can't be the wrong one.
+            None if servers::is_shared(row) => Ok(0),
             _ => Err(Error::unavailable(format!(
                 "{} does not have this namespace; check the Redis URL",
                 host.redacted_url()

@@ -45,6 +45,28 @@ pub struct Condition {
     pub journals: usize,
 }
 
+impl Condition {
+    /// Describes the workspace that the first write will create in Redis.
+    pub(crate) fn before_creation(epoch: Epoch, has_fallback: bool, risks: Vec<Risk>) -> Self {
+        Self {
+            engine: ModeEngine::Redis.word(),
+            epoch,
+            phase: Phase::Serving.word(),
+            degraded: false,
+            protected: has_fallback,
+            shared: !has_fallback,
+            reason: None,
+            reported_by: None,
+            by_hand: false,
+            redis: RedisNow::Serves,
+            risks,
+            replica: has_fallback.then_some((Csn(0), Csn(0))),
+            journal_bytes: 0,
+            journals: 0,
+        }
+    }
+}
+
 /// The status of Redis from a workspace's point of view.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RedisNow {

@@ -7,11 +7,14 @@ use std::process::Command;
 
 use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::process;
+use agentcoord_redis::discovery::mark_outside_git;
 use agentcoord_redis::{Deadlines, Founder};
 use agentcoord_system::programs::read_stdout;
 
+use super::naming::DEFAULT_NAMESPACE;
 use super::{Host, SHARED_OWNER, machine_name};
 use crate::config::BackendChoice;
+use crate::workspace::is_in_repository;
 
 /// Whether looking for the other clones also records this one in Redis.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,10 +39,7 @@ async fn look_for_conflict(host: &Host, access: Access) -> Result<()> {
     let is_named = host.config().namespace.is_some();
     let choice = host.backend_choice();
     let Some(commit) = first_commit(host).await else {
-        if !is_named && choice == BackendChoice::Redis {
-            return Err(no_namespace_error(host));
-        }
-        return Ok(());
+        return look_without_first_commit(host, access).await;
     };
 
     let own = Founder {
@@ -80,6 +80,35 @@ async fn look_for_conflict(host: &Host, access: Access) -> Result<()> {
     Err(owned_elsewhere_error(host, &founder.host))
 }
 
+/// Handles a shallow clone, an empty repository or a plain directory, whose workspace other hosts can only find by name.
+async fn look_without_first_commit(host: &Host, access: Access) -> Result<()> {
+    let namespace = host.namespace();
+    let is_outside_git = !is_in_repository(&host.config().root);
+    if is_outside_git && namespace.name() == DEFAULT_NAMESPACE {
+        return Ok(());
+    }
+
+    // With an additional directory, the name is already in use on another shared server.
+    let is_named = host.config().namespace.is_some() || namespace.is_additional();
+    if !is_named && host.backend_choice() == BackendChoice::Redis {
+        let error = if is_outside_git {
+            own_workspace_error(host)
+        } else {
+            no_namespace_error(host)
+        };
+        return Err(error);
+    }
+
+    if is_outside_git
+        && access == Access::Register
+        && let Err(error) = mark_outside_git(&host.url()?, namespace.name(), Deadlines::default()).await
+    {
+        // The mark only serves a warning, so a full server that refuses it mustn't keep this host out.
+        tracing::debug!(%error, "could not mark the workspace as being outside git");
+    }
+    Ok(())
+}
+
 /// Returns the first clone of this repository to use the server, or `None` if there isn't one or the repository has no
 /// first commit.
 #[boxed]
@@ -112,6 +141,24 @@ pub(crate) fn owned_elsewhere_error(host: &Host, owner: &str) -> Error {
     Error::Refused {
         policy: "second_host",
         reason,
+    }
+}
+
+/// Explains how to get to a shared server from a directory outside git that already has a workspace in SQLite.
+pub(crate) fn describe_own_workspace(host: &Host) -> String {
+    format!(
+        "this directory already has a workspace in SQLite; to leave it there and use the shared one in {}, set \
+         AGENTCOORD_NAMESPACE={DEFAULT_NAMESPACE}; to move it to that server, set AGENTCOORD_NAMESPACE={} on every host \
+         and run `agentcoord store use redis` here",
+        host.redacted_url(),
+        host.namespace().name()
+    )
+}
+
+fn own_workspace_error(host: &Host) -> Error {
+    Error::Refused {
+        policy: "no_namespace",
+        reason: describe_own_workspace(host),
     }
 }
 

@@ -4,11 +4,14 @@
 
 pub(crate) mod clones;
 mod detector;
+pub(crate) mod naming;
 pub(crate) mod outage_report;
 mod own_thread;
+pub(crate) mod servers;
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use agentcoord_core::ids::{Id, RequestNo};
 use agentcoord_core::time::Clock;
@@ -48,6 +51,10 @@ struct Inner {
     /// The name under which this process reports a Redis outage.
     reporter: String,
     journal: Mutex<Option<Journal>>,
+    /// Whether no backend had been chosen when the state directory was opened.
+    is_new: bool,
+    was_absent: AtomicBool,
+    is_writer: AtomicBool,
 }
 
 impl Host {
@@ -80,17 +87,25 @@ impl Host {
             config.namespace = Some(named.to_owned());
         }
 
-        let name = match &config.namespace {
-            Some(name) => name.clone(),
-            None => state_dir.default_namespace(None)?,
-        };
+        let name = naming::choose_name(&config, url.as_ref(), &state_dir)?;
         let namespace = Namespace::open(&state_dir, &name)?;
         if let Some((_, beside)) = &relocated {
             relocation::block_older_releases(beside, &namespace)?;
         }
         upgrade::upgrade(&namespace)?;
 
+        let namespace = match config.backend {
+            BackendChoice::Files => servers::choose_directory(namespace, None)?,
+            _ => servers::choose_directory(namespace, url.as_ref())?,
+        };
+        if namespace.is_additional() {
+            upgrade::upgrade(&namespace)?;
+        }
+
         let inner = Inner {
+            is_new: namespace.mode_word().is_none(),
+            was_absent: AtomicBool::new(false),
+            is_writer: AtomicBool::new(false),
             config,
             state_dir,
             namespace,
@@ -105,6 +120,31 @@ impl Host {
     /// Returns whether this host can be used instead of one that has just been opened.
     pub(crate) fn can_replace(&self, fresh: &Self) -> bool {
         self.config() == fresh.config() && self.namespace().is_same_as(fresh.namespace())
+    }
+
+    /// Returns whether this is the first process to use the workspace from this state directory.
+    pub(crate) fn is_new(&self) -> bool {
+        self.inner.is_new
+    }
+
+    /// Returns whether this process has ever found that Redis didn't have the workspace.
+    pub(crate) fn was_absent(&self) -> bool {
+        self.inner.was_absent.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn record_absence(&self) {
+        self.inner.was_absent.store(true, Ordering::Release);
+    }
+
+    /// Returns whether this process has set out to change the workspace. Until it does, it never creates or claims one
+    /// on a server.
+    pub(crate) fn is_writer(&self) -> bool {
+        self.inner.is_writer.load(Ordering::Acquire)
+    }
+
+    /// Returns false if this process already was a writer.
+    pub(crate) fn become_writer(&self) -> bool {
+        !self.inner.is_writer.swap(true, Ordering::AcqRel)
     }
 
     pub(crate) fn config(&self) -> &Config {
@@ -198,6 +238,8 @@ impl Host {
             (BackendChoice::Files, _) => BackendChoice::Files,
             (_, Some(row)) if row.owner.is_some() => BackendChoice::Fallback,
             (_, Some(_)) => BackendChoice::Redis,
+            // The workspace is known to be shared, so a local address is a tunnel.
+            (_, None) if self.namespace().is_additional() => BackendChoice::Redis,
             (BackendChoice::Auto, None) => match self.url() {
                 Ok(url) if url.is_local() => BackendChoice::Fallback,
                 Ok(_) => BackendChoice::Redis,

@@ -42,7 +42,7 @@ async fn check(connection: &Connection, timer: &mut FailbackTimer) -> Result<Dur
 
     // If a process died between writing the row and the word, the others still follow the word. Only the row reveals
     // it.
-    mode::current_row(host).await?;
+    mode::locate(host).await?;
 
     if connection.opened().await?.serving.engine == EngineKind::Redis {
         resync::resync(host).await?;

@@ -15,8 +15,8 @@ use crate::audit;
 use crate::connection::Connection;
 use crate::state_file::CacheFile;
 
-/// The time between two prunes, unless the last one left work to do.
-pub(super) const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
+/// The longest time between two prunes.
+const MAX_PRUNE_INTERVAL: Duration = Duration::from_secs(60);
 /// The time between two rounds of upkeep when there's no leader.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// After this long, a round starts no further prune steps. Somebody may be waiting for the hook's response.
@@ -25,6 +25,13 @@ const UPKEEP_BUDGET: Duration = Duration::from_millis(50);
 const UPKEEP_TIMEOUT: Duration = Duration::from_secs(1);
 /// The most audit entries that are sealed in one go.
 const MAX_SEALED: u64 = 16 * limits::SEAL_RUN;
+
+/// Returns the time between two prunes, unless the last one left work to do.
+pub(super) fn prune_interval(connection: &Connection) -> Duration {
+    // A short retention shouldn't have to wait for the next minute.
+    let retention = Duration::from_millis(connection.config().retention.older_than);
+    retention.clamp(UPKEEP_INTERVAL, MAX_PRUNE_INTERVAL)
+}
 
 /// Runs one step of a prune. Returns whether there's more to delete.
 pub(super) async fn prune_step(connection: &Connection) -> Result<bool> {
@@ -79,15 +86,11 @@ async fn stand_in_for_leader(connection: &Connection) -> Result<()> {
         return Ok(());
     };
 
-    // A short retention shouldn't have to wait for the next minute.
-    let retention = Duration::from_millis(connection.config().retention.older_than);
-    let prune_interval = retention.clamp(UPKEEP_INTERVAL, PRUNE_INTERVAL);
-
     let schedule_file = CacheFile::<Schedule>::new(namespace.upkeep_file());
     let (should_seal, should_prune) = schedule_file.update(|last| {
         (
             take_if_due(&mut last.sealed_at, UPKEEP_INTERVAL),
-            take_if_due(&mut last.pruned_at, prune_interval),
+            take_if_due(&mut last.pruned_at, prune_interval(connection)),
         )
     });
 

@@ -18,7 +18,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::CHECK_INTERVAL;
-use super::history::{PRUNE_INTERVAL, prune_step, seal_batch};
+use super::history::{prune_interval, prune_step, seal_batch};
 use crate::connection::Connection;
 
 /// The delay when there's more work due than one check can handle.
@@ -197,7 +197,12 @@ impl Leader<'_> {
                 tracing::debug!(%error, "could not delete old records");
                 false
             });
-            self.prune_at = Instant::now() + if has_more { PRUNE_STEP_DELAY } else { PRUNE_INTERVAL };
+            let delay = if has_more {
+                PRUNE_STEP_DELAY
+            } else {
+                prune_interval(self.connection)
+            };
+            self.prune_at = Instant::now() + delay;
         }
         self.prune_at.saturating_duration_since(Instant::now())
     }

@@ -27,7 +27,8 @@ impl Decision<'_> {
                 self.record_server(server);
                 Ok(())
             }
-            Question::Join => clones::register(self.host).await,
+            Question::Join if self.may_create => clones::register(self.host).await,
+            Question::Join => clones::check(self.host).await,
             Question::Found(epoch) => self.create_namespace(*epoch).await,
             Question::Convert => self.upgrade_format().await,
             Question::Raise(epoch, owner) => self.raise_epoch(*epoch, owner.as_ref()).await,

@@ -11,7 +11,9 @@ mod refusals;
 use std::time::{Duration, Instant, SystemTime};
 
 use agentcoord_core::ids::{Epoch, Id};
-use agentcoord_core::mode::{Engines, FIRST_EPOCH, Goal, Known, ModeEngine, ModeRow, Next, Phase, Probed, decide};
+use agentcoord_core::mode::{
+    Engines, FIRST_EPOCH, Goal, Known, ModeEngine, ModeRow, Next, Phase, Probed, Question, decide,
+};
 use agentcoord_core::replica::Gap;
 use agentcoord_core::{Error, Result, boxed, failpoint};
 use agentcoord_fs::ModeLock;
@@ -28,26 +30,37 @@ const MAX_PROBE_AGE: Duration = Duration::from_millis(50);
 /// The delay between probes while Redis isn't responding.
 const PROBE_RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// Returns the current mode row. Only takes the mode lock if there's work to do, such as finishing an interrupted
-/// switch.
-pub(crate) async fn current_row(host: &Host) -> Result<ModeRow> {
+/// Where a workspace turned out to be.
+pub(crate) enum Located {
+    /// On the backend that this row names.
+    Active(ModeRow),
+    /// It belongs on this server, but isn't there. This process has only read so far, so it hasn't created it.
+    Absent(ServerInfo),
+}
+
+/// Finds the workspace. Only takes the mode lock if there's work to do, such as finishing an interrupted switch.
+pub(crate) async fn locate(host: &Host) -> Result<Located> {
     let word = host.namespace().mode_word();
     match host.namespace().mode_row()? {
-        Some(row) if row.phase == Phase::Serving && word == Some(row.word()) => Ok(row),
+        Some(row) if row.phase == Phase::Serving && word == Some(row.word()) => Ok(Located::Active(row)),
         _ => {
             let host = host.clone();
-            run_on_own_thread(move || async move { reach_goal(&host, Goal::Serve).await }).await
+            run_on_own_thread(move || async move {
+                let lock = host.lock_mode().await?;
+                Decision::begin(&host, &lock, Goal::Serve)?.locate().await
+            })
+            .await
         }
     }
 }
 
-/// Finds out why Redis isn't responding the way `row` says it should, and returns the resulting mode row.
+/// Finds out why Redis isn't responding the way `row` says it should, and where the workspace is now.
 ///
 /// # Errors
 /// `Unavailable` if the outage isn't confirmed yet or SQLite isn't allowed to take over. `Refused` if Redis holds
 /// another workspace's state, or a newer state of this one.
 #[boxed]
-pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<ModeRow> {
+pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<Located> {
     let goal = Goal::CheckRedis(row.epoch);
     let mut known = Known {
         row: Some(row.clone()),
@@ -62,7 +75,7 @@ pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<ModeRow> {
 
     if decide(&goal, &known) == Next::Serve {
         host.detector().clear(row.epoch);
-        return Ok(row.clone());
+        return Ok(Located::Active(row.clone()));
     }
 
     // Recheck even a refusal: other processes may have failed over and back since this row was read.
@@ -74,7 +87,7 @@ pub(crate) async fn check_redis(host: &Host, row: &ModeRow) -> Result<ModeRow> {
         decision.known.redis = known.redis;
         decision.record_server(server);
     }
-    decision.run().await
+    decision.locate().await
 }
 
 /// Marks the SQLite replica as incomplete, because it lacks changes that neither Redis nor the journals still have. It
@@ -179,6 +192,8 @@ struct Decision<'a> {
     lock: &'a ModeLock,
     goal: Goal,
     known: Known,
+    /// Whether the workspace may be created in Redis.
+    may_create: bool,
     /// The server that responded most recently.
     server: Option<ServerInfo>,
     /// The changes that are missing from the journals.
@@ -203,6 +218,7 @@ impl<'a> Decision<'a> {
             lock,
             goal,
             known,
+            may_create: host.is_writer(),
             server: None,
             gap: None,
             failure: None,
@@ -210,19 +226,38 @@ impl<'a> Decision<'a> {
         })
     }
 
-    #[boxed]
+    /// Carries out a decision that needs an active backend.
     async fn run(&mut self) -> Result<ModeRow> {
+        self.may_create = true;
+        match self.locate().await? {
+            Located::Active(row) => Ok(row),
+            Located::Absent(_) => Err(missing_mode_error()),
+        }
+    }
+
+    #[boxed]
+    async fn locate(&mut self) -> Result<Located> {
         loop {
             match decide(&self.goal, &self.known) {
                 Next::Serve => {
                     if let Goal::CheckRedis(epoch) = self.goal {
                         self.host.detector().clear(epoch);
                     }
-                    return self.known.row.take().ok_or_else(missing_mode_error);
+                    return self
+                        .known
+                        .row
+                        .take()
+                        .map(Located::Active)
+                        .ok_or_else(missing_mode_error);
                 }
                 Next::Write(row) => self.write(row)?,
                 Next::Refuse(refusal) => {
                     return Err(refusal_error(self.host, &self.goal, refusal, self.failure.take()));
+                }
+                // Stopping is always safe, because a process could just as well have been killed here.
+                Next::Ask(Question::Found(_)) if !self.may_create => {
+                    let server = self.server.take().ok_or_else(|| errors::changed_error("Redis"))?;
+                    return Ok(Located::Absent(server));
                 }
                 Next::Ask(question) => match self.answer(&question).await {
                     Ok(()) => self.known.answered.push(question),

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::future::IntoFuture;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,6 +26,7 @@ use crate::approver::Approvers;
 use crate::config::BackendChoice;
 use crate::connection::Connection;
 use crate::host::machine_name;
+use crate::settings::Settings;
 
 /// Builds a session. Await it to open the session.
 ///
@@ -76,8 +77,8 @@ impl SessionBuilder {
     /// the same approvers.
     ///
     /// Settings come from `AGENTCOORD_*` variables, the repository's `.agentcoord/config.toml` and the user's own file.
-    /// Options set on this builder take precedence. Without this call, a session ignores them, except that it never
-    /// deletes history that they say to keep.
+    /// Options set on this builder take precedence. Without this call, a session ignores them, except for `retention`
+    /// and `retained`.
     ///
     /// Opening the session fails with [`Error::Refused`] if it would use a value from the repository's file that no
     /// person has approved with `agentcoord trust`.
@@ -112,9 +113,18 @@ impl SessionBuilder {
     }
 
     /// Sets the Redis URL. Defaults to the server that the workspace used before, if any.
+    ///
+    /// Outside git, programs with the URL of the same shared server use its namespace `default`.
     pub fn redis_url(mut self, url: impl Into<String>) -> Self {
         self.options.redis_url = Some(url.into());
         self
+    }
+
+    /// Sets a Redis URL that comes from `REDIS_URL`, which never implies the namespace `default`.
+    #[doc(hidden)]
+    pub fn inherited_redis_url(mut self, url: String) -> Self {
+        self.options.is_url_inherited = true;
+        self.redis_url(url)
     }
 
     /// Sets which backends may be used. Defaults to [`BackendChoice::Auto`].
@@ -142,7 +152,8 @@ impl SessionBuilder {
         self
     }
 
-    /// Sets the namespace. Defaults to a random one that's recorded in the state directory.
+    /// Sets the namespace. Defaults to a random one that's recorded in the state directory, unless
+    /// [the URL](Self::redis_url) implies one.
     pub fn namespace(mut self, namespace: impl Into<String>) -> Self {
         self.options.namespace = Some(namespace.into());
         self
@@ -192,15 +203,30 @@ impl SessionBuilder {
         self
     }
 
+    async fn open_connection(&self, cwd: &Path) -> Result<Connection> {
+        let environment = Environment::process();
+        let mut config = if self.uses_settings {
+            self.options.over_settings(&environment)?
+        } else {
+            self.options.over_defaults(&environment)?
+        };
+
+        // Any session may end up pruning for everyone, so it follows these settings even if it ignores the rest.
+        let settings = Settings::read_approved_retention(cwd, &environment).unwrap_or_else(|error| {
+            tracing::warn!("old records won't be pruned: {error}");
+            Settings::default()
+        });
+        config.retention = settings.retention();
+
+        let connection = Connection::for_session(config).await?;
+        connection.record_retention(&settings);
+        Ok(connection)
+    }
+
     /// Opens a connection, or checks that the supplied one is compatible with the builder's options.
-    async fn connect(&self) -> Result<Connection> {
+    async fn connect(&self, cwd: &Path) -> Result<Connection> {
         let Some(connection) = &self.connection else {
-            let config = if self.uses_settings {
-                self.options.over_settings(&Environment::process())?
-            } else {
-                self.options.over_defaults()?
-            };
-            return Connection::for_session(config).await;
+            return self.open_connection(cwd).await;
         };
 
         // In either of these cases, votes could count without the signatures that the caller expects.
@@ -226,7 +252,7 @@ impl SessionBuilder {
             Error::invalid("dir", dir.display().to_string(), allowed)
         })?;
 
-        let connection = self.connect().await?;
+        let connection = self.connect(&cwd).await?;
         if let Some(original) = connection.copied_from() {
             tracing::warn!(original = %original.display(), "the state directory is a copy, so it becomes a separate \
                             workspace");
@@ -258,6 +284,11 @@ impl SessionBuilder {
         let actor = Actor::Session(registered.session.clone());
         let (standing_sender, standing) = watch::channel(Standing::Live);
         let heartbeat = Heartbeats::start(&connection, &registered.session, standing_sender, session_lock)?;
+
+        // Of two programs that start together, at least one sees the other, because each registers before it looks.
+        if self.connection.is_none() {
+            connection.log_advisories().await;
+        }
 
         let session = Session {
             actor,

@@ -8,7 +8,8 @@ use agentcoord_util::environment::Environment;
 
 use crate::approver::Approvers;
 use crate::config::{BackendChoice, Config};
-use crate::settings::{Overrides, Settings, keys};
+use crate::host::naming::refuse_inherited_default;
+use crate::settings::{Overrides, Settings, find_temporary_state_dir, keys};
 use crate::workspace::Workspace;
 
 /// The options that a program has set explicitly. They always take precedence.
@@ -19,6 +20,8 @@ pub(super) struct ConnectionOptions {
     pub(super) state_home: Option<PathBuf>,
     pub(super) namespace: Option<String>,
     pub(super) redis_url: Option<String>,
+    /// Whether `redis_url` comes from `REDIS_URL`.
+    pub(super) is_url_inherited: bool,
     pub(super) backend: Option<BackendChoice>,
     pub(super) approvers: Option<Approvers>,
     pub(super) session_ttl: Option<Duration>,
@@ -29,15 +32,39 @@ pub(super) struct ConnectionOptions {
 
 impl ConnectionOptions {
     /// Fills in the remaining options with the library's defaults.
-    pub(super) fn over_defaults(&self) -> Result<Config> {
-        // With an explicit state directory, there's no need for a state home.
-        let state_home = self.state_home.as_deref().or(self.state_dir.as_deref());
-        let workspace = Workspace::discover(&self.dir, state_home)?;
+    pub(super) fn over_defaults(&self, environment: &Environment) -> Result<Config> {
+        let config = self.apply_to(self.choose_storage(environment)?);
+        if self.is_url_inherited {
+            refuse_inherited_default(&config)?;
+        }
+        Ok(config)
+    }
 
-        Ok(self.apply_to(Config {
-            backend: self.backend.unwrap_or_default(),
+    /// Finds the worktree, and chooses the backend and the state directory.
+    fn choose_storage(&self, environment: &Environment) -> Result<Config> {
+        let backend = self.backend.unwrap_or_default();
+        // With an explicit state directory, there's no need for a state home.
+        let mut state_home = self.state_home.clone().or_else(|| self.state_dir.clone());
+
+        // A URL has to be enough, so keep the state wherever the CLI would.
+        if self.redis_url.is_some() && self.state_dir.is_none() {
+            state_home = state_home.or_else(|| environment.state_home());
+
+            let workspace = Workspace::discover(&self.dir, Some(&state_home.clone().unwrap_or_default()))?;
+            if let Some(temporary) = find_temporary_state_dir(&workspace, state_home.as_deref(), backend, environment)?
+            {
+                return Ok(Config {
+                    backend: BackendChoice::Redis,
+                    ..Config::new(workspace.root, temporary)
+                });
+            }
+        }
+
+        let workspace = Workspace::discover(&self.dir, state_home.as_deref())?;
+        Ok(Config {
+            backend,
             ..Config::new(workspace.root, workspace.state_dir)
-        }))
+        })
     }
 
     /// Fills in the remaining options from the same settings that the CLI uses.
@@ -124,7 +151,7 @@ mod tests {
         assert_eq!(config.detection, Duration::from_secs(3));
         assert!(config.approvers.is_some());
 
-        let config = options(&project).over_defaults()?;
+        let config = options(&project).over_defaults(&project.environment(&[]))?;
         assert_eq!((config.namespace, config.approvers), (None, None));
         Ok(())
     }

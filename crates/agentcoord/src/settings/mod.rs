@@ -16,6 +16,7 @@ mod kind;
 mod resolved;
 mod setting;
 mod sources;
+mod temporary_state;
 #[cfg(test)]
 pub(crate) mod testing;
 mod trust;
@@ -30,4 +31,5 @@ pub use self::kind::Kind;
 pub use self::resolved::{HookMode, Settings};
 pub use self::setting::{Origin, Setting};
 pub use self::sources::Overrides;
+pub(crate) use self::temporary_state::find_temporary_state_dir;
 pub use self::trust::{KeyFile, Trust, approve_shown_commands};

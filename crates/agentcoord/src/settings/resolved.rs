@@ -7,10 +7,8 @@ use std::time::Duration;
 
 use agentcoord_core::Error;
 use agentcoord_core::history::PruneHistory;
-use agentcoord_core::op::sha256;
 use agentcoord_fs::file_owner::accept_caller;
 use agentcoord_system::files::real;
-use agentcoord_system::machine;
 use agentcoord_util::duration::{self, millis};
 use agentcoord_util::environment::Environment;
 
@@ -21,9 +19,11 @@ use super::keys::{self, Key};
 use super::kind::Kind;
 use super::setting::{Origin, Setting};
 use super::sources::{Overrides, Sources};
+use super::temporary_state::find_temporary_state_dir;
 use super::trust::Trust;
 use crate::approver::{Approvers, KeyList};
 use crate::config::{BackendChoice, Config};
+use crate::host::naming::refuse_inherited_default;
 use crate::workspace::Workspace;
 
 /// What hooks do about an edit to a file that another agent has locked.
@@ -119,16 +119,15 @@ impl Settings {
             .and_then(BackendChoice::from_name)
             .unwrap_or_default();
 
-        let can_use_redis =
-            matches!(self.backend, BackendChoice::Auto | BackendChoice::Redis) && self.value(keys::REDIS_URL).is_some();
         let has_no_location = state_home.is_none() && workspace.git_dir.is_none();
 
         if let Some(configured) = self.path(keys::STATE_DIR) {
             self.state_dir = configured;
-        } else if can_use_redis && (has_no_location || !workspace.can_keep_state()) {
-            // In a container with a read-only root, Redis holds all state. Never fail over to a temporary database.
+        } else if self.value(keys::REDIS_URL).is_some()
+            && let Some(temporary) = find_temporary_state_dir(workspace, state_home, self.backend, &self.environment)?
+        {
             self.backend = BackendChoice::Redis;
-            self.state_dir = temporary_state_dir(&self.root, &self.environment);
+            self.state_dir = temporary;
         } else if has_no_location {
             let allowed = "a directory in AGENTCOORD_STATE_DIR, because HOME is not set";
             return Err(Error::missing("state-dir", allowed).into());
@@ -334,19 +333,30 @@ impl Settings {
             git_dir: None,
             state_dir: config.state_dir.clone(),
         };
-        let overrides = Overrides::in_dir(&config.root);
-        let sources = Sources::read(&overrides, environment, &config.root, &workspace)?;
-
-        let mut values = vec![sources.resolve(keys::RETENTION)?, sources.resolve(keys::RETAINED)?];
-        for setting in &mut values {
+        let mut settings = Self::read_retention_in(&config.root, &workspace, environment)?;
+        for setting in &mut settings.values {
             setting.is_approved = true;
         }
-
-        let settings = Self {
-            values,
-            ..Self::default()
-        };
         Ok(settings.configured_retention())
+    }
+
+    /// Reads the approved retention settings that apply in `dir`, and leaves all others unset.
+    pub(crate) fn read_approved_retention(dir: &Path, environment: &Environment) -> Result<Self, SettingsError> {
+        let workspace = Workspace::discover(dir, Some(&environment.state_home().unwrap_or_default()))?;
+
+        let mut settings = Self::read_retention_in(dir, &workspace, environment)?;
+        settings.values.retain(|setting| setting.is_approved);
+        Ok(settings)
+    }
+
+    fn read_retention_in(dir: &Path, workspace: &Workspace, environment: &Environment) -> Result<Self, SettingsError> {
+        let overrides = Overrides::in_dir(dir);
+        let sources = Sources::read(&overrides, environment, dir, workspace)?;
+
+        Ok(Self {
+            values: vec![sources.resolve(keys::RETENTION)?, sources.resolve(keys::RETAINED)?],
+            ..Self::default()
+        })
     }
 
     /// Builds the configuration for a connection.
@@ -361,7 +371,7 @@ impl Settings {
             revoked_keys: self.key_list(keys::REVOKED_APPROVERS),
         });
 
-        Ok(Config {
+        let config = Config {
             namespace: self.value(keys::NAMESPACE).map(str::to_owned),
             redis_url: self.value(keys::REDIS_URL).map(str::to_owned),
             backend: self.backend,
@@ -370,7 +380,11 @@ impl Settings {
             return_after: self.duration(keys::RETURN_AFTER),
             approvers,
             ..Config::new(&self.root, &self.state_dir)
-        })
+        };
+        if self.adopted_redis().is_some() {
+            refuse_inherited_default(&config)?;
+        }
+        Ok(config)
     }
 
     /// For a repository's key list, this returns the contents that were approved, even if the file has changed since.
@@ -395,13 +409,6 @@ impl Settings {
             _ => Ok(()),
         }
     }
-}
-
-fn temporary_state_dir(root: &Path, environment: &Environment) -> PathBuf {
-    let digest = sha256(root.as_os_str().as_encoded_bytes());
-    environment
-        .temp_dir()
-        .join(format!("agentcoord-{}-{}", machine::user(), &digest[..16]))
 }
 
 #[cfg(test)]

@@ -70,6 +70,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     if local.namespace() != namespace {
         local.join(&namespace).await?;
     }
+    shared.begin_writing().await?;
 
     let line = format!(
         "this clone now uses namespace {namespace}, along with {}",

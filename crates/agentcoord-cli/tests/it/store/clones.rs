@@ -37,12 +37,7 @@ impl Clones {
     /// Creates a clone for which the server seems to be on another machine.
     fn far(&self, name: &str) -> Terminal {
         self.clone_origin(name, &[])
-            .variable("AGENTCOORD_REDIS_URL", &self.far_url())
-    }
-
-    /// Returns a URL that reaches the server but isn't recognized as local.
-    fn far_url(&self) -> String {
-        format!("redis://127.1:{}", self.server.port())
+            .variable("AGENTCOORD_REDIS_URL", &self.server.remote_url())
     }
 
     /// Creates a clone for which the server is local.
@@ -132,7 +127,7 @@ fn shallow_clone_needs_a_namespace() {
     clones.origin.commit("second");
     let shallow = clones
         .clone_origin("shallow", &["--depth", "1"])
-        .variable("AGENTCOORD_REDIS_URL", &clones.far_url());
+        .variable("AGENTCOORD_REDIS_URL", &clones.server.remote_url());
 
     let output = shallow.run(&["tasks", "add", "Lost"]);
     output.assert_exit(5, "AGENTCOORD_NAMESPACE=");
@@ -273,4 +268,22 @@ fn namespace_in_the_url_cannot_be_overridden() {
         4,
         "a shell without the URL finds the workspace"
     );
+}
+
+#[test]
+fn clone_is_only_registered_in_a_named_workspace_once_it_writes() {
+    let clones = Clones::new();
+    let service = clones.origin.outside_git("service");
+    let service = service.variable("AGENTCOORD_REDIS_URL", &clones.server.remote_url());
+    service.data(&["tasks", "add", "Deployed"]);
+
+    let operator = clones.far("one").variable("AGENTCOORD_NAMESPACE", "default");
+    assert_eq!(operator.data(&["tasks"])["total"], 1);
+    assert_eq!(clones.run_redis_cli(&["keys", "ac:*:namespace"]), "");
+
+    operator.data(&["tasks", "add", "By hand"]);
+    clones
+        .far("two")
+        .run(&["tasks"])
+        .assert_exit(5, "agentcoord store join");
 }

@@ -10,6 +10,7 @@ use agentcoord_core::engine::EngineKind;
 use agentcoord_core::ids::Epoch;
 use agentcoord_core::mode::{Goal, ModeRow};
 use agentcoord_core::{Result, boxed, failpoint};
+use agentcoord_fs::RedisHealth;
 use agentcoord_redis::{FailbackWriter, ProbeResult};
 
 use super::Switched;
@@ -51,6 +52,10 @@ pub(crate) async fn fail_back(host: &Host) -> Result<Switched> {
         }
     };
 
+    if let Err(error) = RedisHealth::clear(host.namespace()) {
+        // The switch has succeeded. At worst, the next one comes early.
+        tracing::debug!(%error, "could not clear the record of Redis's health");
+    }
     delete_old_generations(host, &copy.writer, new_row.epoch).await;
     Ok(Switched {
         from: EngineKind::Files,

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use agentcoord_core::agent::ProcessIdentity;
+use agentcoord_core::ids::Csn;
 use agentcoord_core::mode::{Goal, ModeEngine, ModeRow, Phase};
 use agentcoord_core::time::millis;
 use agentcoord_core::{Result, boxed};
@@ -12,8 +13,8 @@ use agentcoord_fs::sessions::LeaderLock;
 
 use super::is_redis_ready;
 use crate::config::BackendChoice;
-use crate::host::Host;
 use crate::host::outage_report::reporting_process;
+use crate::host::{Host, servers};
 use crate::mode;
 
 /// The largest database that a command will copy back, in bytes.
@@ -83,8 +84,13 @@ pub(crate) async fn take_leadership_if_due(host: &Host) -> Result<Option<LeaderL
         return Ok(None);
     };
 
-    // Commands can run in quick succession, and each probe costs a round trip.
+    // A read may finish a move that's under way, but it never sets out to claim a namespace on a new server.
     let previous = RedisHealth::read(namespace, &now);
+    if previous.is_none() && !host.is_writer() && !belongs_on_server(host, &row)? {
+        return Ok(None);
+    }
+
+    // Commands can run in quick succession, and each probe costs a round trip.
     let interval = millis(probe_interval(host.config().return_after));
     if previous.is_some_and(|previous| now.boot < previous.checked_at.saturating_add(interval)) {
         return Ok(None);
@@ -108,6 +114,16 @@ pub(crate) async fn take_leadership_if_due(host: &Host) -> Result<Option<LeaderL
 
     let is_due = healthy_since.is_some_and(|since| now.boot - since >= millis(hold_off));
     Ok((is_due && namespace.size() <= MAX_COMMAND_COPY_BYTES).then_some(leadership))
+}
+
+/// Returns whether the workspace has been on the configured server, or would have been if that hadn't been down.
+fn belongs_on_server(host: &Host, row: &ModeRow) -> Result<bool> {
+    if row.instance.is_some() {
+        return servers::remembers(host.namespace(), &host.url()?);
+    }
+
+    let began_during_outage = row.reason.is_some();
+    Ok(began_during_outage && host.namespace().csn()? > Csn(0))
 }
 
 /// Withdraws this process's outage report if Redis looks healthy again, so that the report doesn't delay a failback.

@@ -3,6 +3,7 @@
 mod cluster;
 mod compose;
 mod misconfiguration;
+mod outside_git;
 mod sentinel;
 mod services;
 mod tls;

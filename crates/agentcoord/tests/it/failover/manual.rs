@@ -219,6 +219,7 @@ async fn call_overtaken_by_a_failover_and_failback_continues_on_redis() {
     let operator = Connection::open(env.config(), ProcessLifetime::LongRunning)
         .await
         .unwrap();
+    operator.begin_writing().await.unwrap();
     let late = Config {
         redis_url: Some(proxy.url()),
         // The held request mustn't time out, however long the two switches take.

@@ -89,13 +89,11 @@ async fn shared_namespace_switches_to_one_hosts_sqlite_and_back() {
 async fn call_overtaken_by_a_switch_continues_on_sqlite() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let here = TestEnv::shared_at(&server.url());
-    let operator = open_session(&here).await.unwrap();
-    let connection = operator.connection().clone();
-    operator.close().await.unwrap();
+    let here = TestEnv::shared_at(&proxy.url());
+    let mut config = here.config();
+    let connection = Connection::unopened(config.clone(), ProcessLifetime::LongRunning).unwrap();
+    connection.begin_writing().await.unwrap();
 
-    let mut config = connection.config().clone();
-    config.redis_url = Some(proxy.url());
     config.backend = BackendChoice::Auto;
     let late = Connection::unopened(config, ProcessLifetime::LongRunning).unwrap();
 

@@ -1,0 +1,182 @@
+//! Tells people which workspace they're in, whenever that may not be the one that they meant.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::time::Duration;
+
+use agentcoord_core::{Result, boxed};
+use agentcoord_redis::discovery::{ActiveNamespace, list_namespaces, read_if_active};
+use agentcoord_system::fork::PerProcess;
+use parking_lot::Mutex;
+
+use super::Connection;
+use crate::host::naming::{DEFAULT_NAMESPACE, implies_default};
+use crate::host::{Host, SHARED_OWNER};
+use crate::workspace::is_in_repository;
+
+/// How long the search for other workspaces may delay a program.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Something to know about the workspace that a connection has opened. Each URL is without its secrets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the variants explain their fields")]
+pub enum Advisory {
+    /// No namespace was given, so the URL means `default`.
+    UsesDefault { url: String },
+    /// The URL would mean `default`, but the directory already had a workspace.
+    KeepsOwn { namespace: String },
+    /// Another workspace on the same server has agents.
+    Neighbor { url: String, neighbor: ActiveNamespace },
+    /// The server doesn't have a workspace that this machine has seen there.
+    Lost { url: String, namespace: String },
+}
+
+impl fmt::Display for Advisory {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::UsesDefault { url } => write!(
+                f,
+                "using the namespace `{DEFAULT_NAMESPACE}` in {url}; to choose another, add ?namespace=NAME to the URL"
+            ),
+            Self::KeepsOwn { namespace } => write!(
+                f,
+                "this directory keeps its existing workspace (namespace `{namespace}`), but other programs with this \
+                 URL use `{DEFAULT_NAMESPACE}`; to share theirs, set AGENTCOORD_NAMESPACE={DEFAULT_NAMESPACE}"
+            ),
+            Self::Neighbor { url, neighbor } if neighbor.owner == SHARED_OWNER => write!(
+                f,
+                "the namespace `{name}` in {url} has agents, but this is a separate workspace; to share their locks \
+                 and tasks, set the namespace to `{name}` (AGENTCOORD_NAMESPACE={name})",
+                name = neighbor.name
+            ),
+            // That workspace has a fallback, so no other directory can join it.
+            Self::Neighbor { url, .. } => write!(
+                f,
+                "agents in another directory also use {url}, but this is a separate workspace; to share locks and \
+                 tasks, give every program the same namespace and the backend `redis` (AGENTCOORD_NAMESPACE=shared \
+                 AGENTCOORD_BACKEND=redis)"
+            ),
+            Self::Lost { url, namespace } => write!(
+                f,
+                "the namespace `{namespace}` has disappeared from {url}, so its data was lost or deleted; the next \
+                 write will create an empty one"
+            ),
+        }
+    }
+}
+
+#[doc(hidden)]
+impl Connection {
+    /// Returns what there is to know about an open workspace. Only a new or absent one takes any calls to Redis.
+    #[boxed]
+    pub async fn advisories(&self) -> Vec<Advisory> {
+        let host = self.host();
+        // Whoever uses the connection gets any error.
+        let Ok(opened) = self.opened().await else {
+            return Vec::new();
+        };
+        let Some(url) = opened.serving.redis.clone() else {
+            return Vec::new();
+        };
+
+        let config = host.config();
+        let namespace = self.namespace().to_owned();
+        let mut advisories = Vec::new();
+
+        if host.url().is_ok_and(|url| implies_default(config, &url)) {
+            if namespace != DEFAULT_NAMESPACE && config.redis_url.is_some() {
+                advisories.push(Advisory::KeepsOwn { namespace });
+            } else if host.is_new() {
+                advisories.push(Advisory::UsesDefault { url });
+            }
+        }
+
+        if host.is_new() && !opened.serving.degraded && config.namespace.is_none() && host.was_absent() {
+            advisories.extend(report_neighbor(host, find_neighbor(host)).await);
+        } else if opened.is_absent() {
+            advisories.extend(self.explain_empty_workspace().await);
+        }
+        advisories
+    }
+
+    /// Points somebody who sees an empty workspace to `default`, if that has agents.
+    #[boxed]
+    pub async fn explain_empty_workspace(&self) -> Option<Advisory> {
+        report_neighbor(self.host(), find_default(self.host())).await
+    }
+
+    /// Says so if reads have found that the workspace has disappeared from its server.
+    pub fn loss_advisory(&self) -> Option<Advisory> {
+        let host = self.host();
+        (host.was_absent() && !host.is_new() && !host.is_writer()).then(|| Advisory::Lost {
+            url: host.redacted_url(),
+            namespace: self.namespace().to_owned(),
+        })
+    }
+
+    /// Logs the advisories and the server's risks as warnings, each once per process.
+    #[boxed]
+    pub(crate) async fn log_advisories(&self) {
+        static LOGGED: PerProcess<Mutex<BTreeSet<String>>> = PerProcess::new();
+
+        let advisories = self.advisories().await.into_iter().chain(self.loss_advisory());
+        let mut warnings: Vec<String> = advisories.map(|advisory| advisory.to_string()).collect();
+        if let Ok(opened) = self.opened().await {
+            for risk in opened.risks() {
+                warnings.push(format!("{risk}; set `{}` on {}", risk.fix(), self.shown_redis_url()));
+            }
+        }
+
+        for warning in warnings {
+            if LOGGED.get_or_init(Mutex::default).lock().insert(warning.clone()) {
+                tracing::warn!("{warning}");
+            }
+        }
+    }
+}
+
+/// Runs a search. It's only for a hint, so it mustn't stop a program, such as one that may only read its own keys.
+async fn report_neighbor(
+    host: &Host,
+    search: impl Future<Output = Result<Option<ActiveNamespace>>>,
+) -> Option<Advisory> {
+    match tokio::time::timeout(SEARCH_TIMEOUT, search).await {
+        Ok(Ok(neighbor)) => Some(Advisory::Neighbor {
+            url: host.redacted_url(),
+            neighbor: neighbor?,
+        }),
+        failure => {
+            tracing::debug!(?failure, "could not look for other workspaces");
+            None
+        }
+    }
+}
+
+async fn find_default(host: &Host) -> Result<Option<ActiveNamespace>> {
+    if host.namespace().name() == DEFAULT_NAMESPACE {
+        return Ok(None);
+    }
+    read_if_active(&host.url()?, DEFAULT_NAMESPACE, host.deadlines()).await
+}
+
+/// Finds an active workspace that this one may have been meant to be. Two repositories are separate on purpose.
+async fn find_neighbor(host: &Host) -> Result<Option<ActiveNamespace>> {
+    // This is the likeliest one, and the list may not include it.
+    if let Some(default) = find_default(host).await? {
+        return Ok(Some(default));
+    }
+
+    let url = host.url()?;
+    let is_outside_git = !is_in_repository(&host.config().root);
+    let mut names = list_namespaces(&url, host.deadlines()).await?;
+    names.remove(host.namespace().name());
+
+    for name in names {
+        if let Some(other) = read_if_active(&url, &name, host.deadlines()).await?
+            && (is_outside_git || other.is_outside_git)
+        {
+            return Ok(Some(other));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,49 @@
+//! What a process puts off until its first write, because looking at a workspace mustn't change anything.
+
+use agentcoord_core::engine::EngineKind;
+use agentcoord_core::{Result, boxed};
+
+use super::Connection;
+use crate::engine::Opened;
+use crate::host::{Host, clones};
+
+impl Connection {
+    /// Creates the workspace if its server doesn't have it. The first write does this by itself.
+    ///
+    /// # Errors
+    /// The same as [`Connection::open`].
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn begin_writing(&self) -> Result<()> {
+        let opened = self.opened().await?;
+        if !self.host().become_writer() {
+            return Ok(());
+        }
+
+        if opened.serving.degraded {
+            // A move to Redis may have been waiting for a writer.
+            self.housekeeping().await;
+        }
+
+        if opened.serving.engine == EngineKind::Redis
+            && !opened.serving.protected
+            && let Err(error) = record_use(self.host(), &opened).await
+        {
+            // The write doesn't depend on these records, so a full disk or server mustn't stop it.
+            tracing::warn!(%error, "could not record that this directory uses the server");
+        }
+
+        self.opened().await.map(drop)
+    }
+}
+
+/// Lets other clones, and processes that aren't given the URL, find a shared workspace.
+async fn record_use(host: &Host, opened: &Opened) -> Result<()> {
+    let is_first_use = host.namespace().make_current()?;
+
+    // Creating the workspace will register this clone, but joining it as a reader hasn't.
+    if is_first_use && !opened.is_absent() && host.config().namespace.is_some() {
+        clones::register(host).await?;
+    }
+    Ok(())
+}

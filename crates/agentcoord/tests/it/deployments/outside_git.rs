@@ -1,0 +1,54 @@
+//! Programs that have nothing in common but a shared server's URL.
+
+use agentcoord::core::ids::{Id, RequestNo};
+use agentcoord::core::op::{Actor, Op};
+use agentcoord::core::task::CreateTasks;
+use agentcoord::{Config, Connection, CoordinationClient, Error, NewTask, ProcessLifetime, Store};
+use agentcoord_testkit::redis_server::RedisServer;
+use tempfile::TempDir;
+
+async fn open_store(dir: &TempDir, server: &RedisServer) -> Store {
+    let mut config = Config::new(dir.path(), dir.path().join("state"));
+    config.redis_url = Some(server.remote_url());
+    let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
+    connection.store().await.unwrap()
+}
+
+#[tokio::test]
+async fn sessions_share_a_workspace_and_an_earlier_reader_sees_it_at_once() {
+    let server = RedisServer::start();
+    let dirs = [(); 3].map(|()| TempDir::new().unwrap());
+    let store = open_store(&dirs[0], &server).await;
+    assert_eq!(store.state().await.unwrap().counts.sessions, 0);
+    assert_eq!(server.command(&["DBSIZE"]), ":0");
+
+    let open = |dir: &TempDir| {
+        let session = CoordinationClient::session("worker").dir(dir.path());
+        session.state_home(dir.path()).redis_url(server.remote_url())
+    };
+    let one = open(&dirs[1]).await.unwrap();
+    let two = open(&dirs[2]).await.unwrap();
+
+    let _lock = one.lock_file("main.py").await.unwrap();
+    assert!(matches!(two.lock_file("main.py").await, Err(Error::Held { .. })));
+    assert_eq!(store.state().await.unwrap().counts.sessions, 2);
+}
+
+#[tokio::test]
+async fn raw_request_creates_the_workspace_too() {
+    let server = RedisServer::start();
+    let dir = TempDir::new().unwrap();
+    let store = open_store(&dir, &server).await;
+
+    let op = Op {
+        epoch: store.engine().epoch(),
+        client: Id::random(),
+        request: RequestNo(1),
+        actor: Actor::Human("eve".to_owned()),
+        fence: None,
+        body: CreateTasks::new(vec![NewTask::titled("First")]),
+    };
+    store.run(&op).await.unwrap();
+
+    assert_eq!(store.state().await.unwrap().counts.pending, 1);
+}
