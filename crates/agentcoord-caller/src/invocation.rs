@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use agentcoord::core::boxed;
 use agentcoord::settings::Settings;
-use agentcoord::{Connection, EngineKind, ProcessLifetime, Store};
+use agentcoord::{Connection, ProcessLifetime, Store};
 use agentcoord_util::environment::Environment;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
@@ -155,8 +155,7 @@ impl Invocation {
         }
 
         let serving = &connection.opened().await?.serving;
-        let is_shared = serving.engine == EngineKind::Redis && !serving.protected;
-        if is_new_workspace && !is_shared && !self.is_in_repository() {
+        if is_new_workspace && !serving.is_redis_only() && !self.is_in_repository() {
             self.report(&Notice::NotARepository {
                 root: self.settings.root.clone(),
             });
@@ -191,7 +190,7 @@ impl Invocation {
         }
     }
 
-    /// Reports it if the workspace only seemed empty because it has disappeared from its server.
+    /// Reports it if the workspace turned out to have disappeared from its server.
     pub fn report_if_lost(&self) {
         if let Some(advisory) = self.existing_connection().and_then(Connection::loss_advisory) {
             self.report(&Notice::Workspace(advisory));

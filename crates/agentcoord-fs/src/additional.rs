@@ -35,6 +35,11 @@ impl Namespace {
     pub fn create_additional(&self, url: &str) -> Result<Self> {
         let directory_name = layout::additional_prefix(self.name()) + &Id::random().as_str()[..8];
         let created = Self::open_files(self.name(), self.files().additional(&directory_name))?;
+
+        // This may be another address of the same server, whose history must still be kept.
+        if let Some(retention) = self.retention()? {
+            created.save_retention(&retention)?;
+        }
         created.save_redis_url(url)?;
         Ok(created)
     }

@@ -159,10 +159,9 @@ impl Files {
         }
     }
 
-    /// Returns the files of an additional directory. Those that aren't about one server stay where they are.
+    /// Returns the files of an additional directory. All of a namespace's directories share `current`.
     pub(crate) fn additional(&self, directory_name: &str) -> Self {
         Self {
-            retention: self.retention.clone(),
             current: self.current.clone(),
             ..Self::new(self.directory.with_file_name(directory_name))
         }

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use agentcoord::core::boxed;
 use agentcoord::settings::Settings;
+use agentcoord::settings::keys::{RETAINED, RETENTION};
 use agentcoord::{Connection, Store};
 use agentcoord_caller::{Invocation, describe_fallback};
 use agentcoord_util::duration;
@@ -180,9 +181,23 @@ impl Context {
             tokio::time::sleep(HOUSEKEEPING_INTERVAL).await;
             if let Some(connection) = self.invocation.existing_connection() {
                 connection.housekeeping().await;
-                connection.upkeep().await;
+                if self.may_prune(connection).await {
+                    connection.upkeep().await;
+                }
             }
         }
+    }
+
+    /// An operator who only has a shared server's URL mustn't impose the default retention on the service there.
+    async fn may_prune(&self, connection: &Connection) -> bool {
+        let is_configured = [RETENTION, RETAINED]
+            .iter()
+            .any(|&key| self.settings().value(key).is_some());
+        is_configured
+            || connection
+                .opened()
+                .await
+                .is_ok_and(|opened| !opened.serving.is_redis_only())
     }
 
     /// Builds the `meta` object of JSON output.

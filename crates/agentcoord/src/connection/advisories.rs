@@ -58,8 +58,7 @@ impl fmt::Display for Advisory {
             ),
             Self::Lost { url, namespace } => write!(
                 f,
-                "the namespace `{namespace}` has disappeared from {url}, so its data was lost or deleted; the next \
-                 write will create an empty one"
+                "the namespace `{namespace}` disappeared from {url}, so its earlier data was lost or deleted"
             ),
         }
     }
@@ -105,10 +104,10 @@ impl Connection {
         report_neighbor(self.host(), find_default(self.host())).await
     }
 
-    /// Says so if reads have found that the workspace has disappeared from its server.
+    /// Says so if this process has found that the workspace had disappeared from its server.
     pub fn loss_advisory(&self) -> Option<Advisory> {
         let host = self.host();
-        (host.was_absent() && !host.is_new() && !host.is_writer()).then(|| Advisory::Lost {
+        (host.was_absent() && !host.is_new()).then(|| Advisory::Lost {
             url: host.redacted_url(),
             namespace: self.namespace().to_owned(),
         })

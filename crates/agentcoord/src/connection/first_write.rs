@@ -1,10 +1,10 @@
 //! What a process puts off until its first write, because looking at a workspace mustn't change anything.
 
-use agentcoord_core::engine::EngineKind;
 use agentcoord_core::{Result, boxed};
 
 use super::Connection;
 use crate::engine::Opened;
+use crate::host::naming::DEFAULT_NAMESPACE;
 use crate::host::{Host, clones};
 
 impl Connection {
@@ -25,8 +25,7 @@ impl Connection {
             self.housekeeping().await;
         }
 
-        if opened.serving.engine == EngineKind::Redis
-            && !opened.serving.protected
+        if opened.serving.is_redis_only()
             && let Err(error) = record_use(self.host(), &opened).await
         {
             // The write doesn't depend on these records, so a full disk or server mustn't stop it.
@@ -41,8 +40,15 @@ impl Connection {
 async fn record_use(host: &Host, opened: &Opened) -> Result<()> {
     let is_first_use = host.namespace().make_current()?;
 
+    // An operator may write to `default` from any clone, which doesn't make it that repository's workspace.
+    let is_named = host
+        .config()
+        .namespace
+        .as_ref()
+        .is_some_and(|name| name != DEFAULT_NAMESPACE);
+
     // Creating the workspace will register this clone, but joining it as a reader hasn't.
-    if is_first_use && !opened.is_absent() && host.config().namespace.is_some() {
+    if is_first_use && !opened.is_absent() && is_named {
         clones::register(host).await?;
     }
     Ok(())

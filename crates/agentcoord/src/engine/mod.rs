@@ -68,6 +68,15 @@ pub struct Serving {
     pub redis: Option<String>,
 }
 
+impl Serving {
+    /// Returns whether Redis is active and SQLite can't take over, as on a shared server.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_redis_only(&self) -> bool {
+        self.engine == EngineKind::Redis && !self.protected
+    }
+}
+
 /// An open backend and its source of wake-ups.
 pub struct Opened {
     /// Access to the backend's six components.
@@ -324,7 +333,9 @@ impl ActiveEngine {
             ModeEngine::Redis if row.is_journaled() => self.open_redis_exactly(&current, notifications).await,
             ModeEngine::Redis => {
                 // A new epoch can also begin without data loss, such as when a person shares the workspace.
-                let has_lost_data = current.run_id != row.run_id || host.detector().has_found_loss(row.epoch);
+                let has_lost_data = current.run_id != row.run_id
+                    || current.instance != row.instance
+                    || host.detector().has_found_loss(row.epoch);
                 host.detector().clear(row.epoch);
 
                 let opened = self.open_redis_exactly(&current, notifications).await?;

@@ -5,7 +5,7 @@
 
 use agentcoord_core::ids::Csn;
 use agentcoord_core::{Error, Result};
-use agentcoord_fs::{Namespace, StateDir, upgrade};
+use agentcoord_fs::{ModeEngine, Namespace, StateDir, upgrade};
 use agentcoord_redis::RedisUrl;
 
 use super::servers::remembers;
@@ -62,23 +62,39 @@ pub(crate) fn refuse_inherited_default(config: &Config) -> Result<()> {
 }
 
 fn uses_default(config: &Config, url: Option<&RedisUrl>, state_dir: &StateDir) -> Result<bool> {
-    let is_candidate = match url {
-        Some(url) => implies_default(config, url),
-        None => config.backend != BackendChoice::Files && !is_in_repository(&config.root),
-    };
-    if !is_candidate {
+    match url {
+        Some(url) if config.backend != BackendChoice::Files => uses_default_on(url, config, state_dir),
+        _ => remembers_default(config, state_dir),
+    }
+}
+
+fn uses_default_on(url: &RedisUrl, config: &Config, state_dir: &StateDir) -> Result<bool> {
+    if !implies_default(config, url) {
         return Ok(false);
     }
 
-    match (open_own_if_used(state_dir)?, url) {
-        (None, Some(_)) => Ok(true),
-        // Like any other workspace, `default` is remembered for processes that aren't given the URL.
-        (None, None) => has_written_to_default(state_dir),
-        (Some(_), None) => Ok(false),
-        (Some(own), Some(url)) if remembers(&own, url)? => Ok(false),
+    match open_own_if_used(state_dir)? {
+        None => Ok(true),
+        Some(own) if remembers(&own, url)? => Ok(false),
         // An existing workspace stays where it is, but a local experiment mustn't take a service away from `default`.
-        (Some(_), Some(_)) => has_written_to_default(state_dir),
+        Some(_) => Ok(open_default_if_written(state_dir)?.is_some()),
     }
+}
+
+/// Like any other workspace, `default` is remembered for processes that aren't given the URL.
+fn remembers_default(config: &Config, state_dir: &StateDir) -> Result<bool> {
+    if is_in_repository(&config.root) {
+        return Ok(false);
+    }
+    let Some(default) = open_default_if_written(state_dir)? else {
+        return Ok(false);
+    };
+
+    let is_in_sqlite = default.mode_row()?.is_some_and(|row| row.engine == ModeEngine::Files);
+    if config.backend == BackendChoice::Files && !is_in_sqlite {
+        return Ok(false);
+    }
+    Ok(open_own_if_used(state_dir)?.is_none())
 }
 
 /// Opens the state directory's own namespace, unless it has only been looked at.
@@ -97,9 +113,9 @@ fn open_own_if_used(state_dir: &StateDir) -> Result<Option<Namespace>> {
     Ok(is_used.then_some(own))
 }
 
-fn has_written_to_default(state_dir: &StateDir) -> Result<bool> {
+fn open_default_if_written(state_dir: &StateDir) -> Result<Option<Namespace>> {
     if !state_dir.namespaces()?.iter().any(|name| name == DEFAULT_NAMESPACE) {
-        return Ok(false);
+        return Ok(None);
     }
-    Ok(Namespace::open(state_dir, DEFAULT_NAMESPACE)?.open_current()?.is_some())
+    Namespace::open(state_dir, DEFAULT_NAMESPACE)?.open_current()
 }

@@ -92,6 +92,7 @@ impl Decision<'_> {
         if meta.instance == wanted.instance {
             // What's in SQLite belongs to a namespace that no longer exists.
             self.host.namespace().reset()?;
+            self.host.record_absence();
             self.known.has_founded = true;
         }
         self.record_meta(meta);

@@ -109,6 +109,8 @@ async fn check_backend(context: &Context) -> Vec<Check> {
                 .as_deref()
                 .unwrap_or("Redis is configured, but the workspace hasn't moved there"),
         )
+    } else if let RedisNow::Other(problem) = &condition.redis {
+        warn(problem)
     } else {
         Check::good("store", backend).with_text(name)
     };

@@ -276,8 +276,10 @@ fn clone_is_only_registered_in_a_named_workspace_once_it_writes() {
     let service = clones.origin.outside_git("service");
     let service = service.variable("AGENTCOORD_REDIS_URL", &clones.server.remote_url());
     service.data(&["tasks", "add", "Deployed"]);
+    service.data(&["--namespace", "shop", "tasks", "add", "Deployed"]);
 
-    let operator = clones.far("one").variable("AGENTCOORD_NAMESPACE", "default");
+    let operator = clones.far("one").variable("AGENTCOORD_NAMESPACE", "shop");
+    operator.data(&["--namespace", "default", "tasks", "add", "Belongs to no repository"]);
     assert_eq!(operator.data(&["tasks"])["total"], 1);
     assert_eq!(clones.run_redis_cli(&["keys", "ac:*:namespace"]), "");
 

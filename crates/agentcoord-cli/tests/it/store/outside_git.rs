@@ -146,3 +146,17 @@ fn operator_who_sees_an_empty_workspace_is_pointed_to_default() {
         );
     }
 }
+
+#[test]
+fn default_can_be_moved_to_sqlite() {
+    let machine = Repository::new();
+    let server = RedisServer::start();
+    let bare = machine.outside_git("app");
+    let terminal = bare.clone().variable(URL, &server.remote_url());
+    terminal.data(&["tasks", "add", "Kept"]);
+
+    terminal.data(&["store", "use", "sqlite"]);
+
+    assert_eq!(terminal.data(&["--backend", "sqlite", "tasks"])["total"], 1);
+    assert_eq!(bare.data(&["tasks"])["total"], 1);
+}

@@ -48,15 +48,22 @@ fn real_loss_is_reported_by_a_read_and_recorded_by_the_next_write() {
         laptop.on_redis(&server.url()).data(&["tasks", "add", "Doomed"]);
     }
 
-    for server in &mut servers {
-        server.restart_empty();
+    servers[0].command(&["FLUSHALL"]);
+    servers[1].restart_empty();
+    for server in &servers {
         // Another spelling of the URL is still the same server.
         let terminal = laptop.on_redis(&(server.url() + "/0?namespace=shared"));
 
-        terminal.run(&["tasks"]).assert_exit(0, "its data was lost");
+        terminal.run(&["tasks"]).assert_exit(0, "data was lost");
+        assert!(
+            terminal
+                .run(&["doctor"])
+                .stdout
+                .contains("does not have this workspace")
+        );
         assert_eq!(server.command(&["DBSIZE"]), ":0");
 
-        terminal.data(&["tasks", "add", "New"]);
+        terminal.run(&["tasks", "add", "New"]).assert_exit(0, "data was lost");
         assert_eq!(count_reported_losses(&terminal), 1);
     }
 }

@@ -84,9 +84,8 @@ pub(crate) async fn take_leadership_if_due(host: &Host) -> Result<Option<LeaderL
         return Ok(None);
     };
 
-    // A read may finish a move that's under way, but it never sets out to claim a namespace on a new server.
     let previous = RedisHealth::read(namespace, &now);
-    if previous.is_none() && !host.is_writer() && !belongs_on_server(host, &row)? {
+    if !host.is_writer() && !may_reader_move(host, &row, previous)? {
         return Ok(None);
     }
 
@@ -116,14 +115,17 @@ pub(crate) async fn take_leadership_if_due(host: &Host) -> Result<Option<LeaderL
     Ok((is_due && namespace.size() <= MAX_COMMAND_COPY_BYTES).then_some(leadership))
 }
 
-/// Returns whether the workspace has been on the configured server, or would have been if that hadn't been down.
-fn belongs_on_server(host: &Host, row: &ModeRow) -> Result<bool> {
+/// Returns whether a process that only reads may move the workspace to Redis. It can finish what a writer began, but
+/// never sets out to claim a namespace on another server.
+fn may_reader_move(host: &Host, row: &ModeRow, health: Option<RedisHealth>) -> Result<bool> {
     if row.instance.is_some() {
         return servers::remembers(host.namespace(), &host.url()?);
     }
 
-    let began_during_outage = row.reason.is_some();
-    Ok(began_during_outage && host.namespace().csn()? > Csn(0))
+    // Only a writer makes the first check of the server's health.
+    let is_under_way = health.is_some();
+    let was_written_during_outage = row.reason.is_some() && host.namespace().csn()? > Csn(0);
+    Ok(is_under_way || was_written_during_outage)
 }
 
 /// Withdraws this process's outage report if Redis looks healthy again, so that the report doesn't delay a failback.
