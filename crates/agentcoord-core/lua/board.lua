@@ -12,19 +12,19 @@ function board.is_reachable(address)
     return string.sub(address, 1, 6) == 'human:' or scan_under(1, 'here', address)[1] ~= nil
 end
 
-local ADDRESS_KINDS = {agent = true, role = true, human = true}
+board.ADDRESS_KINDS = {agent = true, role = true, human = true}
 
 -- Resolves a name to an address: a known agent, a live session's role, or a person.
 function board.resolve_address(input)
     local kind, name = string.match(input, '^(%l+):(.*)$')
-    if not ADDRESS_KINDS[kind] then
+    if not board.ADDRESS_KINDS[kind] then
         kind, name = nil, input
     end
 
     if kind == 'human' then
         return input
     end
-    if kind ~= 'role' and scan_under(1, 'name', name)[1] then
+    if kind ~= 'role' and (scan_under(1, 'name', name)[1] or succession.list_candidates('agent:' .. name)[1]) then
         return 'agent:' .. name
     end
 
@@ -70,13 +70,26 @@ end
 function board.find_replaced_author(key, thread)
     local latest = get('message', key .. '/' .. format_int(thread.count))
     local address = latest and latest.author or thread.posted_by
-    local name = string.match(address, '^agent:(.*)$')
-    local entry = name and scan_under(1, 'name', name)[1]
-    local holder = entry and get('agent', entry[#entry])
+    local holder = succession.find_agent(address)
 
     if holder and holder.key ~= '' and holder.created_at > (latest or thread).posted_at then
         return address
     end
+end
+
+-- Wakes whoever can read the message that's about to be sent to an address. Returns whether anyone can.
+function board.notify_readers(address)
+    wake('inbox/' .. address)
+    if board.is_reachable(address) then
+        return true
+    end
+
+    local has_candidates = succession.wake_candidates(address)
+    -- The inbox may have been pruned along with its agent.
+    if has_candidates and not get('inbox', address) then
+        put('inbox', address, {read = state.seq})
+    end
+    return has_candidates
 end
 
 -- Appends a message to a thread, which the caller must put afterwards. Returns the addressees that are away.
@@ -88,7 +101,8 @@ function board.append_message(key, thread, id, author, addressees)
     for _, address in ipairs(thread.audience or {}) do
         if address ~= departed then
             audience[#audience + 1] = address
-            if address ~= author then
+            -- A successor speaks for that participant, which mustn't find its own reply in its inbox when it returns.
+            if address ~= author and not succession.is_successor(author, address) then
                 to[#to + 1] = address
             end
         end
@@ -102,8 +116,7 @@ function board.append_message(key, thread, id, author, addressees)
 
     for _, address in ipairs(to) do
         board.add_address(audience, address, AUDIENCE)
-        wake('inbox/' .. address)
-        if not board.is_reachable(address) then
+        if not board.notify_readers(address) then
             away[#away + 1] = address
         end
     end

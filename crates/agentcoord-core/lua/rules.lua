@@ -41,6 +41,11 @@ function agent.mark_ended(key, reason, evicted)
     if session.client then
         wake(session.client .. '-' .. key)
     end
+
+    local address = 'agent:' .. session.name
+    if succession.is_vacant(address) then
+        succession.wake_candidates(address)
+    end
 end
 
 -- Ends a session, which voids everything that refers to it. What it held is handed over a bounded amount per step.

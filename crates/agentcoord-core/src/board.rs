@@ -2,6 +2,7 @@
 
 pub mod address;
 mod record;
+mod succession;
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
@@ -18,6 +19,7 @@ use crate::table::Keyed;
 use crate::time::WallMs;
 
 pub use record::{InboxRecord, MessageRecord, ThreadRecord};
+pub use succession::{InheritInboxes, Inherited};
 
 string_enum! {
     /// How urgent a thread is.
@@ -287,8 +289,8 @@ pub struct Posted {
     pub messages: u64,
     /// Whether the idempotency key had already been used, in which case nothing was posted.
     pub duplicate: bool,
-    /// Recipients that are away: agents without a live session, and roles that no live session has. The message waits
-    /// in their inbox.
+    /// Recipients that are away: agents with neither a live session nor a successor, and roles that no live session
+    /// has. The message waits in their inbox.
     pub away: Vec<String>,
 }
 

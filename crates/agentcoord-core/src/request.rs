@@ -39,7 +39,7 @@ record! {
     /// A user-supplied idempotency key, with the record it refers to and the digest of the original request.
     ///
     /// Every release knows how to store and expire these records, so they also hold other small, expiring facts: an
-    /// agent's snooze, the progress of a prune, and [outcomes](crate::history::StoredOutcome).
+    /// agent's snooze, an inbox's successor, the progress of a prune, and [outcomes](crate::history::StoredOutcome).
     KeyRecord { key: String, digest: String, expires: LeaseMs; }
 }
 

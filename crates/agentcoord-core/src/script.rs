@@ -18,7 +18,7 @@ macro_rules! include_lua {
 
 /// The library's shared files, in order. Each may use the ones before it, and names the file in `machine/` that has the
 /// same rules. The record shapes are inserted after the prelude.
-const SHARED_FILES: [&str; 21] = include_lua![
+const SHARED_FILES: [&str; 22] = include_lua![
     "order",
     "prelude",
     "scans",
@@ -37,6 +37,7 @@ const SHARED_FILES: [&str; 21] = include_lua![
     "dispatch",
     "dependencies",
     "retries",
+    "succession",
     "board",
     "rules",
     "completion",

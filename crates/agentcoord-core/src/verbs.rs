@@ -47,6 +47,7 @@ macro_rules! with_all_verbs {
             board/post: PostMessage (adds_content),
             board/update: UpdateThread,
             board/read: ReadInbox,
+            board/inherit: InheritInboxes,
             approval/request: RequestApproval (adds_content),
             approval/vote: CastVote,
             approval/cancel: CancelApproval,

@@ -200,6 +200,11 @@ impl Mailbox {
             self.last_delivered = None;
         }
 
+        // The agent that this message was for may have returned since it was fetched, and would then read it too.
+        if self.ready.front().is_some_and(|mail| self.is_inherited(mail)) {
+            self.ready.clear();
+        }
+
         if self.ready.is_empty() {
             let mut closing = self.client.close_signal();
             let read = self.client.connection().inbox(&self.reader, PAGE_SIZE, None);
@@ -213,6 +218,11 @@ impl Mailbox {
             .ok_or_else(|| Error::unavailable("the inbox was read by another process"))?;
         self.last_delivered = Some(mail.message.seq);
         Ok(mail)
+    }
+
+    fn is_inherited(&self, mail: &Mail) -> bool {
+        let to = &mail.message.to;
+        !to.contains(&self.reader) && !to.iter().any(|to| address::split(to).0 == Some("role"))
     }
 }
 

@@ -11,9 +11,12 @@ return run_step(function(request)
     local inbox = get('inbox', reader)
     local last_read = inbox and inbox.read or 0
     -- A message that hasn't been posted yet can't have been delivered.
-    local read = math.max(math.min(request.up_to, state.seq), last_read)
+    local up_to = math.min(request.up_to, state.seq)
+    local read = math.max(up_to, last_read)
     if read > last_read then
         put('inbox', reader, {read = read})
     end
+
+    succession.mark_inherited(reader, up_to)
     return {up_to = read}
 end)

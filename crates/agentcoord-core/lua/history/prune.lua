@@ -119,8 +119,12 @@ local function delete_approval(key)
     return true
 end
 
--- Deletes a session, and also its agent if this was the agent's last session. A conversation can be resumed, so
--- its agent stays for as long as it has messages.
+-- Returns whether an agent has messages that may still be read, by a resumed conversation or a process's successor.
+local function is_kept_for_mail(record)
+    return has_mail(record.name) and (record.key ~= '' or #succession.list_candidates('agent:' .. record.name) > 0)
+end
+
+-- Deletes a session, and also its agent if this was the agent's last session.
 local function delete_session(key, pruned)
     local session = get('session', key)
     if not session then
@@ -130,7 +134,7 @@ local function delete_session(key, pruned)
 
     local record = get('agent', session.agent)
     local is_last = record and record.session == key and not scan_under(1, 'live', session.agent)[1]
-    if is_last and (record.key == '' or not has_mail(record.name)) then
+    if is_last and not is_kept_for_mail(record) then
         delete('agent', session.agent)
         delete_recipient('agent:' .. session.name, pruned)
         pruned.agents = pruned.agents + 1

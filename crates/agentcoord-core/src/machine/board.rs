@@ -8,8 +8,10 @@ use crate::error::{Noun, Policy, Refusal};
 use crate::ids::Id;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
+use crate::machine::succession;
+pub(super) use crate::machine::succession::inherit;
 use crate::principal::Principal;
-use crate::record::{AgentRecord, InboxRecord, MessageRecord, ThreadRecord};
+use crate::record::{InboxRecord, MessageRecord, ThreadRecord};
 use crate::table::Range;
 
 pub(super) fn open(step: &mut Step<'_>, request: OpenThread) -> StepResult<Posted> {
@@ -82,10 +84,13 @@ pub(super) fn read(step: &mut Step<'_>, request: ReadInbox) -> StepResult<InboxR
 
     let last_read = step.get::<InboxRecord>(&reader)?.map_or(0, |inbox| inbox.read);
     // A message that hasn't been posted yet can't have been delivered.
-    let read = request.up_to.min(step.state.seq).max(last_read);
+    let up_to = request.up_to.min(step.state.seq);
+    let read = up_to.max(last_read);
     if read > last_read {
         step.put(&reader, &InboxRecord { read })?;
     }
+
+    succession::mark_inherited(step, &reader, up_to)?;
     Ok(InboxRead { up_to: read })
 }
 
@@ -159,8 +164,12 @@ fn resolve_address(step: &mut Step<'_>, input: &str) -> StepResult<Option<String
         return Ok(Some(input.to_owned()));
     }
 
-    if kind != Some("role") && !step.scan(&Range::under(&["name", name]), 1)?.is_empty() {
-        return Ok(Some(Principal::Agent(name).to_string()));
+    if kind != Some("role") {
+        let agent = Principal::Agent(name).to_string();
+        let is_known = !step.scan(&Range::under(&["name", name]), 1)?.is_empty();
+        if is_known || !succession::list_candidates(step, &agent)?.is_empty() {
+            return Ok(Some(agent));
+        }
     }
 
     let role = format!("role:{name}");
@@ -181,16 +190,26 @@ fn find_replaced_author(step: &mut Step<'_>, key: &str, thread: &ThreadRecord) -
         Some(latest) => (latest.author, latest.posted_at),
         None => (thread.posted_by.clone(), thread.posted_at),
     };
-    let Some(name) = Principal::parse_agent(&address) else {
-        return Ok(None);
-    };
-    let Some(entry) = step.scan(&Range::under(&["name", name]), 1)?.pop() else {
-        return Ok(None);
-    };
 
-    let holder = step.get::<AgentRecord>(entry.key())?;
+    let holder = succession::find_agent(step, &address)?;
     let is_replaced = holder.is_some_and(|holder| !holder.key.is_empty() && holder.created_at > posted_at);
     Ok(is_replaced.then_some(address))
+}
+
+/// Wakes whoever can read the message that's about to be sent to an address. Returns whether anyone can.
+fn notify_readers(step: &mut Step<'_>, address: &str) -> StepResult<bool> {
+    step.wake(format!("inbox/{address}"));
+    if is_reachable(step, address)? {
+        return Ok(true);
+    }
+
+    let has_candidates = succession::wake_candidates(step, address)?;
+    // The inbox may have been pruned along with its agent.
+    if has_candidates && step.get::<InboxRecord>(address)?.is_none() {
+        let read = step.state.seq;
+        step.put(address, &InboxRecord { read })?;
+    }
+    Ok(has_candidates)
 }
 
 /// Appends a message to a thread, which the caller then stores. Returns the addressees that are away.
@@ -207,7 +226,13 @@ fn append_message(
         audience.retain(|address| *address != departed);
     }
 
-    let mut to = audience.clone();
+    let mut to = Vec::new();
+    for address in &audience {
+        // A successor speaks for that participant, which mustn't find its own reply in its inbox when it returns.
+        if !succession::is_successor(step, &author, address)? {
+            to.push(address.clone());
+        }
+    }
     // Only the number of participants is limited. The message itself goes to everyone it names.
     for address in addressees {
         add_address(&mut to, address, usize::MAX);
@@ -218,8 +243,7 @@ fn append_message(
     let mut away = Vec::new();
     for address in &to {
         add_address(&mut audience, address.clone(), limits::AUDIENCE);
-        step.wake(format!("inbox/{address}"));
-        if !is_reachable(step, address)? {
+        if !notify_readers(step, address)? {
             away.push(address.clone());
         }
     }

@@ -15,6 +15,7 @@ mod reap;
 mod request;
 mod session;
 mod step;
+mod succession;
 mod task;
 mod work;
 

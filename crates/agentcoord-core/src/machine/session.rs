@@ -4,7 +4,8 @@ use crate::agent::SessionKind;
 use crate::engine::session_end_topic;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
-use crate::machine::{lock, task};
+use crate::machine::{lock, succession, task};
+use crate::principal::Principal;
 use crate::record::{PulseRecord, SessionRecord};
 use crate::table::{Table, index};
 
@@ -54,6 +55,11 @@ pub(super) fn mark_ended(
         // Someone else may have ended the session. Its process must not carry on as if it still had its locks and
         // tasks.
         step.wake(session_end_topic(key, client));
+    }
+
+    let address = Principal::Agent(&session.name).to_string();
+    if succession::is_vacant(step, &address)? {
+        succession::wake_candidates(step, &address)?;
     }
     Ok(session)
 }

@@ -1,5 +1,7 @@
 //! Inboxes, for any backend. An inbox is a set of index ranges, one for each of the reader's addresses.
 
+mod inherited;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{FETCH_PAGE_SIZE, Store};
@@ -17,6 +19,11 @@ impl Store {
     #[boxed]
     pub(super) async fn read_inbox(&self, reader: &str, after: Option<u64>, limit: usize) -> Result<Inbox> {
         let page = self.scan_inbox(reader, after, limit).await?;
+        self.read_inbox_page(page).await
+    }
+
+    #[boxed]
+    async fn read_inbox_page(&self, page: IndexPage) -> Result<Inbox> {
         let keys: Vec<(String, u64)> = page.messages.into_values().collect();
         let thread_keys: BTreeSet<String> = keys.iter().map(|(thread, _)| thread.clone()).collect();
         let threads = self.read_threads(thread_keys.into_iter().collect()).await?;
@@ -124,7 +131,7 @@ impl Store {
         let addresses = self.addresses_of(reader).await?;
         let mut after = match after {
             Some(after) => after,
-            None => self.get::<InboxRecord>(reader).await?.map_or(0, |inbox| inbox.read),
+            None => self.read_mark(reader).await?,
         };
 
         loop {
@@ -196,15 +203,25 @@ impl Store {
     /// `Unavailable` if the backend is unreachable, and `Corrupt` if a record can't be decoded.
     pub async fn addresses_of(&self, reader: &str) -> Result<Vec<String>> {
         let mut addresses = vec![reader.to_owned()];
-        if let Some(name) = Principal::parse_agent(reader) {
-            let found = self.engine.scan(&Range::under(&["name", name]), 1).await?;
-            if let Some(entry) = found.first()
-                && let Some(agent) = self.get::<AgentRecord>(entry.key()).await?
-            {
-                addresses.push(format!("role:{}", agent.role));
-            }
+        if let Some(agent) = self.find_reader(reader).await? {
+            addresses.push(format!("role:{}", agent.role));
         }
         Ok(addresses)
+    }
+
+    #[boxed]
+    async fn find_reader(&self, reader: &str) -> Result<Option<AgentRecord>> {
+        let Some(name) = Principal::parse_agent(reader) else {
+            return Ok(None);
+        };
+        match self.engine.scan(&Range::under(&["name", name]), 1).await?.pop() {
+            Some(entry) => self.get(entry.key()).await,
+            None => Ok(None),
+        }
+    }
+
+    async fn read_mark(&self, reader: &str) -> Result<u64> {
+        Ok(self.get::<InboxRecord>(reader).await?.map_or(0, |inbox| inbox.read))
     }
 }
 

@@ -32,6 +32,7 @@ pub mod requests;
 pub mod retries;
 pub mod short_ids;
 pub mod snoozing;
+pub mod successors;
 pub mod tasks;
 pub mod touches;
 pub mod turns;

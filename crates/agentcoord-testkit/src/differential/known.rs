@@ -3,7 +3,7 @@
 use agentcoord_core::agent::{Beat, Deregistered, Evicted, Registered, Ticked};
 use agentcoord_core::approval::{ApprovalRef, Consumed, RequestApproval};
 use agentcoord_core::audit::{Appended, Sealed};
-use agentcoord_core::board::{InboxRead, Posted};
+use agentcoord_core::board::{InboxRead, Inherited, Posted};
 use agentcoord_core::history::{OutcomeRecorded, Pruned};
 use agentcoord_core::ids::{Id, RequestNo, Ticket, Token};
 use agentcoord_core::lock::{Acquire, Grant, Released, Revoked};
@@ -235,6 +235,7 @@ ignore_replies!(
     Withdrawn,
     Consumed,
     InboxRead,
+    Inherited,
     OutcomeRecorded,
     Pruned,
     Voided

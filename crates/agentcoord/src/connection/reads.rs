@@ -3,15 +3,16 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use agentcoord_core::board::{Board, Inbox, Message};
+use agentcoord_core::board::{Board, Inbox, InheritInboxes, Message};
 use agentcoord_core::engine::{Channel, Engine, EngineKind};
 use agentcoord_core::ids::{Csn, Epoch, IdPrefix};
-use agentcoord_core::op::Call;
+use agentcoord_core::op::{Actor, Call};
 use agentcoord_core::record::{Event, State};
 use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::time::Reading;
 use agentcoord_core::{Result, Store, boxed};
 use async_trait::async_trait;
+use futures_util::future::try_join;
 use tokio::time::Instant as Deadline;
 
 use super::Connection;
@@ -72,19 +73,21 @@ impl Connection {
 
     /// Returns a page of an inbox. If it's empty, waits for a message until `deadline`, or forever if that's `None`.
     ///
+    /// A process such as `reviewer-2` also gets the messages for `reviewer`, once that's gone.
+    ///
     /// # Errors
     /// `Unavailable` if the backend is unreachable at the deadline, and has been for longer than the connection's
     /// patience.
     ///
     /// # Cancel safety
-    /// Cancel-safe, because reading changes nothing.
+    /// Cancel-safe, because reading doesn't mark anything as read.
     pub async fn inbox(&self, reader: &str, limit: usize, deadline: Option<Deadline>) -> Result<Inbox> {
         let connection = self.waiting_until(deadline);
         let mut subscription = None;
 
         loop {
             let store = connection.store().await?;
-            let page = Board::inbox(&store, reader, None, limit).await?;
+            let page = connection.read_unread(&store, reader, limit).await?;
             if !page.items.is_empty() || deadline.is_some_and(|at| at <= Deadline::now()) {
                 return Ok(page);
             }
@@ -98,6 +101,33 @@ impl Connection {
                 }
             };
             subscription.wait(deadline).await?;
+        }
+    }
+
+    /// Reads a page of unread messages, including those for any process that the reader has replaced.
+    #[boxed]
+    async fn read_unread(&self, store: &Store, reader: &str, limit: usize) -> Result<Inbox> {
+        let own_page = Board::inbox(store, reader, None, limit);
+        let (mut page, has_namesakes) = try_join(own_page, store.has_namesakes(reader)).await?;
+        if !has_namesakes {
+            return Ok(page);
+        }
+
+        let mut inboxes = Vec::new();
+        loop {
+            // Ask after reading, so that the page has nothing that was sent to an agent after it returned.
+            let request = InheritInboxes {
+                reader: reader.to_owned(),
+                inboxes: inboxes.clone(),
+                up_to: page.up_to,
+            };
+            let inherited = self.unfenced().run(&Actor::System, request).await?;
+            if inherited.inboxes == inboxes {
+                return Ok(page);
+            }
+
+            inboxes = inherited.inboxes;
+            page = store.merge_inboxes(reader, &inboxes, limit).await?;
         }
     }
 

@@ -42,6 +42,7 @@ mod sessions;
 mod sharing;
 mod signatures;
 mod ssh_keys;
+mod successors;
 mod support;
 mod tampering;
 mod task_lifecycle;

@@ -11,6 +11,7 @@ use crate::history::{PruneHistory, Pruned};
 use crate::limits;
 use crate::machine::agent::has_mail;
 use crate::machine::step::{Step, StepResult};
+use crate::machine::succession;
 use crate::op::Actor;
 use crate::principal::Principal;
 use crate::record::{AgentRecord, ApprovalRecord, InboxRecord, KeyRecord, MessageRecord, SessionRecord, ThreadRecord};
@@ -142,8 +143,7 @@ fn delete_idempotency_key(step: &mut Step<'_>, idempotency_key: Option<&str>, ke
     Ok(())
 }
 
-/// Deletes a session, along with its agent if this was the agent's last session. A conversation can be resumed, so its
-/// agent stays for as long as it has messages.
+/// Deletes a session, along with its agent if this was the agent's last session.
 fn delete_session(step: &mut Step<'_>, key: &str, deleted_agents: &mut u64) -> StepResult<bool> {
     let Some(session) = step.get::<SessionRecord>(key)? else {
         return Ok(true);
@@ -154,11 +154,21 @@ fn delete_session(step: &mut Step<'_>, key: &str, deleted_agents: &mut u64) -> S
     let agent = step.get::<AgentRecord>(&session.agent)?;
     if let Some(agent) = agent.filter(|agent| agent.session.as_str() == key)
         && step.scan(&Range::under(&["live", &session.agent]), 1)?.is_empty()
-        && (agent.key.is_empty() || !has_mail(step, &agent.name)?)
+        && !is_kept_for_mail(step, &agent)?
     {
         step.delete::<AgentRecord>(&session.agent)?;
         *deleted_agents += 1;
         delete_recipient(step, &Principal::Agent(&session.name).to_string(), deleted_agents)?;
     }
     Ok(true)
+}
+
+/// Returns whether an agent has messages that may still be read, by a resumed conversation or a process's successor.
+fn is_kept_for_mail(step: &mut Step<'_>, agent: &AgentRecord) -> StepResult<bool> {
+    if !has_mail(step, &agent.name)? {
+        return Ok(false);
+    }
+
+    let address = Principal::Agent(&agent.name).to_string();
+    Ok(!agent.key.is_empty() || !succession::list_candidates(step, &address)?.is_empty())
 }

@@ -1,6 +1,8 @@
 //! Random operations on the board.
 
-use agentcoord_core::board::{OpenThread, PostMessage, ReadInbox, ThreadPriority, ThreadStatus, UpdateThread};
+use agentcoord_core::board::{
+    InheritInboxes, OpenThread, PostMessage, ReadInbox, ThreadPriority, ThreadStatus, UpdateThread,
+};
 
 use super::{Generator, Request, TAGS};
 
@@ -15,13 +17,15 @@ const ADDRESSES: [&str; 8] = [
     "agent:Engineer",
 ];
 
+const READERS: [&str; 5] = ["agent:ada", "agent:ada-2", "agent:ada-3", "agent:bob", "agent:bob-2"];
+
 impl Generator {
     pub(super) fn board_request(&mut self) -> Request {
         let actor = self.pick_actor();
         let known = self.known.threads.pick(&mut self.random);
         let thread = self.typed_id(known);
 
-        match self.random.below(10) {
+        match self.random.below(13) {
             0..3 => {
                 let text = self.maybe(2, "hello\nthere".to_owned());
                 let mut body = OpenThread::new("a question", text);
@@ -59,6 +63,14 @@ impl Generator {
                     status: self.maybe(2, status),
                     priority: self.maybe(4, priority),
                     tags: self.maybe(4, tags),
+                };
+                self.encode(actor, body)
+            }
+            9..11 => {
+                let body = InheritInboxes {
+                    reader: self.pick_string(&READERS),
+                    inboxes: self.pick_strings(&READERS, 4),
+                    up_to: self.random.number() % 3_000,
                 };
                 self.encode(actor, body)
             }

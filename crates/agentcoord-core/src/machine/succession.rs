@@ -1,0 +1,167 @@
+//! Who reads the inbox of a process that's gone.
+//!
+//! Messages never move, and each inbox keeps its own read mark. A successor reads the inbox where it is and advances
+//! that mark, so whoever has the name next continues from there.
+
+use crate::agent::SessionKind;
+use crate::board::{InheritInboxes, Inherited};
+use crate::limits;
+use crate::machine::step::{Step, StepResult};
+use crate::principal::Principal;
+use crate::record::{AgentRecord, InboxRecord, KeyRecord};
+use crate::table::Range;
+
+/// Records who has taken over an inbox.
+struct Succession {
+    successor: String,
+    /// The last message that the successor was given. It can't mark later ones as read.
+    delivered: u64,
+}
+
+pub(super) fn inherit(step: &mut Step<'_>, request: InheritInboxes) -> StepResult<Inherited> {
+    let namesakes = list_namesakes(step, &request.reader)?;
+    let running = filter_running(step, &namesakes)?;
+    let mut inboxes = Vec::new();
+
+    for address in namesakes {
+        let current = load_succession(step, &address)?.filter(|current| running.contains(&current.successor));
+        let recorded = match current {
+            Some(current) if current.successor != request.reader => continue,
+            current => current.map(|current| current.delivered),
+        };
+
+        let key = succession_key(&address);
+        if !running.contains(&request.reader) || !is_vacant(step, &address)? {
+            if step.get::<KeyRecord>(&key)?.is_some() {
+                step.delete::<KeyRecord>(&key)?;
+            }
+            continue;
+        }
+
+        let delivered = if request.inboxes.contains(&address) {
+            request.up_to
+        } else {
+            0
+        };
+        if recorded.is_none_or(|recorded| recorded < delivered) {
+            step.put_key_record(
+                Some(key),
+                request.reader.clone(),
+                delivered.to_string(),
+                limits::KEY_TTL,
+            )?;
+        }
+        inboxes.push(address);
+    }
+    Ok(Inherited { inboxes })
+}
+
+/// Advances the read marks of the inboxes that `reader` has taken over.
+pub(super) fn mark_inherited(step: &mut Step<'_>, reader: &str, up_to: u64) -> StepResult<()> {
+    for address in list_namesakes(step, reader)? {
+        if let Some(succession) = load_succession(step, &address)?
+            && succession.successor == reader
+            && let Some(inbox) = step.get::<InboxRecord>(&address)?
+        {
+            let read = up_to.min(succession.delivered);
+            if read > inbox.read {
+                step.put(&address, &InboxRecord { read })?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether `reader` has taken over an address whose agent is still gone.
+pub(super) fn is_successor(step: &mut Step<'_>, reader: &str, address: &str) -> StepResult<bool> {
+    let is_recorded = load_succession(step, address)?.is_some_and(|succession| succession.successor == reader);
+    Ok(is_recorded && is_vacant(step, address)?)
+}
+
+/// Lists the live processes that share an address's configured name, and so could take over its inbox.
+pub(super) fn list_candidates(step: &mut Step<'_>, address: &str) -> StepResult<Vec<String>> {
+    let namesakes = list_namesakes(step, address)?;
+    filter_running(step, &namesakes)
+}
+
+/// Wakes the processes that could take over an inbox. Returns whether there are any.
+pub(super) fn wake_candidates(step: &mut Step<'_>, address: &str) -> StepResult<bool> {
+    let candidates = list_candidates(step, address)?;
+    for candidate in &candidates {
+        step.wake(format!("inbox/{candidate}"));
+    }
+    Ok(!candidates.is_empty())
+}
+
+/// Returns whether an address has an inbox, but no session to read it.
+pub(super) fn is_vacant(step: &mut Step<'_>, address: &str) -> StepResult<bool> {
+    Ok(step.scan(&Range::under(&["here", address]), 1)?.is_empty() && step.get::<InboxRecord>(address)?.is_some())
+}
+
+/// Lists the addresses that share this one's configured name, including itself.
+fn list_namesakes(step: &mut Step<'_>, address: &str) -> StepResult<Vec<String>> {
+    let Some(base) = find_configured_name(step, address)? else {
+        return Ok(Vec::new());
+    };
+
+    // Senders keep using the configured name, even after the agent that had it has been pruned.
+    let mut addresses = Vec::new();
+    let base_address = Principal::Agent(&base).to_string();
+    if find_configured_name(step, &base_address)?.as_ref() == Some(&base) {
+        addresses.push(base_address);
+    }
+
+    for entry in step.scan(&Range::under(&["configured", &base, ""]), limits::WORK_PER_STEP)? {
+        if let Some(agent) = step.get::<AgentRecord>(entry.key())?
+            && agent.name != base
+        {
+            addresses.push(Principal::Agent(&agent.name).to_string());
+        }
+    }
+    Ok(addresses)
+}
+
+fn find_configured_name(step: &mut Step<'_>, address: &str) -> StepResult<Option<String>> {
+    Ok(match find_agent(step, address)? {
+        // A conversation has no namesakes. Its messages are for it alone, and wait until it's resumed.
+        Some(agent) if !agent.key.is_empty() => None,
+        Some(agent) => Some(agent.base),
+        None => Principal::parse_agent(address).map(str::to_owned),
+    })
+}
+
+/// Keeps the addresses of live processes.
+fn filter_running(step: &mut Step<'_>, addresses: &[String]) -> StepResult<Vec<String>> {
+    let mut running = Vec::new();
+    for address in addresses {
+        if let Some(agent) = find_agent(step, address)?
+            && let Some(session) = step.live_session(&agent.session)?
+            && session.kind == SessionKind::Process
+        {
+            running.push(address.clone());
+        }
+    }
+    Ok(running)
+}
+
+pub(super) fn find_agent(step: &mut Step<'_>, address: &str) -> StepResult<Option<AgentRecord>> {
+    let Some(name) = Principal::parse_agent(address) else {
+        return Ok(None);
+    };
+    match step.scan(&Range::under(&["name", name]), 1)?.pop() {
+        Some(entry) => step.get(entry.key()),
+        None => Ok(None),
+    }
+}
+
+fn load_succession(step: &mut Step<'_>, address: &str) -> StepResult<Option<Succession>> {
+    let record = step.get::<KeyRecord>(&succession_key(address))?;
+    Ok(record.map(|record| Succession {
+        successor: record.key,
+        delivered: record.digest.parse().unwrap_or(0),
+    }))
+}
+
+fn succession_key(address: &str) -> String {
+    format!("successor/{address}")
+}
