@@ -70,7 +70,7 @@ pub const KEY_TTL: u64 = 24 * 3_600_000; // ms
 pub const REPLAY_TTL: u64 = 3_600_000; // ms
 /// Number of recent responses cached per client.
 pub const REPLAY_WINDOW: u64 = 256;
-/// Minimum number of events kept.
+/// Minimum number of events kept, unless you run `store prune --events`.
 pub const EVENT_WINDOW: u64 = 100_000;
 
 // History

@@ -62,6 +62,8 @@ pub const REMOVE: &str = include_str!("../lua/namespace/remove.lua");
 pub const PROBE: &str = include_str!("../lua/namespace/probe.lua");
 /// The script that assigns a run ID to a server that hides its own.
 pub const MARK: &str = include_str!("../lua/namespace/mark.lua");
+/// The script that deletes the oldest events.
+pub const TRIM: &str = include_str!("../lua/namespace/trim.lua");
 
 /// The script of one verb.
 #[derive(Clone, Copy, Debug)]
@@ -321,7 +323,7 @@ mod tests {
             }
         }
 
-        let namespace_scripts = [FOUND, RAISE, CLOSE, OPEN, RETIRE, REMOVE, PROBE, MARK];
+        let namespace_scripts = [FOUND, RAISE, CLOSE, OPEN, RETIRE, REMOVE, PROBE, MARK, TRIM];
         for text in SHARED_FILES.into_iter().take(FRAME_FILE_COUNT).chain(namespace_scripts) {
             for forbidden in ["KEYS[", "'KEYS'", "'SCAN'", "cjson", "tostring"] {
                 assert!(!text.contains(forbidden), "{forbidden}");

@@ -16,7 +16,7 @@ use crate::open;
 use crate::sqlite::connection::Durability;
 use crate::sqlite::database::Database;
 use crate::sqlite::reads::Reader;
-use crate::sqlite::{copies, snapshot};
+use crate::sqlite::{copies, rows, snapshot};
 use crate::state_dir::StateDir;
 
 /// An open namespace. Clones share one read connection.
@@ -140,6 +140,21 @@ impl Namespace {
     /// Reads up to `limit` events after `after` from the database, whichever backend is active.
     pub fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
         self.database().reader()?.events(after, limit)
+    }
+
+    /// Deletes the database's events up to and including `last`, and returns how many there were. It works in batches,
+    /// so that other processes can write in between.
+    pub fn trim_events(&self, last: Csn, durability: Durability) -> Result<u64> {
+        let database = self.database();
+        let mut conn = database.connect(durability)?;
+
+        let mut total = 0;
+        loop {
+            match database.write(&mut conn, "trim the events", |txn| rows::trim_event_batch(txn, last))? {
+                0 => return Ok(total),
+                deleted => total += deleted as u64,
+            }
+        }
     }
 
     /// Returns the number of stored records.

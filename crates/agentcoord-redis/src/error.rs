@@ -254,7 +254,8 @@ impl Fault {
             Self::Unconnected(reason, source) | Self::Lost(reason, source) => Error::Unavailable { reason, source },
             Self::Refused { .. } if self.is_out_of_memory() => Error::Unavailable {
                 reason: format!(
-                    "{OutOfMemory} (OOM), and accepts nothing new until you raise its maxmemory or delete data"
+                    "{OutOfMemory} (OOM), and accepts nothing new until you raise its maxmemory or delete finished \
+                     work and the event log with `agentcoord store prune --older-than 0s --events`"
                 ),
                 source: Some(OutOfMemory.into()),
             },

@@ -94,6 +94,7 @@ mod session;
 mod spelling;
 mod task;
 mod temporary;
+mod trim;
 mod updates;
 mod worker;
 mod workspace;

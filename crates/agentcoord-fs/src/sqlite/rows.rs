@@ -1,5 +1,6 @@
 //! Implements the row port over a SQLite transaction.
 
+use agentcoord_core::ids::Csn;
 use agentcoord_core::machine::rows::Rows;
 use agentcoord_core::op::{Blob, decode, encode_compact};
 use agentcoord_core::record::{Event, State};
@@ -91,6 +92,12 @@ pub(crate) fn read_entries(conn: &Connection, range: &Range, limit: usize) -> Re
         entries.collect::<rusqlite::Result<Vec<_>>>()
     });
     Ok(found.map_err(Fault::sqlite("read the index"))?)
+}
+
+/// Deletes a batch of the oldest events, up to and including `last`. Returns how many it deleted.
+pub(crate) fn trim_event_batch(conn: &Connection, last: Csn) -> Result<usize> {
+    let deleted = conn.execute(statements::EVENT_TRIM_BATCH, params![to_i64(last.0)]);
+    Ok(deleted.map_err(Fault::sqlite("trim the events"))?)
 }
 
 impl Rows for SqliteRows<'_> {

@@ -88,6 +88,8 @@ pub(crate) const BLOB_PAGE: &str = "SELECT name, bytes FROM blob WHERE name > ?1
 
 pub(crate) const EVENT_PUT: &str = "INSERT INTO event (csn, wakes, event) VALUES (?1, ?2, ?3)";
 pub(crate) const EVENT_TRIM: &str = "DELETE FROM event WHERE csn <= ?1";
+pub(crate) const EVENT_TRIM_BATCH: &str =
+    "DELETE FROM event WHERE csn IN (SELECT csn FROM event WHERE csn <= ?1 ORDER BY csn LIMIT 1000)";
 pub(crate) const EVENTS_AFTER: &str = "SELECT event FROM event WHERE csn > ?1 ORDER BY csn LIMIT ?2";
 pub(crate) const EVENT_BOUNDS: &str = "SELECT (SELECT min(csn) FROM event), (SELECT max(csn) FROM event)";
 pub(crate) const WAKES_AFTER: &str = "SELECT wakes FROM event WHERE csn > ?1 AND wakes IS NOT NULL ORDER BY csn";

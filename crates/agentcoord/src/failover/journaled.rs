@@ -171,7 +171,7 @@ impl JournaledEngine {
     }
 
     fn journal_events(&self, after: Csn, events: Vec<Logged>) -> Result<()> {
-        ensure_no_gap(after, &events)?;
+        self.ensure_no_gap(&events)?;
 
         let changes = WithLog {
             answer: (),
@@ -195,7 +195,7 @@ impl JournaledEngine {
     /// Journals the reply to a read, along with the changes that it may reflect.
     async fn journal_read<T>(&self, reply: WithLog<T>) -> Result<T> {
         let is_last_page = reply.events.len() < PAGE_SIZE;
-        ensure_no_gap(reply.after, &reply.events)?;
+        self.ensure_no_gap(&reply.events)?;
         let answer = self.journal_reply(None, reply).await?;
 
         // If the page was full, the read may also reflect changes beyond it.
@@ -205,22 +205,26 @@ impl JournaledEngine {
         }
         Ok(answer)
     }
-}
 
-/// Fails if the log has dropped changes that this host hasn't seen yet.
-fn ensure_no_gap(after: Csn, events: &[Logged]) -> Result<()> {
-    let Some(first) = events.first().filter(|first| first.csn.0 > after.0 + 1) else {
-        return Ok(());
-    };
+    /// Fails if the log has dropped changes that this host hasn't seen yet.
+    fn ensure_no_gap(&self, events: &[Logged]) -> Result<()> {
+        let Some(first) = events.first() else { return Ok(()) };
 
-    let gap = Gap {
-        from: Csn(after.0 + 1),
-        to: Csn(first.csn.0 - 1),
-    };
-    Err(Error::Unavailable {
-        reason: format!("Redis dropped changes after {after} before this host could read them"),
-        source: Some(gap.into()),
-    })
+        // Look again, because another process may have journaled and trimmed some events while these were on their way.
+        let after = self.last_journaled();
+        if first.csn.0 <= after.0 + 1 {
+            return Ok(());
+        }
+
+        let gap = Gap {
+            from: Csn(after.0 + 1),
+            to: Csn(first.csn.0 - 1),
+        };
+        Err(Error::Unavailable {
+            reason: format!("Redis dropped changes after {after} before this host could read them"),
+            source: Some(gap.into()),
+        })
+    }
 }
 
 #[async_trait]

@@ -129,13 +129,14 @@ fn report_full_redis(condition: &Condition) -> Check {
     let (effect, next_step) = if condition.degraded || condition.protected {
         (
             "agents fall back to SQLite",
-            "raise `maxmemory` on the Redis server, or stay on SQLite with `agentcoord store use sqlite`",
+            "raise `maxmemory` on the Redis server; or free memory with `agentcoord store prune --older-than 0s \
+             --events`; or stay on SQLite with `agentcoord store use sqlite`",
         )
     } else {
         (
             "it refuses new tasks, messages, approvals and audit entries",
             "raise `maxmemory` on the Redis server; or finish or cancel tasks, and delete them with `agentcoord store \
-             prune --older-than 0s`; or move the workspace with `agentcoord store use sqlite`",
+             prune --older-than 0s --events`; or move the workspace with `agentcoord store use sqlite`",
         )
     };
     Check::problem("store", format!("Redis is full, so {effect}")).with_next_step(next_step.to_owned())

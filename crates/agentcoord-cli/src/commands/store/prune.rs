@@ -1,4 +1,4 @@
-//! `store prune`: deletes old finished records.
+//! `store prune`: deletes old finished records and, on request, old events.
 
 use std::time::Duration;
 
@@ -22,7 +22,8 @@ use crate::output::text::count;
      hook data from past conversations, and database copies left behind by an upgrade or a Redis \
      failure. When an agent's last session is deleted, so is the agent. A task is kept until the tasks that depend on \
      it are completed or deleted, and the audit log is always kept. While agents, hooks, `mcp` or a dashboard are \
-     running, old records are pruned automatically, according to the `retention` and `retained` settings."
+     running, old records are pruned automatically, according to the `retention` and `retained` settings.\n\n\
+     To free a Redis server that's full, run `agentcoord store prune --older-than 0s --events`."
 )]
 pub(crate) struct Args {
     /// Delete records that finished more than this long ago [default: the `retention` setting, or 7d]
@@ -32,6 +33,9 @@ pub(crate) struct Args {
     /// 100000]
     #[arg(long, value_name = "N")]
     keep: Option<u64>,
+    /// Apply the same limits to the event log, which `log`, `report` and `watch` read
+    #[arg(long)]
+    events: bool,
 }
 
 /// Prunes in bounded steps, until nothing is left to delete.
@@ -62,6 +66,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         }
     }
 
+    // This comes second, because deleting records adds events.
+    let events = if args.events {
+        connection.trim_events(body).await?
+    } else {
+        0
+    };
+
     let earlier_copy = connection.forget_earlier().await?;
     let conversations = prune_conversations(context, Duration::from_millis(older_than)).await?;
 
@@ -84,6 +95,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         "deleted: {}",
         deleted.map(|(number, noun)| count(number, noun)).join(", ")
     )];
+    if args.events {
+        lines.push(format!("deleted {} from the event log", count(events, "event")));
+    }
     if earlier_copy {
         lines.push("deleted the old copy of the database".to_owned());
     }
@@ -101,6 +115,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         ("approvals", approvals.into()),
         ("sessions", sessions.into()),
         ("agents", agents.into()),
+        ("events", events.into()),
         // Whether a copy left behind by an upgrade or a loss of Redis was deleted.
         ("earlier_copy", earlier_copy.into()),
     ];

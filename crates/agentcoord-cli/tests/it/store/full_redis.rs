@@ -1,9 +1,13 @@
 //! A Redis server that's out of memory refuses new content, but everything that leads out of that state works.
 
+use agentcoord::{BackendChoice, CoordinationClient, NewTask, SessionBuilder};
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::Value;
 
 use crate::terminal::{Repository, Terminal};
+
+const FULL_PRUNE: [&str; 5] = ["store", "prune", "--older-than", "0s", "--events"];
 
 fn add_tasks(terminal: &Terminal) -> [String; 3] {
     let ann = terminal.agent("ann");
@@ -54,8 +58,9 @@ fn queue_can_be_drained_and_deleted() {
 
     let refused = refused.finish();
     assert_eq!(refused.exit, 7);
-    let explains = ["Redis is full", "maxmemory", "agentcoord doctor"].map(|text| refused.stderr.contains(text));
-    assert_eq!(explains, [true; 3], "{}", refused.stderr);
+    let explains = ["Redis is full", "maxmemory", "agentcoord doctor", &FULL_PRUNE.join(" ")]
+        .map(|text| refused.stderr.contains(text));
+    assert_eq!(explains, [true; 4], "{}", refused.stderr);
 
     assert_eq!(person.data(&["store", "prune", "--older-than", "0s"])["tasks"], 3);
     assert_eq!(count_tasks(&person), 0);
@@ -95,4 +100,69 @@ fn private_server_is_replaced_by_sqlite_and_still_reported() {
     assert_eq!(person.data(&["store"])["engine"], "files");
     assert_eq!(count_tasks(&person), 4);
     assert_doctor_reports_full_redis(&person);
+}
+
+fn used_memory(server: &RedisServer) -> u64 {
+    let script = "return tonumber(redis.call('INFO', 'memory'):match('used_memory:(%d+)'))";
+    server.command(&["EVAL", script, "0"])[1..].parse().unwrap()
+}
+
+/// Completes enough tasks to use several megabytes, and then sets the limit to `headroom` above what Redis used before.
+async fn fill_with_finished_tasks(server: &RedisServer, session: SessionBuilder, headroom: u64) {
+    // These statistics take 25 kB for each kind of command.
+    server.command(&["CONFIG", "SET", "latency-tracking", "no"]);
+    let session = session.redis_url(server.url()).namespace("shared");
+    let client = session.detection(TEST_TIMEOUT).await.unwrap();
+    let limit = used_memory(server) + headroom;
+
+    let tasks = (0..1_000).map(|_| NewTask::titled("x".repeat(1_000)));
+    client.create_tasks(tasks.collect()).await.unwrap();
+    let worker = client.worker([]).concurrency(50).limit(1_000);
+    worker.run(|_| async { Ok(()) }).await.unwrap();
+    client.log_decision("design", "queues", "because").await.unwrap();
+    client.close().await.unwrap();
+
+    server.command(&["CONFIG", "SET", "maxmemory", &limit.to_string()]);
+    assert!(used_memory(server) > limit);
+}
+
+#[tokio::test]
+async fn pruning_events_frees_a_shared_server_from_a_new_machine() {
+    let server = RedisServer::start();
+    let service = Repository::new();
+    let session = CoordinationClient::session("worker").dir(service.root());
+    fill_with_finished_tasks(&server, session.backend(BackendChoice::Redis), 1_000_000).await;
+    server.command(&["FUNCTION", "FLUSH"]);
+
+    let laptop = Repository::new();
+    let operator = laptop.on_redis(&server.url());
+    assert_eq!(operator.data(&["store", "prune", "--older-than", "0s"])["tasks"], 1_000);
+    assert_eq!(operator.data(&["store", "prune", "--events"])["events"], 0);
+    assert!(server.command(&["SET", "a", "b"]).contains("OOM"));
+    let audit_log = operator.data(&["audit"]);
+
+    assert_ne!(operator.data(&FULL_PRUNE)["events"], 0);
+    operator.data(&["tasks", "add", "new"]);
+    assert_eq!(operator.data(&["audit"]), audit_log);
+    operator.data(&["audit", "verify"]);
+    operator.data(&["log"]);
+    assert!(!operator.data(&["report"])["complete_since"].is_null());
+}
+
+#[tokio::test]
+async fn pruning_events_makes_room_to_return_to_a_private_server() {
+    let server = RedisServer::start();
+    let repository = Repository::new();
+    let session = CoordinationClient::session("worker").dir(repository.root());
+    fill_with_finished_tasks(&server, session.backend(BackendChoice::Fallback), 3_000_000).await;
+
+    let person = repository
+        .on_redis(&server.url())
+        .variable("AGENTCOORD_BACKEND", "auto");
+    person.data(&["tasks", "add", "new"]);
+    assert_eq!(person.data(&["store"])["engine"], "files");
+
+    person.data(&FULL_PRUNE);
+    person.data(&["store", "use", "redis"]);
+    assert_eq!(count_tasks(&person), 1);
 }

@@ -8,6 +8,7 @@ mod outages;
 mod partial;
 mod shared;
 mod task_waits;
+mod trims;
 
 use std::time::{Duration, Instant};
 
