@@ -17,6 +17,7 @@ mod flow;
 mod git;
 mod library;
 mod locks;
+mod memory;
 mod options;
 mod page;
 mod peers;

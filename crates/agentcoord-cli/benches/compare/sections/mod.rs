@@ -2,6 +2,7 @@
 //! update it when a method changes.
 
 mod costs;
+mod memory;
 mod outages;
 mod plans;
 mod queue;
@@ -19,5 +20,6 @@ pub(crate) async fn measure(bench: &mut Bench) {
     costs::measure(bench).await;
     queue::measure(bench).await;
     scale::measure(bench).await;
+    memory::measure(bench).await;
     outages::measure(bench).await;
 }
