@@ -35,6 +35,10 @@ impl Connection {
 #[boxed]
 async fn trim(connection: &Connection, limits: PruneHistory) -> Result<u64> {
     let store = connection.store().await?;
+    if connection.opened().await?.is_absent() {
+        return Ok(0);
+    }
+
     let host = connection.host();
     // Filling an incomplete replica is the leader's job, but there may not be one.
     if let Some(_leadership) = LeaderLock::try_take(host.namespace()) {

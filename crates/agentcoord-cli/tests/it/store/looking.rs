@@ -29,7 +29,7 @@ const READS: [&str; 21] = [
     "report",
     "status",
     "store",
-    "store prune",
+    "store prune --events",
     "tasks",
     "tasks show 12345678",
 ];
