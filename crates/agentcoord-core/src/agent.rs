@@ -101,6 +101,7 @@ impl Verb for Register {
 /// - `generated_name_is_reused_only_without_its_mail`
 /// - `reply_skips_a_later_holder_of_a_generated_name`
 /// - `numbered_name_finds_the_same_agent`
+/// - `returning_process_keeps_its_name`
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RegisterAgent {
@@ -111,6 +112,9 @@ pub struct RegisterAgent {
     /// never takes over an agent or inbox that belongs to a different [key](Register::key).
     #[serde(default)]
     pub is_generated: bool,
+    /// The name that the caller went by in a session that has expired. It gets that name back if it's still free.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_name: Option<String>,
 }
 
 impl RegisterAgent {
@@ -120,6 +124,7 @@ impl RegisterAgent {
         Self {
             register,
             is_generated: true,
+            former_name: None,
         }
     }
 }
@@ -129,6 +134,7 @@ impl From<Register> for RegisterAgent {
         Self {
             register,
             is_generated: false,
+            former_name: None,
         }
     }
 }
@@ -138,6 +144,13 @@ impl Verb for RegisterAgent {
     type Reply = Registered;
 
     fn validate(&self) -> Result<()> {
+        if let Some(former) = &self.former_name
+            && *former != self.register.name
+        {
+            let prefix = format!("{}-", self.register.name);
+            let invalid = || Error::invalid("former_name", former, "the configured name, with or without a suffix");
+            check::name("former_name", former.strip_prefix(&prefix).ok_or_else(invalid)?)?;
+        }
         self.register.validate()
     }
 }

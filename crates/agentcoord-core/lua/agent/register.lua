@@ -1,6 +1,6 @@
 -- agent/register: adds an agent, starts a new session for a known agent, or resumes a live session.
 -- request {agent, session, name, key, role, working_on, capabilities, host, process, kind, ttl, parent, resume,
---     metadata, is_generated}
+--     metadata, is_generated, former_name}
 -- returns {agent, session, name, resumed}
 
 -- Processes and plain shells have an empty key, which identifies nobody.
@@ -13,6 +13,17 @@ end
 -- That's the caller's own agent if its session has ended or the caller resumes it. Failing that, a chosen name takes
 -- over from whichever agent last had it.
 local function find_existing_agent(request)
+    if request.former_name then
+        local entry = scan_under(1, 'name', request.former_name)[1]
+        if not entry then
+            return
+        end
+        local record = get('agent', entry[#entry])
+        if record and not live_session(record.session) then
+            return entry[#entry], record, false
+        end
+    end
+
     local candidates = scan_under(WORK_PER_STEP, 'configured', request.name, request.key)
     local configured_count = #candidates
     candidates[configured_count + 1] = scan_under(1, 'name', request.name)[1]
@@ -64,9 +75,13 @@ end
 
 local function create_agent(request)
     local key = allocate_key('agent', request.agent)
+    local name = request.former_name
+    if not name or scan_under(1, 'name', name)[1] then
+        name = allocate_name(request.name, key, request.is_generated)
+    end
+
     local record = {
-        id = request.agent, base = request.name, key = request.key,
-        name = allocate_name(request.name, key, request.is_generated), role = request.role,
+        id = request.agent, base = request.name, key = request.key, name = name, role = request.role,
         capabilities = request.capabilities, session = request.session, created_at = wall, metadata = request.metadata,
     }
     put('agent', key, record)

@@ -22,6 +22,7 @@ pub(super) fn register(step: &mut Step<'_>, request: RegisterAgent) -> StepResul
     let RegisterAgent {
         register: request,
         is_generated,
+        former_name,
     } = request;
 
     if step.get::<SessionRecord>(request.session.as_str())?.is_some() {
@@ -39,14 +40,14 @@ pub(super) fn register(step: &mut Step<'_>, request: RegisterAgent) -> StepResul
     // A command that runs under its agent's name acts for that agent, instead of becoming a second one with that name.
     let (key, agent) = match parent_agent.filter(|(_, agent)| agent.name == request.name) {
         Some(parent_agent) => parent_agent,
-        None => match find_existing_agent(step, &request, is_generated)? {
+        None => match find_existing_agent(step, &request, is_generated, former_name)? {
             ExistingAgent::Live(key, agent) => return resume_session(step, key, agent, request),
             ExistingAgent::Ended(key, mut agent) => {
                 reuse_agent(&mut agent, &request);
                 step.put(&key, &agent)?;
                 (key, agent)
             }
-            ExistingAgent::New => create_agent(step, &request, is_generated)?,
+            ExistingAgent::New(name) => create_agent(step, &request, is_generated, name)?,
         },
     };
 
@@ -143,14 +144,31 @@ fn sorted_capabilities(capabilities: &[String]) -> Option<Vec<String>> {
 enum ExistingAgent {
     Live(String, AgentRecord),
     Ended(String, AgentRecord),
-    New,
+    /// There is none. The new agent gets this name, or else the first free one.
+    New(Option<String>),
 }
 
 /// Finds the agent that a registration continues.
 ///
 /// That's the caller's own agent if its session has ended or the caller resumes it. Failing that, a chosen name takes
 /// over from whichever agent last had it.
-fn find_existing_agent(step: &mut Step<'_>, request: &Register, is_generated: bool) -> StepResult<ExistingAgent> {
+fn find_existing_agent(
+    step: &mut Step<'_>,
+    request: &Register,
+    is_generated: bool,
+    former_name: Option<String>,
+) -> StepResult<ExistingAgent> {
+    if let Some(name) = former_name {
+        let Some(entry) = step.scan(&Range::under(&["name", &name]), 1)?.pop() else {
+            return Ok(ExistingAgent::New(Some(name)));
+        };
+        if let Some(agent) = step.get::<AgentRecord>(entry.key())?
+            && step.live_session(&agent.session)?.is_none()
+        {
+            return Ok(ExistingAgent::Ended(entry.key().to_owned(), agent));
+        }
+    }
+
     let mut candidates = step.scan(
         &Range::under(&["configured", &request.name, &request.key]),
         limits::WORK_PER_STEP,
@@ -174,7 +192,7 @@ fn find_existing_agent(step: &mut Step<'_>, request: &Register, is_generated: bo
         }
     }
 
-    Ok(ExistingAgent::New)
+    Ok(ExistingAgent::New(None))
 }
 
 /// Processes and plain shells have an empty key, which identifies nobody.
@@ -199,9 +217,17 @@ fn resolve_parent(step: &mut Step<'_>, parent: &Owner) -> StepResult<(String, Ag
     Ok((session.agent, agent, owner))
 }
 
-fn create_agent(step: &mut Step<'_>, request: &Register, is_generated: bool) -> StepResult<(String, AgentRecord)> {
+fn create_agent(
+    step: &mut Step<'_>,
+    request: &Register,
+    is_generated: bool,
+    name: Option<String>,
+) -> StepResult<(String, AgentRecord)> {
     let key = step.allocate_key::<AgentRecord>(&request.agent, |record| &record.id)?;
-    let name = allocate_name(step, &request.name, &key, is_generated)?;
+    let name = match name {
+        Some(name) => name,
+        None => allocate_name(step, &request.name, &key, is_generated)?,
+    };
     let agent = AgentRecord {
         id: request.agent.clone(),
         base: request.name.clone(),

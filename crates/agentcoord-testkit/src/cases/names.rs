@@ -118,3 +118,21 @@ pub async fn numbered_name_finds_the_same_agent(scene: Scene) {
     assert_eq!(restarted.agent(), second.agent());
     assert_eq!(wren(&scene, "two").await.session(), restarted.session());
 }
+
+/// Checks that a process gets its former name back, whether or not the backend remembers it, unless it's in use.
+pub async fn returning_process_keeps_its_name(scene: Scene) {
+    let returning = |name: &str| {
+        let mut request = RegisterAgent::from(registration("worker"));
+        request.former_name = Some(name.to_owned());
+        request
+    };
+
+    for name in ["worker-3", "worker", "worker-3", "worker"] {
+        let agent = scene.agent_as(returning(name)).await;
+        assert_eq!(agent.name(), name);
+        agent.deregister().await;
+    }
+
+    scene.agent_as(returning("worker")).await;
+    assert_eq!(scene.agent_as(returning("worker")).await.name(), "worker-3");
+}

@@ -82,6 +82,10 @@ impl Generator {
         if shell && self.random.one_in(2) {
             return self.encode(actor, RegisterAgent::generated(body));
         }
+
+        let mut body = RegisterAgent::from(body);
+        let former_name = format!("{}{}", body.register.name, self.pick_string(&["", "-2", "-3"]));
+        body.former_name = self.maybe(4, former_name);
         self.encode(actor, body)
     }
 }
