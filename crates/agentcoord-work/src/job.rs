@@ -7,7 +7,9 @@ use std::time::Duration;
 use agentcoord::core::ids::Id;
 use agentcoord::core::task::TaskDetail;
 use agentcoord::{ClaimLost, Failure, HandlerResult, Task};
-use agentcoord_caller::variables::{FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER, TASK_ID, TASK_TOKEN};
+use agentcoord_caller::variables::{
+    AGENT, FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER, SESSION, TASK_ID, TASK_TOKEN,
+};
 use agentcoord_land::{Queue, State, Withdrawal, describe_outcome};
 use agentcoord_system::signals::{self, Signal};
 use agentcoord_system::supervisor::{Supervised, Supervisor};
@@ -39,7 +41,7 @@ pub struct Job<F> {
     pub arguments: Vec<String>,
     /// Where it runs.
     pub directory: PathBuf,
-    /// The variables that tie it to the worker's session.
+    /// The variables that tie it to the worker's workspace.
     pub environment: Vec<(&'static str, String)>,
     /// Tells whether a command has queued its task's branch.
     pub merge_queue: Queue,
@@ -146,6 +148,8 @@ impl<F: FrontEnd> Job<F> {
             .env(FENCING_TOKEN, &token)
             .env(FENCE, &token)
             .env(TASK_TOKEN, &token)
+            .env(AGENT, task.client().name())
+            .env(SESSION, task.client().session_id().as_str())
             .env(OWNER, task.owner().to_string());
         // The task may outlive a lock that was taken around the worker.
         command.env_remove(LOCK).env_remove(FENCE_NAMESPACE);

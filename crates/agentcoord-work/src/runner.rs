@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord::core::agent::Heartbeat;
-use agentcoord::{CoordinationClient, Failure, Worker, WorkerSummary};
+use agentcoord::{Failure, ReopeningClient, Worker, WorkerSummary};
 use tokio::sync::watch;
 
 use crate::front_end::FrontEnd;
@@ -49,12 +49,12 @@ impl<F: FrontEnd> Job<F> {
     }
 
     /// Reports progress whenever a command has written something, so that a busy worker isn't flagged as stuck.
-    pub async fn report_progress(&self, client: &CoordinationClient) -> Infallible {
+    pub async fn report_progress(&self, sessions: &ReopeningClient) -> Infallible {
         loop {
             self.progress.notified().await;
             tokio::time::sleep(PROGRESS_INTERVAL).await;
 
-            if let Err(error) = client.run(Heartbeat { progress: true }).await {
+            if let Err(error) = sessions.current().run(Heartbeat { progress: true }).await {
                 tracing::debug!(%error, "could not report progress");
             }
         }

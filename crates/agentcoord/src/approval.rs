@@ -164,6 +164,16 @@ impl Approval {
         self.asked.id()
     }
 
+    /// Returns the same handle for a later session of the same agent.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_client(&self, client: CoordinationClient) -> Self {
+        Self {
+            client,
+            asked: self.asked.clone(),
+        }
+    }
+
     /// Fetches the approval's current state.
     ///
     /// # Errors

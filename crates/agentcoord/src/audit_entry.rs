@@ -11,6 +11,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 const SWITCH: &str = "engine_switch";
+pub(crate) const EVICTION: &str = "eviction";
 const RESTART: &str = "engine_restart";
 
 /// What an entry says about the backend.
@@ -71,6 +72,23 @@ impl Entry {
             format!("task {task}: {title}"),
             reason,
         )
+    }
+
+    /// Creates the entry for a person's eviction of the agent with this name and short ID.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn eviction(by: &str, name: &str, agent: &str, reason: &str) -> Self {
+        Self::new(
+            Principal::Person(by).to_string(),
+            EVICTION,
+            format!("agent {name} ({agent})"),
+            reason,
+        )
+    }
+
+    /// Returns whether this is an [`Entry::eviction`] of an agent.
+    pub(crate) fn is_eviction_of(&self, agent: &str) -> bool {
+        self.decision_type == EVICTION && self.context.ends_with(&format!("({agent})"))
     }
 
     /// Creates the entry for a move to another backend.

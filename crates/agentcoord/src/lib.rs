@@ -134,6 +134,8 @@ pub use events::{EventStream, StreamItem};
 pub use lock::{FileLock, LockBuilder};
 pub use path_like::PathLike;
 pub use semaphore::{Permit, PermitBuilder, Semaphore};
+#[doc(hidden)]
+pub use session::ReopeningClient;
 pub use session::{CoordinationClient, SessionBuilder};
 #[doc(hidden)]
 pub use task::Fate;

@@ -455,17 +455,26 @@ impl FileLock {
             number: self.grant.number,
             paths: Vec::new(),
         };
+        self.remember_release();
         let outcome = self.client.run(request).await;
 
         // If there was no reply, leave it to `Drop` to release the lock in the background.
         self.is_released = !matches!(outcome, Err(Error::Unavailable { .. } | Error::OutcomeUnknown { .. }));
         outcome.map(drop)
     }
+
+    fn remember_release(&self) {
+        self.client
+            .connection()
+            .cancellations()
+            .remember_release(self.grant.number);
+    }
 }
 
 impl Drop for FileLock {
     fn drop(&mut self) {
         if !self.is_released {
+            self.remember_release();
             let release = Cancellation::Release(self.client.actor().clone(), self.grant.number);
             self.client.connection().cancel_later(release);
         }

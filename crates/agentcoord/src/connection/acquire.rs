@@ -1,12 +1,9 @@
 //! Acquires locks and claims tasks. If a caller is dropped before it receives them, they're given back.
 
-use std::time::{Duration, Instant};
-
 use agentcoord_core::error::Refusal;
 use agentcoord_core::lock::{Acquire, AcquireLock, WaitLock};
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{Claim, ClaimRef, ClaimTask, ReleaseTask, TaskChanged, TaskDetail, TurnTasks, Turned};
-use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
 
 use super::cancellations::{InFlight, is_definite};
@@ -26,9 +23,8 @@ impl Connection {
     pub async fn acquire(&self, actor: &Actor, mut body: AcquireLock) -> Result<Acquire> {
         body.paths = self.spell_for_locking(&self.config().root, &body.paths).await?;
 
-        let wait = body.wait;
         let blockers = Blockers::Holders(body.paths.clone());
-        send_and_wait(self, actor, body, wait, &blockers).await
+        send_and_wait(self, actor, body, &blockers).await
     }
 
     /// Waits up to `body.wait` for the locks to become available, without acquiring them. Returns [`Acquire::Free`]
@@ -43,19 +39,8 @@ impl Connection {
     pub async fn wait_free(&self, actor: &Actor, mut body: WaitLock) -> Result<Acquire> {
         body.paths = self.spell_as_locked(&body.paths).await?;
 
-        let deadline = body.wait.map(|wait| Instant::now() + Duration::from_millis(wait));
         let blockers = Blockers::Holders(body.paths.clone());
-
-        loop {
-            let outcome = send_and_wait(self, actor, body.clone(), body.wait, &blockers).await?;
-            let time_left = deadline.map(|at| at.saturating_duration_since(Instant::now()));
-
-            match outcome {
-                // The reply arrived while this process was suspended, so it may be out of date.
-                Acquire::Lapsed { .. } if time_left != Some(Duration::ZERO) => body.wait = time_left.map(millis),
-                outcome => return Ok(outcome),
-            }
-        }
+        send_and_wait(self, actor, body, &blockers).await
     }
 
     /// Claims a task, waiting for up to `body.wait`.
@@ -67,9 +52,8 @@ impl Connection {
     /// Cancel-safe. Dropping the future leaves the queue or puts the task back.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn claim(&self, actor: &Actor, body: ClaimTask) -> Result<Claim> {
-        let wait = body.wait;
         let blockers = Blockers::Workers(body.id.clone());
-        send_and_wait(self, actor, body, wait, &blockers).await
+        send_and_wait(self, actor, body, &blockers).await
     }
 
     /// Claims a task and reads it. The caller finishes the task in a later call, as shell commands do.
@@ -141,6 +125,7 @@ impl Connection {
             key: claim.key.clone(),
             token: claim.token,
         };
+        self.cancellations().remember_release(claim.token);
         self.cancel_later(Cancellation::Unclaim(actor.clone(), body));
     }
 }

@@ -1,6 +1,6 @@
 //! Tracks what this client's dropped futures and guards have left behind, so that it can be withdrawn.
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 
 use agentcoord_core::ids::{RequestNo, Token};
 use agentcoord_core::op::Actor;
@@ -10,6 +10,9 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::requests::RequestNumberGuard;
+
+/// How many released locks and claims a client remembers, which takes up to 1 MiB.
+const MAX_REMEMBERED_RELEASES: usize = 1 << 17;
 
 /// A request to withdraw, identified by its number.
 #[derive(Debug)]
@@ -61,6 +64,8 @@ pub(crate) struct Cancellations {
     ready: Notify,
     /// The number of queued and running cancellations.
     outstanding: watch::Sender<usize>,
+    /// The latest locks and claims that the client has given up, in case Redis loses those writes.
+    released: Mutex<VecDeque<Token>>,
 }
 
 /// A request in flight. If it's dropped before it's resolved, its cancellation is queued to run in the background.
@@ -100,6 +105,7 @@ impl Cancellations {
             queue: Mutex::default(),
             ready: Notify::new(),
             outstanding: watch::Sender::new(0),
+            released: Mutex::default(),
         }
     }
 
@@ -108,6 +114,17 @@ impl Cancellations {
         self.outstanding.send_modify(|n| *n += 1);
         self.queue.lock().push_back(cancellation);
         self.ready.notify_one();
+    }
+
+    /// Records that the program is done with a lock or claim.
+    pub(crate) fn remember_release(&self, token: Token) {
+        let mut released = self.released.lock();
+        released.truncate(MAX_REMEMBERED_RELEASES - 1);
+        released.push_front(token);
+    }
+
+    pub(crate) fn recent_releases(&self) -> HashSet<Token> {
+        self.released.lock().iter().copied().collect()
     }
 
     /// Resolves when a cancellation is added, or when the queued ones should be retried.

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use agentcoord_core::ids::Ticket;
-use agentcoord_core::lock::{Acquire, ConfirmLock};
+use agentcoord_core::lock::{Acquire, AcquireLock, ConfirmLock, WaitLock};
 use agentcoord_core::op::{Actor, Verb};
-use agentcoord_core::task::{Claim, ConfirmTask};
+use agentcoord_core::task::{Claim, ClaimTask, ConfirmTask};
+use agentcoord_core::time::millis;
 use agentcoord_core::{Disposition, Error, Result, boxed};
 
 use super::cancellations::{Cancellation, CancelledRequest, InFlight};
@@ -23,6 +24,30 @@ const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// The spacing between one client's checks, as far as the upper limit allows.
 const CHECK_SPACING: Duration = Duration::from_millis(500);
 
+/// A request that can be queued.
+pub(crate) trait QueuedRequest: Verb<Reply: QueuedReply> + Clone {
+    /// Returns its time limit in milliseconds, which is `None` if it waits indefinitely.
+    fn wait_mut(&mut self) -> &mut Option<u64>;
+}
+
+impl QueuedRequest for AcquireLock {
+    fn wait_mut(&mut self) -> &mut Option<u64> {
+        &mut self.wait
+    }
+}
+
+impl QueuedRequest for WaitLock {
+    fn wait_mut(&mut self) -> &mut Option<u64> {
+        &mut self.wait
+    }
+}
+
+impl QueuedRequest for ClaimTask {
+    fn wait_mut(&mut self) -> &mut Option<u64> {
+        &mut self.wait
+    }
+}
+
 /// The outcome of a request that can be queued. Its type determines whether the queue is for locks or claims.
 pub(crate) trait QueuedReply: Sized {
     type Confirm: Verb<Reply = Self>;
@@ -31,6 +56,8 @@ pub(crate) trait QueuedReply: Sized {
     fn queued(&self) -> Option<(Ticket, Option<u64>)>;
     /// Returns whether a request that isn't waiting was blocked by current holders.
     fn is_blocked(&self) -> bool;
+    /// Returns whether the backend no longer has the request's ticket.
+    fn has_lapsed(&self) -> bool;
     fn cancellation(actor: Actor, cancelled: CancelledRequest) -> Cancellation;
 }
 
@@ -52,6 +79,10 @@ impl QueuedReply for Acquire {
 
     fn is_blocked(&self) -> bool {
         matches!(self, Self::Contended { .. })
+    }
+
+    fn has_lapsed(&self) -> bool {
+        matches!(self, Self::Lapsed { .. })
     }
 
     fn cancellation(actor: Actor, cancelled: CancelledRequest) -> Cancellation {
@@ -77,6 +108,10 @@ impl QueuedReply for Claim {
         matches!(self, Self::Nothing { .. })
     }
 
+    fn has_lapsed(&self) -> bool {
+        matches!(self, Self::Lapsed { .. })
+    }
+
     fn cancellation(actor: Actor, cancelled: CancelledRequest) -> Cancellation {
         Cancellation::Task(actor, cancelled)
     }
@@ -96,19 +131,18 @@ fn check_interval(blockers: &Blockers, waits: usize) -> Duration {
     }
 }
 
-/// Sends a request and waits until it leaves the queue. `wait` is the request's own time limit, in milliseconds.
+/// Sends a request and waits until it's granted, refused or out of time.
 ///
 /// A refusal may be out of date: the leader may not have noticed a dead process yet, and a step only processes a few
 /// of the things that are due. So the caller only gets one from a backend that has caught up.
 #[boxed]
-pub(super) async fn send_and_wait<V: Verb<Reply: QueuedReply> + Clone>(
+pub(super) async fn send_and_wait<V: QueuedRequest>(
     connection: &Connection,
     actor: &Actor,
     body: V,
-    wait: Option<u64>,
     blockers: &Blockers,
 ) -> Result<V::Reply> {
-    let outcome = wait_in_queue(connection, actor, body.clone(), wait, blockers).await;
+    let outcome = wait_until_deadline(connection, actor, body.clone(), blockers).await;
 
     let is_blocked = match &outcome {
         Ok(reply) => reply.is_blocked(),
@@ -120,7 +154,30 @@ pub(super) async fn send_and_wait<V: Verb<Reply: QueuedReply> + Clone>(
 
     // Ask again even if there was nothing left to do, because the leader may just have done it.
     connection.catch_up(blockers).await?;
-    wait_in_queue(connection, actor, body, wait, blockers).await
+    wait_until_deadline(connection, actor, body, blockers).await
+}
+
+/// Waits in the queue, and joins it again if the ticket lapses early. A ticket that Redis has lost looks just like one
+/// that has timed out, so only our own clock can tell them apart.
+async fn wait_until_deadline<V: QueuedRequest>(
+    connection: &Connection,
+    actor: &Actor,
+    mut body: V,
+    blockers: &Blockers,
+) -> Result<V::Reply> {
+    let started = Instant::now();
+    let limit = *body.wait_mut();
+    let mut time_left = limit;
+
+    loop {
+        let reply = wait_in_queue(connection, actor, body.clone(), time_left, blockers).await?;
+
+        time_left = limit.map(|limit| limit.saturating_sub(millis(started.elapsed())));
+        if !reply.has_lapsed() || time_left == Some(0) {
+            return Ok(reply);
+        }
+        *body.wait_mut() = time_left;
+    }
 }
 
 #[boxed]

@@ -4,9 +4,9 @@ use std::fmt;
 use std::future::IntoFuture;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
-use agentcoord_core::agent::{Register, SessionKind};
+use agentcoord_core::agent::{Register, RegisterAgent, SessionKind};
 use agentcoord_core::ids::Id;
 use agentcoord_core::op::Actor;
 use agentcoord_core::owner::Owner;
@@ -276,14 +276,35 @@ impl SessionBuilder {
             metadata: None,
         };
 
+        CoordinationClient::register(
+            connection.clone(),
+            &connection,
+            register.into(),
+            cwd.into(),
+            self.temporary,
+        )
+        .await
+    }
+}
+
+impl CoordinationClient {
+    /// Starts a session on `connection`. The request is sent on `registrar`, a clone that may be more patient.
+    pub(super) async fn register(
+        connection: Connection,
+        registrar: &Connection,
+        request: RegisterAgent,
+        cwd: Box<Path>,
+        temporary: Option<Arc<TempDir>>,
+    ) -> Result<Self> {
         // Take the lock file before registering, so that no session is ever seen without it. If this fails, a crashed
         // session will only be cleaned up when its TTL expires.
-        let session_lock = SessionLock::take(connection.host().namespace(), &register.session).ok();
-        let registered = connection.run(&Actor::System, register).await?;
+        let session_lock = SessionLock::take(connection.host().namespace(), &request.register.session).ok();
+        let epoch = registrar.store().await?.engine().epoch();
+        let registered = registrar.run(&Actor::System, request.clone()).await?;
 
         let actor = Actor::Session(registered.session.clone());
-        let (standing_sender, standing) = watch::channel(Standing::Live);
-        let heartbeat = Heartbeats::start(&connection, &registered.session, standing_sender, session_lock)?;
+        let standing = watch::Sender::new(Standing::Live);
+        let heartbeat = Heartbeats::start(&connection, &registered.session, epoch, standing.clone(), session_lock)?;
 
         // Of two programs that start together, at least one sees the other, because each registers before it looks.
         if self.connection.is_none() {
@@ -292,15 +313,17 @@ impl SessionBuilder {
 
         let session = Session {
             actor,
+            registration: request.register.into(),
             registered,
+            opened_at: SystemTime::now(),
             standing,
             heartbeat,
             is_closing: watch::Sender::new(false),
             held_locks: HeldLocks::default(),
-            cwd: cwd.into(),
-            _temporary: self.temporary,
+            cwd,
+            temporary,
         };
-        Ok(CoordinationClient {
+        Ok(Self {
             connection,
             session: Arc::new(session),
         })

@@ -8,13 +8,14 @@ use std::time::Duration;
 
 use agentcoord_core::agent::{Deregister, Heartbeat};
 use agentcoord_core::engine::session_end_topic;
-use agentcoord_core::ids::Id;
+use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::op::Actor;
 use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::sessions::SessionLock;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
+use super::lost_releases::LostReleases;
 use super::standing::Standing;
 use crate::connection::Connection;
 use crate::leader;
@@ -34,12 +35,14 @@ impl Heartbeats {
     pub(crate) fn start(
         connection: &Connection,
         session: &Id,
+        epoch: Epoch,
         standing: watch::Sender<Standing>,
         session_lock: Option<SessionLock>,
     ) -> Result<Self> {
         let (close_requests, inbox) = mpsc::unbounded_channel();
         let actor = Actor::Session(session.clone());
         let topic = session_end_topic(session.as_str(), connection.client());
+        let lost_releases = LostReleases::new(session.clone(), epoch);
         let candidacy = leader::join(connection);
 
         connection.spawn_background(|connection| {
@@ -49,7 +52,7 @@ impl Heartbeats {
                 standing,
             };
             Box::pin(async move {
-                task.run(&topic, inbox).await;
+                task.run(&topic, lost_releases, inbox).await;
                 drop((session_lock, candidacy));
             })
         })?;
@@ -76,7 +79,12 @@ struct HeartbeatTask {
 impl HeartbeatTask {
     /// Keeps the session alive until it's closed or expires. If something else ends it, that's announced on `topic`.
     #[boxed]
-    async fn run(&self, topic: &str, mut close_requests: mpsc::UnboundedReceiver<CloseRequest>) {
+    async fn run(
+        &self,
+        topic: &str,
+        mut lost_releases: LostReleases,
+        mut close_requests: mpsc::UnboundedReceiver<CloseRequest>,
+    ) {
         let connection = &self.connection;
         let ttl = connection.config().session_ttl;
         let mut valid_until = Instant::now() + ttl;
@@ -85,7 +93,7 @@ impl HeartbeatTask {
         let notifications = connection.notifications().subscribe(topic);
         let mut switches = connection.engine().watch_switches();
 
-        loop {
+        while *self.standing.borrow() != Standing::Ended {
             tokio::select! {
                 request = close_requests.recv() => return self.close(request, &mut close_requests).await,
                 () = connection.cancellations().wait_for_work() => {
@@ -110,11 +118,11 @@ impl HeartbeatTask {
                             next_heartbeat = sent + ttl / 3;
                             // The backend is responding, so retry any withdrawals that failed earlier.
                             connection.cancellations().retry_queued();
+                            if let Err(error) = lost_releases.repeat(connection).await {
+                                tracing::debug!(%error, "the next heartbeat will look for lost releases");
+                            }
                         }
-                        Err(Error::Stale { .. }) => {
-                            self.set_standing(Standing::Ended);
-                            return;
-                        }
+                        Err(Error::Stale { .. }) => self.set_standing(Standing::Ended),
                         Err(error) => {
                             tracing::debug!(%error, "heartbeat failed");
                             next_heartbeat = next_retry_time(ttl);
@@ -150,7 +158,12 @@ impl HeartbeatTask {
     /// Publishes the session's standing, even if it hasn't changed. A task that blocks one thread of a Tokio runtime can
     /// stop all its timers until something outside wakes it, and a worker needs them to give up on such a handler.
     fn set_standing(&self, standing: Standing) {
-        self.standing.send_replace(standing);
+        self.standing.send_modify(|current| {
+            // Another request may have found the session ended while a heartbeat was in flight.
+            if *current != Standing::Ended {
+                *current = standing;
+            }
+        });
         if standing == Standing::Ended {
             // The backend drops the session's queued requests without a wake-up.
             self.connection.notifications().wake_client(self.connection.client());

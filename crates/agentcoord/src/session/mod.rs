@@ -4,29 +4,34 @@ mod builder;
 mod close_signal;
 mod heartbeat;
 mod held_locks;
+mod lost_releases;
 mod options;
 mod reads;
+mod reopen;
+mod reopening_client;
 mod standing;
 
 use std::fmt;
 use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
-use agentcoord_core::agent::{Registered, UpdateAgent};
+use agentcoord_core::agent::{Register, Registered, UpdateAgent};
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::op::{Actor, Verb};
 use agentcoord_core::owner::Owner;
 use agentcoord_core::principal::Principal;
 use agentcoord_core::time::millis;
-use agentcoord_core::{Error, Result, Store};
+use agentcoord_core::{Error, Noun, Result, Store};
 pub use builder::SessionBuilder;
 pub(crate) use close_signal::CloseSignal;
 use heartbeat::Heartbeats;
 use held_locks::HeldLocks;
 pub(crate) use held_locks::{CallSite, HeldLockEntry};
+use parking_lot::Mutex;
+pub use reopening_client::ReopeningClient;
 pub use standing::Standing;
 use tempfile::TempDir;
 use tokio::sync::watch;
@@ -75,15 +80,18 @@ impl fmt::Debug for CoordinationClient {
 
 struct Session {
     actor: Actor,
+    /// What a successor registers with.
+    registration: Mutex<Register>,
     registered: Registered,
-    standing: watch::Receiver<Standing>,
+    opened_at: SystemTime,
+    standing: watch::Sender<Standing>,
     heartbeat: Heartbeats,
     /// Whether `close` has been called.
     is_closing: watch::Sender<bool>,
     held_locks: HeldLocks,
     /// The directory that relative paths are resolved against.
     cwd: Box<Path>,
-    _temporary: Option<Arc<TempDir>>,
+    temporary: Option<Arc<TempDir>>,
 }
 
 impl CoordinationClient {
@@ -148,11 +156,15 @@ impl CoordinationClient {
     /// # Errors
     /// `Stale` if the session has ended.
     pub async fn working_on(&self, what: impl Into<String> + Send) -> Result<()> {
+        let what = what.into();
         let update = UpdateAgent {
-            working_on: Some(what.into()),
+            working_on: Some(what.clone()),
             ..UpdateAgent::default()
         };
-        self.run(update).await.map(drop)
+        self.run(update).await?;
+
+        self.session.registration.lock().working_on = Some(what);
+        Ok(())
     }
 
     /// Declares that the agent will be busy for `duration`, so that it isn't flagged as stuck if it reports no progress
@@ -202,8 +214,22 @@ impl CoordinationClient {
         *self.session.standing.borrow() == Standing::Ended
     }
 
+    /// Returns whether an error says that this session has ended. If so, the session counts as lost from now on, even
+    /// if no heartbeat has found out yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn notice_end(&self, error: &Error) -> bool {
+        let has_ended =
+            matches!(error, Error::Stale { noun: Noun::Session, id, .. } if id == self.session_id().as_str());
+        if has_ended && !self.is_lost() {
+            self.session.standing.send_replace(Standing::Ended);
+            self.connection.notifications().wake_client(self.connection.client());
+        }
+        has_ended
+    }
+
     pub(crate) fn standing(&self) -> watch::Receiver<Standing> {
-        self.session.standing.clone()
+        self.session.standing.subscribe()
     }
 
     pub(crate) fn close_signal(&self) -> CloseSignal {
@@ -214,7 +240,10 @@ impl CoordinationClient {
         }
     }
 
-    pub(crate) fn stale_session_error(&self) -> Error {
+    /// Returns the error for using the session after it has ended.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stale_session_error(&self) -> Error {
         self.close_signal().error()
     }
 

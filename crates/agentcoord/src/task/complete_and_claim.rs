@@ -125,6 +125,7 @@ impl CompleteAndClaimBuilder<'_> {
                 for reply in replies {
                     reply?;
                 }
+                task.remember_release();
 
                 match claims.pop() {
                     Some(claimed) => return Task::read(client.clone(), claimed).await.map(Some),

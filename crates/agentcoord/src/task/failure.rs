@@ -93,6 +93,13 @@ impl Failure {
         Self::retry(format!("panicked: {}", message.unwrap_or("no message")))
     }
 
+    /// Returns whether this is a [`Failure::retry`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_retry(&self) -> bool {
+        self.policy == RetryPolicy::Retry
+    }
+
     pub(crate) fn policy(&self) -> RetryPolicy {
         self.policy
     }

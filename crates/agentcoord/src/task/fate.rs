@@ -55,6 +55,10 @@ pub enum Fate {
 }
 
 impl Fate {
+    pub(crate) fn session_ended() -> Self {
+        Self::lost("the session ended")
+    }
+
     pub(crate) fn lost(reason: impl Into<String>) -> Self {
         Self::Lost {
             reason: reason.into(),
@@ -86,7 +90,7 @@ impl Task {
     pub(crate) async fn wait_for_fate(&self) -> Fate {
         match self.wait_until_over(Some(self.lease_duration())).await {
             Some(record) => self.read_fate(record).await,
-            None => Fate::lost("the session ended"),
+            None => Fate::session_ended(),
         }
     }
 

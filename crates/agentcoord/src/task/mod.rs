@@ -63,20 +63,27 @@ impl CoordinationClient {
     /// # Errors
     /// The same as [`CoordinationClient::create_task`]. Tasks from earlier batches will already have been created. If
     /// you gave them idempotency keys, you can repeat the call to pick up where it left off.
-    pub async fn create_tasks(&self, mut tasks: Vec<NewTask>) -> Result<Vec<CreatedTask>> {
+    pub async fn create_tasks(&self, tasks: Vec<NewTask>) -> Result<Vec<CreatedTask>> {
+        let mut created = Vec::with_capacity(tasks.len());
+        self.create_tasks_into(tasks, &mut created).await?;
+        Ok(created)
+    }
+
+    /// Like [`CoordinationClient::create_tasks`], for callers that need to know how far a failed call got.
+    #[doc(hidden)]
+    pub async fn create_tasks_into(&self, mut tasks: Vec<NewTask>, created: &mut Vec<CreatedTask>) -> Result<()> {
         let root = &self.connection().config().root;
         for task in &mut tasks {
             let paths = lock_paths(root, self.cwd(), &task.touches)?;
             task.touches = paths.iter().map(ToString::to_string).collect();
         }
 
-        let mut created = Vec::with_capacity(tasks.len());
         while !tasks.is_empty() {
             let rest = tasks.split_off(CreateTasks::chunk(tasks.iter()));
             let batch = std::mem::replace(&mut tasks, rest);
             created.extend(self.run(CreateTasks::new(batch)).await?.items);
         }
-        Ok(created)
+        Ok(())
     }
 
     /// Fetches a task's current state, including its description, payload and result.
@@ -284,6 +291,13 @@ impl Task {
         &self.claim.key
     }
 
+    /// Returns the session that claimed the task.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn client(&self) -> &CoordinationClient {
+        &self.client
+    }
+
     /// Returns the title that the task had when it was claimed.
     #[must_use]
     pub fn title(&self) -> &str {
@@ -378,6 +392,18 @@ impl Task {
         Ok(self.client.run(request).await?.status)
     }
 
+    /// Like [`Task::update`], for a request that ends the claim.
+    async fn end<V: Verb<Reply = TaskChanged>>(&self, request: V) -> Result<TaskStatus> {
+        let status = self.update(request).await?;
+        self.remember_release();
+        Ok(status)
+    }
+
+    /// Records that the claim is over, so that it's released if Redis brings it back.
+    pub(crate) fn remember_release(&self) {
+        self.client.connection().cancellations().remember_release(self.token());
+    }
+
     fn key(&self) -> String {
         self.claim.key.clone()
     }
@@ -433,7 +459,7 @@ impl Task {
     /// Like [`Task::complete`], for a result that's already JSON text.
     #[doc(hidden)]
     pub async fn complete_raw(&self, result: Option<String>) -> Result<()> {
-        self.update(self.complete_request(result)).await?;
+        self.end(self.complete_request(result)).await?;
         self.is_completed.store(true, Ordering::Relaxed);
         Ok(())
     }
@@ -455,7 +481,7 @@ impl Task {
     pub async fn fail(&self, failure: impl Into<Failure> + Send) -> Result<TaskStatus> {
         let failure = failure.into();
         match self.fail_request(&failure)? {
-            Some(request) => self.update(request).await,
+            Some(request) => self.end(request).await,
             None => self.put_back(&failure).await,
         }
     }
@@ -472,7 +498,7 @@ impl Task {
             delay: millis(delay),
             reason: Some(failure.reason().to_owned()),
         };
-        self.update(request).await
+        self.end(request).await
     }
 
     /// Builds the request that records a failure. Returns `None` if the task should just go back in the queue.
@@ -512,6 +538,6 @@ impl Task {
             key: self.key(),
             token: self.token(),
         };
-        self.update(request).await.map(drop)
+        self.end(request).await.map(drop)
     }
 }

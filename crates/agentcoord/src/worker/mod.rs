@@ -9,6 +9,7 @@ mod pace;
 mod phase;
 mod recorder;
 mod slot;
+mod succession;
 mod summary;
 mod trace;
 
@@ -20,18 +21,20 @@ use std::time::Duration;
 use agentcoord_core::task::ClaimTask;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
+use futures_util::FutureExt;
 pub use handler::{ClaimLost, HandlerResult};
 use handler::{Handler, RawHandler};
 use phase::{Phase, Phases};
 use serde::Serialize;
 use slot::{SlotConfig, Slots, Until};
+use succession::Succession;
 #[allow(deprecated)]
 pub use summary::Worked;
 pub use summary::WorkerSummary;
 use tokio::task::JoinSet;
 use tracing::Instrument;
 
-use crate::session::CoordinationClient;
+use crate::session::{CoordinationClient, ReopeningClient};
 use crate::task::{Failure, Fate, IntoFailure, Tags, Task, encode_result};
 
 type Signal = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -49,6 +52,7 @@ impl CoordinationClient {
                 until: Until::Stopped,
                 on_fate: Box::new(|_, _| {}),
             },
+            succession: Succession::Stop,
             until: Box::pin(std::future::pending()),
             release: Box::pin(std::future::pending()),
         }
@@ -71,7 +75,7 @@ impl CoordinationClient {
 ///   task after each pause until one succeeds.
 /// - During a Redis outage, the worker waits for the backend to come back, as do calls such as [`Task::progress`].
 /// - If the session ends, the worker drops all handlers, since other workers may now have their tasks, and returns
-///   `Stale`.
+///   `Stale`. To continue after an expiry, call [`CoordinationClient::reopen`] and start another worker.
 /// - If the process dies, its tasks return to their places in the queue, so a task may run more than once. External
 ///   resources can use the fencing token from [`Task::token`] to reject an outdated attempt. The next worker runs
 ///   those tasks one at a time at first, in case one of them caused the crash.
@@ -104,6 +108,7 @@ impl CoordinationClient {
 pub struct Worker {
     client: CoordinationClient,
     config: SlotConfig,
+    succession: Succession,
     until: Signal,
     release: Signal,
 }
@@ -172,6 +177,18 @@ impl Worker {
     #[doc(hidden)]
     pub fn on_fate(mut self, callback: impl Fn(&Task, &Fate) + Send + Sync + 'static) -> Self {
         self.config.on_fate = Box::new(callback);
+        self
+    }
+
+    /// Continues in the next of `sessions` whenever the worker's own has expired, if `is_allowed` agrees at that point.
+    #[doc(hidden)]
+    pub fn continue_in(
+        mut self,
+        sessions: ReopeningClient,
+        is_allowed: impl Fn() -> bool + Send + Sync + 'static,
+    ) -> Self {
+        let is_allowed = Box::new(is_allowed);
+        self.succession = Succession::Continue { sessions, is_allowed };
         self
     }
 
@@ -286,20 +303,22 @@ impl Worker {
         let Self {
             client,
             config,
+            succession,
             until,
             release,
         } = self;
 
         let concurrency = config.concurrency;
         let phases = Phases::new();
-        let slots = Arc::new(Slots::new(client.clone(), config, phases.clone(), handler));
+        let slots = Arc::new(Slots::new(client, config, phases.clone(), handler));
         let mut working = JoinSet::new();
         for _ in 0..concurrency {
             working.spawn(Arc::clone(&slots).work().in_current_span());
         }
 
-        let shutdown = drive_shutdown(&client, &phases, until, release);
+        let shutdown = drive_shutdown(&phases, until, release);
         tokio::pin!(shutdown);
+        let mut last_session_ended = Box::pin(succession.follow_sessions(&slots).fuse());
 
         let mut failure = None;
         loop {
@@ -312,14 +331,16 @@ impl Worker {
                         failure.get_or_insert(error);
                     }
                 }
+                error = &mut last_session_ended => {
+                    phases.advance(Phase::Releasing);
+                    failure.get_or_insert(error);
+                }
                 () = &mut shutdown => {}
             }
         }
 
-        // When the session ends, the slots may stop without an error, which would look like a clean shutdown.
-        if client.is_lost() {
-            return Err(client.stale_session_error());
-        }
+        // It may be in the middle of a read, and hold a mutex that others need.
+        drop(last_session_ended);
 
         let summary = slots.summary();
         if summary.released > 0 || failure.is_some() {
@@ -330,23 +351,17 @@ impl Worker {
 
         match failure {
             Some(error) => Err(error),
-            None => Ok(summary),
+            None => succession.check_session(&slots).await.map(|()| summary),
         }
     }
 }
 
 /// Advances the worker through its phases. This never returns.
-async fn drive_shutdown(client: &CoordinationClient, phases: &Phases, until: Signal, release: Signal) {
-    let signals = async {
-        until.await;
-        phases.advance(Phase::Finishing);
-        release.await;
-    };
-    tokio::select! {
-        () = client.lost() => {}
-        () = signals => {}
-    }
+async fn drive_shutdown(phases: &Phases, until: Signal, release: Signal) {
+    until.await;
+    phases.advance(Phase::Finishing);
 
+    release.await;
     phases.advance(Phase::Releasing);
     std::future::pending::<()>().await;
 }

@@ -18,7 +18,7 @@ use crate::task::{ClaimStatus, EndRequest, Failure, Fate, Outcome, RetryPolicy, 
 const DELEGATION_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) struct Recorder {
-    client: CoordinationClient,
+    pub(super) client: CoordinationClient,
     batcher: Arc<Batcher>,
     phases: Phases,
 }
@@ -40,6 +40,10 @@ impl Recorder {
         outcome: Outcome,
         permit: &mut ClaimPermit<'_>,
     ) -> Result<(Fate, Option<ClaimGuard>)> {
+        if guard.task.client().is_lost() {
+            return Ok((Fate::session_ended(), None));
+        }
+
         let mut outcome = outcome.map(|result| result.map(truncate_result));
         let mut ended = self.send_outcome(guard, &outcome, permit).await;
 
@@ -52,6 +56,7 @@ impl Recorder {
         let next = match ended {
             Ok((true, next)) => return Ok((guard.task.fate_after(&outcome), next)),
             Ok((false, next)) => next,
+            Err(error) if self.client.notice_end(&error) => return Ok((Fate::session_ended(), None)),
             Err(Error::Stale { .. } | Error::NotFound { .. }) => None,
             Err(error) => return Err(error),
         };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::task::ClaimTask;
-use agentcoord_core::{Error, Result, boxed};
+use agentcoord_core::{Error, Noun, Result, boxed};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -52,12 +52,12 @@ pub(super) struct SlotConfig {
 
 /// State shared by all slots of a worker.
 pub(super) struct Slots {
-    client: CoordinationClient,
     config: SlotConfig,
     phases: Phases,
     handler: Handler,
     pace: Arc<Pace>,
-    recorder: Recorder,
+    /// The recorder of the session in which the slots claim tasks.
+    recorder: watch::Sender<Arc<Recorder>>,
     /// In a worker that stops by itself, only the idle slot that holds this waits for a task. The backend could offer
     /// a task to a second one just as the first decides that there's no work left.
     idle_waiter: tokio::sync::Mutex<()>,
@@ -72,10 +72,10 @@ impl Slots {
             (Until::Stopped, u64::MAX) => PauseLimits::SERVICE,
             _ => PauseLimits::BATCH,
         };
+        let recorder = Recorder::new(client, &config.claim, config.concurrency, phases.clone());
         Self {
             pace: Arc::new(Pace::new(config.limit, pause_limits)),
-            recorder: Recorder::new(client.clone(), &config.claim, config.concurrency, phases.clone()),
-            client,
+            recorder: watch::Sender::new(Arc::new(recorder)),
             config,
             phases,
             handler,
@@ -83,6 +83,24 @@ impl Slots {
             running: watch::Sender::default(),
             summary: Mutex::default(),
         }
+    }
+
+    fn recorder(&self) -> Arc<Recorder> {
+        Arc::clone(&self.recorder.borrow())
+    }
+
+    pub(super) fn client(&self) -> CoordinationClient {
+        self.recorder.borrow().client.clone()
+    }
+
+    /// Makes the slots claim their next tasks in another session.
+    pub(super) fn switch_session(&self, client: CoordinationClient) {
+        let recorder = Recorder::new(client, &self.config.claim, self.config.concurrency, self.phases.clone());
+        self.recorder.send_replace(Arc::new(recorder));
+    }
+
+    pub(super) fn stops_when_idle(&self) -> bool {
+        self.config.until != Until::Stopped
     }
 
     pub(super) fn summary(&self) -> WorkerSummary {
@@ -143,8 +161,6 @@ impl Slots {
 
             match claimed {
                 Some(Some(guard)) => return Ok(Some((permit, guard))),
-                // The session's waits were cancelled.
-                Some(None) if self.config.until == Until::Stopped => break,
                 Some(None) if idle_waiter.is_none() => {
                     drop(permit);
                     idle_waiter = Some(self.idle_waiter.lock().await);
@@ -159,15 +175,26 @@ impl Slots {
     /// Claims a task, waiting for up to `wait` milliseconds.
     #[boxed]
     async fn claim(&self, wait: Option<u64>) -> Result<Option<ClaimGuard>> {
-        // A claim only subscribes if it has to wait, but the slot needs to hear at once when any claim is lost. If this
-        // fails, the claim deals with the outage, and the slot still checks on its task periodically.
-        drop(self.client.connection().subscribe_to_tickets().await);
-
         let request = ClaimTask {
             wait,
             ..self.config.claim.clone()
         };
-        Ok(task::claim(&self.client, request).await?.map(ClaimGuard::new))
+
+        loop {
+            let mut switches = self.recorder.subscribe();
+            let client = self.client();
+            // A claim only subscribes if it has to wait, but the slot needs to hear at once when any claim is lost. If
+            // this fails, the claim deals with the outage, and the slot still checks on its task periodically.
+            drop(client.connection().subscribe_to_tickets().await);
+
+            match task::claim(&client, request.clone()).await {
+                // The worker either switches to another session, or stops its slots.
+                Err(error) if client.notice_end(&error) => drop(switches.changed().await),
+                // Redis lost the task before it could be read.
+                Err(Error::NotFound { noun: Noun::Task, .. }) => {}
+                claimed => return Ok(claimed?.map(ClaimGuard::new)),
+            }
+        }
     }
 
     /// Waits for a task for as long as one may still come, and then stops the worker.
@@ -180,7 +207,7 @@ impl Slots {
         };
 
         // The last task to finish may have unblocked another, which was offered to the claim that we just dropped.
-        self.client.connection().cancellations().wait_until_empty().await;
+        self.wait_until_withdrawn().await;
         let claimed = self.claim(Some(0)).await?;
         if claimed.is_none() {
             self.pace.stop_if_still_idle(started);
@@ -192,20 +219,31 @@ impl Slots {
     async fn wait_until_finished(&self) -> Result<u64> {
         let started = self.pace.wait_until_idle().await;
         if self.config.until == Until::Done {
-            let session = self.client.session_id();
-            let connection = self.client.connection();
-            connection.wait_until_done(session, &self.config.claim.tags).await?;
+            let client = self.client();
+            client
+                .connection()
+                .wait_until_done(client.session_id(), &self.config.claim.tags)
+                .await?;
         }
         Ok(started)
     }
 
     /// Waits for dropped claims to be withdrawn. If that takes too long, it carries on in the background.
     pub(super) async fn wait_for_withdrawals(&self) {
-        let connection = self.client.connection();
-        let withdrawn = connection.cancellations().wait_until_empty();
-
         // A timeout is fine, since the withdrawals don't depend on this call.
-        drop(tokio::time::timeout(connection.config().patience, withdrawn).await);
+        drop(tokio::time::timeout(self.patience(), self.wait_until_withdrawn()).await);
+    }
+
+    async fn wait_until_withdrawn(&self) {
+        let client = self.client();
+        tokio::select! {
+            () = client.connection().cancellations().wait_until_empty() => {}
+            () = client.lost() => {}
+        }
+    }
+
+    pub(super) fn patience(&self) -> Duration {
+        self.client().connection().config().patience
     }
 
     /// Runs the handler and records the result. Returns the next task if it was claimed in the same step.
@@ -231,12 +269,13 @@ impl Slots {
             return Ok(None);
         }
 
+        let recorder = self.recorder();
         let _running = RunningGuard::new(&self.running, task);
 
         let (fate, next) = match self.handler.run(task, &self.phases).await {
             HandlerExit::ClaimEnded(fate) => (fate, None),
             HandlerExit::Returned(outcome) => tokio::select! {
-                recorded = self.recorder.record(&guard, outcome, permit) => recorded?,
+                recorded = recorder.record(&guard, outcome, permit) => recorded?,
                 () = self.shutdown_timeout() => {
                     return Err(Error::unavailable("the worker stopped during an outage"));
                 }
@@ -275,13 +314,14 @@ impl Slots {
         let delegation = self.pace.delegate();
 
         async move {
-            let fate = slots.recorder.follow(&task).await;
+            let fate = slots.recorder().follow(&task).await;
             slots.report(&task, &fate);
             delegation.finish(&task, &fate);
         }
     }
 
     fn report(&self, task: &Task, fate: &Fate) {
+        task.remember_release();
         self.summary.lock().record(fate);
         (self.config.on_fate)(task, fate);
     }
@@ -289,7 +329,7 @@ impl Slots {
     /// Resolves once a worker that's releasing its tasks has waited long enough for an unresponsive backend.
     async fn shutdown_timeout(&self) {
         self.phases.wait_for(Phase::Releasing).await;
-        tokio::time::sleep(self.client.connection().config().patience).await;
+        tokio::time::sleep(self.patience()).await;
     }
 }
 

@@ -37,6 +37,7 @@ mod liveness;
 mod log;
 mod owners;
 mod races;
+mod reopening;
 mod semaphore;
 mod sessions;
 mod sharing;

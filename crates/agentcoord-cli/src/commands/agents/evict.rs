@@ -3,7 +3,6 @@
 use agentcoord::audit::Entry;
 use agentcoord::core::agent::{AgentState, EvictAgent};
 use agentcoord::core::op::Actor;
-use agentcoord::core::principal::Principal;
 use agentcoord::core::store::Backend;
 use agentcoord_caller::{login_name, require_person};
 
@@ -46,9 +45,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, Cl
     }
 
     let by = args.by.unwrap_or_else(|| login_name(context.environment()));
-    let subject = format!("agent {} ({})", agent.name, agent.key);
     // The audit entry is part of the request, so an eviction can't go unrecorded.
-    let audit = Entry::new(Principal::Person(&by).to_string(), "eviction", subject, &args.reason).encode()?;
+    let audit = Entry::eviction(&by, &agent.name, &agent.key, &args.reason).encode()?;
     let body = EvictAgent {
         session: None,
         agent: Some(agent.key.clone()),

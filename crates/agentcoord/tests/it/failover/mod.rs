@@ -3,6 +3,7 @@
 mod copies;
 mod guards;
 pub(crate) mod hosts;
+mod lost_writes;
 mod manual;
 mod outages;
 mod partial;

@@ -9,8 +9,8 @@ mod report;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use agentcoord::WorkerSummary;
-use agentcoord_caller::session_variables;
+use agentcoord::{ReopeningClient, WorkerSummary};
+use agentcoord_caller::workspace_variables;
 use agentcoord_system::supervisor::Supervisor;
 use agentcoord_util::duration;
 use agentcoord_work::{ExitCodes, Job, ResultFormat, Shutdown, SnoozeRule};
@@ -65,7 +65,10 @@ them immediately. A command that fails during a shutdown doesn't use up an attem
 number of the first signal. Under nohup, SIGHUP is ignored.
 
 Each CMD runs in its own process group. The group gets SIGTERM, and SIGKILL 5 seconds later, when CMD exits, its claim \
-expires, its task is cancelled or the worker's session is lost. If the worker is killed, so is the group.")]
+expires, its task is cancelled or the worker's session is lost. If the worker is killed, so is the group.
+
+If the worker's session expires, it opens a new one and continues. It exits with an error instead if it was evicted, or \
+runs on behalf of another agent, as with --as.")]
 pub(crate) struct Args {
     /// Only claim tasks with this tag; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG")]
@@ -138,7 +141,7 @@ impl Render for View {
 /// Runs the worker.
 ///
 /// # Errors
-/// `STALE` if the session was lost along with its tasks, or `INVALID` for an invalid tag.
+/// `STALE` if the session has ended for good, or `INVALID` for an invalid tag.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     // Checked before anything registers an agent.
     let exit_codes = ExitCodes::new(args.fatal, args.snoozes).map_err(|error| CliError::invalid(error.to_string()))?;
@@ -161,7 +164,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     for capability in args.capabilities {
         session = session.capability(capability);
     }
-    let client = session.on(connection.clone()).await?;
+    let sessions = ReopeningClient::new(session.on(connection.clone()).await?);
 
     let result = match (args.result_text, args.result) {
         (true, _) => Some(ResultFormat::Text),
@@ -176,7 +179,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         directory: context.settings().cwd.clone(),
         merge_queue: open_queue(context)?,
         landings,
-        environment: session_variables(context.settings(), &client),
+        environment: workspace_variables(context.settings(), connection.namespace()),
         result,
         is_parallel: args.concurrency > 1,
         exit_codes,
@@ -189,7 +192,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         },
     });
 
-    let mut worker = client.worker(args.tags.clone()).concurrency(args.concurrency.into());
+    let mut worker = sessions
+        .current()
+        .worker(args.tags.clone())
+        .continue_in(sessions.clone(), || true)
+        .concurrency(args.concurrency.into());
     if let Some(lease) = args.lease {
         worker = worker.lease(lease);
     }
@@ -208,10 +215,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         outcome = job.run(worker) => outcome,
         never = job.shutdown.listen(signals.0, announce_shutdown) => match never {},
         never = supervise_workers(context, &job.merge_queue, submitted) => match never {},
-        never = job.report_progress(&client) => match never {},
+        never = job.report_progress(&sessions) => match never {},
     };
     // Close the session before returning an error, so that its tasks go straight back to the queue.
-    close_session(&client, "claimed tasks will return to the queue when it expires").await;
+    close_session(
+        &sessions.stop_reopening().await,
+        "claimed tasks will return to the queue when it expires",
+    )
+    .await;
     let worked = outcome?;
     if (args.until_empty || args.until_done)
         && !is_quiet

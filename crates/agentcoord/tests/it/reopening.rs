@@ -1,0 +1,86 @@
+//! A session that has expired can be replaced, and one that was ended on purpose can't.
+
+use std::time::Duration;
+
+use agentcoord::core::agent::{Deregister, EvictAgent};
+use agentcoord::core::op::Actor;
+use agentcoord::{Error, NewTask, ReopeningClient};
+use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::fault_proxy::FaultProxy;
+use agentcoord_testkit::redis_server::RedisServer;
+
+use crate::test_env::TestEnv;
+
+async fn serve(mut coord: agentcoord::CoordinationClient) -> agentcoord::Result<()> {
+    loop {
+        let worker = coord.worker("shout").concurrency(8);
+        match worker.run(|task| async move { Ok(task.title().to_uppercase()) }).await {
+            // This fails if the session was closed or evicted.
+            Err(_) if coord.is_lost() => coord = coord.reopen().await?,
+            outcome => return outcome.map(drop),
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn loop_in_the_guide_survives_an_empty_restart_and_stops_when_evicted() {
+    let guide = include_str!("../../../../docs/guides/rust.md");
+    let block = guide.split("```").find(|block| block.contains(".reopen()")).unwrap();
+    assert!(include_str!("reopening.rs").contains(block.trim_start_matches("rust")));
+
+    let mut server = RedisServer::start();
+    let host = TestEnv::shared_at(&server.url());
+    let old_lead = host.session("lead").patience(TEST_TIMEOUT).await.unwrap();
+    let child = host.session("child").parent(old_lead.owner()).await.unwrap();
+    let service = host.session("service").await.unwrap();
+    assert_eq!(old_lead.reopen().await.unwrap().session_id(), old_lead.session_id());
+
+    server.restart_empty();
+    let service = tokio::spawn(serve(service));
+    let lead = old_lead.reopen().await.unwrap();
+    assert!(matches!(old_lead.create_task("late").await, Err(Error::Stale { .. })));
+    assert!(matches!(child.reopen().await, Err(Error::Stale { .. })));
+
+    let task = lead.create_task(NewTask::titled("hi").tag("shout")).await.unwrap();
+    assert_eq!(lead.wait_task(&task).await.unwrap().result::<String>().unwrap(), "HI");
+
+    let evict = EvictAgent {
+        session: None,
+        agent: Some(lead.store().await.unwrap().agent("service").await.unwrap().key),
+        reason: "no heartbeat".to_owned(),
+        audit: "{}".to_owned(),
+    };
+    lead.connection()
+        .run(&Actor::Human("grace".to_owned()), evict)
+        .await
+        .unwrap();
+    assert!(matches!(service.await.unwrap(), Err(Error::Stale { .. })));
+
+    lead.run(Deregister { reason: None }).await.unwrap();
+    assert!(matches!(lead.reopen().await, Err(Error::Stale { .. })));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn worker_continues_under_its_name_after_a_partition() {
+    let server = RedisServer::start();
+    let proxy = FaultProxy::start(server.port());
+    let near = TestEnv::shared_at(&server.url());
+    let far = TestEnv::shared_at(&proxy.url());
+    let first = near.session("worker").await.unwrap();
+    let second = far.session("worker").ttl(Duration::from_secs(2)).await.unwrap();
+    let _lock = second.lock_file("a").await.unwrap();
+
+    proxy.refuse();
+    proxy.reset();
+    let sessions = ReopeningClient::new(second.clone());
+    let worker = second.worker([]).until_empty().continue_in(sessions.clone(), || true);
+    let worker = tokio::spawn(worker.run(|_| async { Ok(()) }));
+
+    drop(first.lock_file("a").wait(TEST_TIMEOUT).await.unwrap());
+    first.create_task("task").await.unwrap();
+    first.close().await.unwrap();
+    proxy.heal();
+
+    assert_eq!(worker.await.unwrap().unwrap().completed, 1);
+    assert_eq!(sessions.current().name(), "worker-2");
+}
