@@ -13,12 +13,16 @@ from . import _native
 from ._awaiting import run
 from ._calls import log_warnings
 from ._endings import after_raise, after_return, is_interruption
+from ._handling import handling
 from .records import Worked
 
 T = TypeVar("T")
 
 Handler = Callable[[T], Awaitable[object]]
 StopEvent = asyncio.Event
+
+# Whether a handler is interrupted when it loses its task.
+CANCELS_HANDLERS = True
 
 # How long the warnings of an idle worker can go unlogged.
 _LOG_INTERVAL = 0.25
@@ -36,7 +40,8 @@ def check_arguments(handler: Handler[T], until: StopEvent | None) -> None:
         raise TypeError(f"until must be an asyncio.Event, not {until!r}")
 
 
-async def _keep_logging() -> None:
+async def wait_forever() -> None:
+    """Does nothing but log warnings and let signal handlers run."""
     while True:
         await asyncio.sleep(_LOG_INTERVAL)
         log_warnings()
@@ -64,7 +69,7 @@ class Pool(Generic[T]):
     async def run(self) -> Worked:
         """Returns once the worker has finished and every handler that it hasn't abandoned has returned."""
         stopper = asyncio.create_task(self._stop_when_asked())
-        logger = asyncio.create_task(_keep_logging())
+        logger = asyncio.create_task(wait_forever())
         try:
             while orders := await run(self._worker.next_orders()):
                 for order in orders:
@@ -99,7 +104,8 @@ class Pool(Generic[T]):
 
     async def _handle(self, task: _native.Task) -> _native.Ending:
         try:
-            return after_return(task.id, await self._handler(self._wrap(task)))
+            with handling(task):
+                return after_return(task.id, await self._handler(self._wrap(task)))
         except SystemExit as error:
             # Letting this out stops the event loop, which is also right in a child that the handler has forked.
             if is_interruption(error) or os.getpid() != self._process:

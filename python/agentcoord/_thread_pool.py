@@ -7,17 +7,23 @@ import functools
 import inspect
 import queue
 import threading
+import time
 from collections.abc import Callable
 from typing import Generic, Protocol, TypeVar
 
 from . import _native
 from ._calls import CHECK_INTERVAL, log_warnings, run, wait
 from ._endings import after_raise, after_return, is_interruption
+from ._handling import handling
+from .errors import LeaseLost, SessionEnded
 from .records import Worked
 
 T = TypeVar("T")
 
 Handler = Callable[[T], object]
+
+# Whether a handler is interrupted when it loses its task.
+CANCELS_HANDLERS = False
 
 # Waiting on the event itself isn't safe: if a process exits while it waits on a `multiprocessing.Event`, setting that
 # event blocks forever.
@@ -38,6 +44,13 @@ def check_arguments(handler: Handler[T], until: StopEvent | None) -> None:
         raise _asynchronous_handler(handler)
     if until is not None and not hasattr(until, "is_set"):
         raise TypeError(f"until must be a threading.Event, not {until!r}")
+
+
+def wait_forever() -> None:
+    """Does nothing but log warnings and let signal handlers run."""
+    while True:
+        time.sleep(CHECK_INTERVAL)
+        log_warnings()
 
 
 def _asynchronous_handler(handler: object) -> TypeError:
@@ -136,8 +149,11 @@ class Pool(Generic[T]):
             return _native.Ending.release()
 
         try:
-            result = self._context.copy().run(self._handler, self._wrap(task))
+            result = self._context.copy().run(self._call_handler, task)
         except BaseException as error:
+            # This is how a thread finds out that it should stop, so it isn't worth a traceback.
+            if task.is_lost and isinstance(error, LeaseLost | SessionEnded):
+                return _native.Ending.release()
             return self._abort(error) if is_interruption(error) else after_raise(task.id, error)
 
         # A lambda or a decorator can hide an asynchronous handler until it's called.
@@ -145,6 +161,10 @@ class Pool(Generic[T]):
             result.close()
             return self._abort(_asynchronous_handler(self._handler))
         return after_return(task.id, result)
+
+    def _call_handler(self, task: _native.Task) -> object:
+        with handling(task):
+            return self._handler(self._wrap(task))
 
     def _abort(self, error: BaseException) -> _native.Ending:
         """Releases every task, and makes `run` raise `error`."""

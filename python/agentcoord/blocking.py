@@ -12,7 +12,7 @@ from datetime import datetime
 from types import TracebackType
 from typing import Any, Literal, ParamSpec, TypeVar
 
-from . import _json, _native
+from . import _json, _native, _sigterm
 from . import _parse as parse
 from ._sync.events import EventStream
 from ._sync.semaphore import Permit, Semaphore
@@ -24,7 +24,7 @@ from ._native import Ending, Message
 from ._new_task import NewTask, encode
 from ._parse import Duration, Path, Paths, Priority, Timeout, Words
 from ._session import absolute, create_temporary, delete_temporary, no_variable, state_home, variable
-from ._thread_pool import Handler, Pool, StopEvent, check_arguments
+from ._thread_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, check_arguments, wait_forever
 from ._unused import WarnsIfUnused
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, Snooze, TaskFailed
 from .records import LockInfo, TaskOutcome, Worked
@@ -61,18 +61,21 @@ class CoordinationClient:
 
     All threads in a process can share one session. The session ends when the `with` block
     exits, when you call `close`, or when the process exits. Its locks are then released, and its tasks return to the
-    queue.
+    queue. If the session expires, the client opens a new one.
     """
 
     def __init__(self, session: _native.Session) -> None:
         self._session = session
-        self.name = session.name
-        """The agent's name. If the name you asked for was already taken, a number is appended to it."""
         self.agents = AgentRegistry(session)
         self.tasks = TaskQueue(session)
         self.board = Board(session)
         self.approvals = ApprovalWorkflow(session)
         self.audit = AuditLog(session)
+
+    @property
+    def name(self) -> str:
+        """The agent's name. If the name you asked for was already taken, a number is appended to it."""
+        return self._session.name
 
     @classmethod
     def session(
@@ -323,6 +326,9 @@ class CoordinationClient:
         To stop the worker yourself, pass a `threading.Event` as `until` (an `asyncio.Event` in `agentcoord.aio`). When
         you set the event, the worker stops claiming tasks. Running handlers then get `grace` seconds to finish before
         their tasks are released. If this call is interrupted, the tasks are released immediately.
+
+        On SIGTERM, the tasks are released at once, or after `grace` if it's finite, and then the process dies. That only
+        applies on the main thread, in a program that doesn't handle the signal itself.
         """
         check_arguments(handler, until)
         is_stopped = until is not None and until.is_set()
@@ -335,8 +341,12 @@ class CoordinationClient:
             "grace": parse.timeout("grace", grace),
             "lease": parse.optional(parse.seconds, "lease", lease),
         }
-        worker = _native.Worker(self._session, options)
-        return Pool(worker, handler, functools.partial(Task, self._session), until).run()
+        try:
+            with _sigterm.protect(lambda: _native.Worker(self._session, options)) as worker:
+                return Pool(worker, handler, functools.partial(Task, self._session), until).run()
+        finally:
+            if _sigterm.is_terminating():
+                wait_forever()
 
     def claim_task(
         self, tags: Words = (), *, wait: Timeout = 0, lease: Duration | None = None
@@ -591,11 +601,13 @@ class Task:
         return _lock(self._session, self._task, paths, intent, wait, ttl, shared)
 
     def __enter__(self) -> Task:
+        self._task.enter()
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        self._task.leave()
         if self._task.has_ended:
             return
         if error is None:
@@ -624,9 +636,10 @@ class Approval:
 
         `timeout` is the maximum wait. Raises `Denied` if the action isn't approved, or if the wait times
         out. An approval can only be used once, so a second call also raises `Denied`. An interrupted call
-        doesn't count, so you can call this again to keep waiting.
+        doesn't count, so you can call this again to keep waiting. In a blocking handler that has lost its task, it raises
+        `LeaseLost` and leaves the approval for the next attempt.
         """
-        status, by, note = run(self._approval.decision(parse.timeout("timeout", timeout)))
+        status, by, note = run(self._approval.decision(parse.timeout("timeout", timeout), CANCELS_HANDLERS))
         if status != "approved":
             reason = f" by {by}" if by else ""
             reason += f": {note}" if note else ""

@@ -43,7 +43,7 @@ class LeaseLost(AgentCoordError):
 
 
 class SessionEnded(AgentCoordError):
-    """The session was closed or lost."""
+    """The session was closed or evicted, or it expired and the program is still inside one of its locks or claims."""
 
 
 class Denied(AgentCoordError):

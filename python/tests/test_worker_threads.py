@@ -68,6 +68,22 @@ def test_a_thread_that_lost_its_task_keeps_its_slot(coord, background):
     assert (worker.result(PATIENCE).lost, worker.result().completed) == (1, 1)
 
 
+def test_a_thread_that_lost_its_task_leaves_its_approval_for_the_next_attempt(coord):
+    task_id = coord.create_task("ask")
+    errors = []
+
+    def handle(task):
+        approval = coord.request_approval("deploy", "Ship it", key=task.id)
+        coord.cancel_task(task.id)
+        with pytest.raises(LeaseLost) as error:
+            approval.wait()
+        errors.append(error.value.id)
+
+    coord.work(handle, limit=1)
+
+    assert errors == [task_id]
+
+
 def test_a_thread_that_hangs_is_replaced(home, caplog):
     coord = CoordinationClient.session("worker")
     coord.create_tasks(["hangs", "next"])

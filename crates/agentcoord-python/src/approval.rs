@@ -8,8 +8,9 @@ use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 
 use crate::call::Call;
-use crate::convert::patience;
+use crate::closing::OpenSession;
 use crate::runtime::Owned;
+use crate::writer::Writer;
 
 /// Checks the files that list the approvers' keys, so that a mistake shows up before anyone is asked to vote.
 pub(crate) fn read_approvers(
@@ -39,15 +40,17 @@ pub(crate) fn read_approvers(
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Approval {
     approval: Owned<Arc<agentcoord::Approval>>,
+    open: Owned<Arc<OpenSession>>,
     #[pyo3(get)]
     id: String,
 }
 
 impl Approval {
-    pub(crate) fn new(approval: agentcoord::Approval) -> Self {
+    pub(crate) fn new(approval: agentcoord::Approval, open: Arc<OpenSession>) -> Self {
         Self {
             id: approval.id().to_owned(),
             approval: Owned::new(Arc::new(approval)),
+            open: Owned::new(open),
         }
     }
 }
@@ -55,16 +58,31 @@ impl Approval {
 #[pymethods]
 impl Approval {
     /// Waits for the decision, and returns its status, the person who cast the deciding vote, and their note.
-    fn decision(&self, py: Python<'_>, wait: f64) -> PyResult<Call> {
+    fn decision(&self, py: Python<'_>, wait: f64, cancels_handlers: bool) -> PyResult<Call> {
         let approval = Arc::clone(self.approval.get(py)?);
-        let wait = async move {
-            let answer = approval.unreported_decision(patience(wait)?).await?;
+        let writer = Writer::new(py, self.open.get(py)?)?;
+        let handler_claim = writer.handler_claim.clone();
+        let decision = writer.send(wait, move |client, wait| async move {
+            let approval = approval.with_client(client);
+            let answer = approval.unreported_decision(wait).await?;
             let vote = if answer.consumed || answer.status == ApprovalStatus::Pending {
                 None
             } else {
                 approval.look().await?.deciding_vote().cloned()
             };
             Ok((approval, answer, vote))
+        });
+
+        // A handler that has lost its task mustn't use up the approval that the next attempt is waiting for.
+        let wait = async move {
+            match handler_claim {
+                Some(claim) if !cancels_handlers => tokio::select! {
+                    biased;
+                    error = claim.lost() => Err(error.into()),
+                    decision = decision => decision,
+                },
+                _ => decision.await,
+            }
         };
 
         // A finished call can still be cancelled, so the approval only counts as used once Python takes the result.

@@ -2,13 +2,14 @@
 
 use std::sync::{Arc, Mutex, Weak};
 
-use agentcoord::CoordinationClient;
+use agentcoord::{CoordinationClient, ReopeningClient};
 use agentcoord_system::fork::PerProcess;
 use pyo3::prelude::*;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::call::Call;
+use crate::holds::Holds;
 use crate::runtime::lock;
 
 static SESSIONS: PerProcess<Mutex<Vec<Weak<OpenSession>>>> = PerProcess::new();
@@ -32,15 +33,19 @@ impl Endings {
 }
 
 pub(crate) struct OpenSession {
-    pub(crate) client: CoordinationClient,
+    pub(crate) sessions: ReopeningClient,
+    pub(crate) holds: Holds,
     pub(crate) endings: Endings,
 }
 
 impl OpenSession {
     /// Remembers a session for [`close_sessions`], for as long as the result is alive.
     pub(crate) fn new(client: CoordinationClient) -> Arc<Self> {
-        let endings = Endings::default();
-        let session = Arc::new(Self { client, endings });
+        let session = Arc::new(Self {
+            sessions: ReopeningClient::new(client),
+            holds: Holds::default(),
+            endings: Endings::default(),
+        });
 
         let mut sessions = lock(SESSIONS.get_or_init(Mutex::default));
         sessions.retain(|session| session.strong_count() > 0);
@@ -50,12 +55,12 @@ impl OpenSession {
 
     pub(crate) async fn close(self: Arc<Self>) -> agentcoord::Result<()> {
         // During an outage, a worker's requests would wait indefinitely.
-        let patience = self.client.connection().config().patience;
+        let patience = self.sessions.current().connection().config().patience;
         tokio::time::timeout(patience, self.endings.0.closed())
             .await
             .unwrap_or(());
 
-        self.client.close().await
+        self.sessions.stop_reopening().await.close().await
     }
 }
 

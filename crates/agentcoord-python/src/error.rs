@@ -18,6 +18,8 @@ pub(crate) struct CallError {
     holder: Option<Lock>,
     /// Whether the caller's own session holds that lock.
     is_own: bool,
+    /// The lost lock or claim that kept a write from being sent.
+    lost_hold: Option<String>,
 }
 
 impl From<Error> for CallError {
@@ -26,6 +28,7 @@ impl From<Error> for CallError {
             error,
             holder: None,
             is_own: false,
+            lost_hold: None,
         }
     }
 }
@@ -42,11 +45,40 @@ impl CallError {
             _ => None,
         };
         let is_own = holder.as_ref().is_some_and(|lock| lock.session == *client.session_id());
-        Self { error, holder, is_own }
+        Self {
+            holder,
+            is_own,
+            ..error.into()
+        }
+    }
+
+    /// Creates the error for a write from inside a lock or claim that an earlier session had.
+    pub(crate) fn fenced(client: &CoordinationClient, lost_hold: String) -> Self {
+        Self {
+            lost_hold: Some(lost_hold),
+            ..client.stale_session_error().into()
+        }
+    }
+
+    pub(crate) fn is_end_of(&self, client: &CoordinationClient) -> bool {
+        self.lost_hold.is_none() && client.notice_end(&self.error)
     }
 
     pub(crate) fn raise(self, py: Python<'_>) -> PyErr {
-        let Self { error, holder, is_own } = self;
+        let Self {
+            error,
+            holder,
+            is_own,
+            lost_hold,
+        } = self;
+        if let Some(hold) = lost_hold {
+            let text = format!(
+                "{hold} was lost when its session expired; this client can write again once you leave that block or \
+                 handler, or call release() on it"
+            );
+            return exception(py, "SessionEnded", &text, &[]);
+        }
+
         let text = sentence(&error);
         match &error {
             Error::Held {
@@ -55,7 +87,12 @@ impl CallError {
             Error::Deadlock { .. } => exception(py, "Deadlock", &text, &[]),
             Error::Stale {
                 noun: Noun::Session, ..
-            } => ended(py, "the session has ended"),
+            } => exception(
+                py,
+                "SessionEnded",
+                "the session has ended, along with its locks and claims",
+                &[],
+            ),
             Error::Stale {
                 noun: of, id, owner, ..
             } => {

@@ -8,7 +8,7 @@ use agentcoord::core::op::{Actor, decode};
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::{Event, Image, SessionRecord};
 use agentcoord::core::table::Table;
-use agentcoord::{CoordinationClient, Error, Result, StreamItem, Updates};
+use agentcoord::{CoordinationClient, Error, ReopeningClient, Result, StreamItem, Updates};
 use pyo3::prelude::*;
 use tokio::sync::Mutex;
 
@@ -27,16 +27,17 @@ const MAX_NAMES: usize = 10_000;
 #[pyfunction]
 pub(crate) fn follow_events(py: Python<'_>, session: &Session, since: Option<i64>) -> PyResult<Call> {
     let client = session.client(py)?;
+    let sessions = session.usable(py)?.sessions.clone();
     Ok(Call::new(async move {
         let since = since.map(|number| not_negative("since", number)).transpose()?;
         let reader = Reader {
             updates: client.events(since.map(Csn)).await?,
-            client: client.clone(),
+            client,
             next: None,
             names: HashMap::new(),
         };
         Ok(Events {
-            stream: Owned::new((client, Arc::new(Mutex::new(reader)))),
+            stream: Owned::new((sessions, Arc::new(Mutex::new(reader)))),
         })
     }))
 }
@@ -115,15 +116,15 @@ fn gap_record(py: Python<'_>, reason: &str, first: Csn, last: Csn) -> PyResult<O
 /// A stream of events. Python waits for the next item and then takes it.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Events {
-    stream: Owned<(CoordinationClient, Arc<Mutex<Reader>>)>,
+    stream: Owned<(ReopeningClient, Arc<Mutex<Reader>>)>,
 }
 
 #[pymethods]
 impl Events {
     /// Waits until there's an item to take. Returns `False` if the timeout expires first.
     fn wait(&self, py: Python<'_>, timeout: f64) -> PyResult<Call> {
-        let (client, reader) = self.stream.get(py)?.clone();
-        if client.is_lost() {
+        let (sessions, reader) = self.stream.get(py)?.clone();
+        if sessions.has_ended() {
             return Err(ended(py, "the session has ended"));
         }
 
@@ -141,7 +142,7 @@ impl Events {
                 biased;
                 reader = ready => reader?.resolve_actor().await?,
                 // Python will find nothing to take, and its next wait will raise an exception.
-                () = client.lost() => {}
+                () = sessions.ended() => {}
                 () = tokio::time::sleep(timeout) => return Ok(false),
             }
             Ok(true)

@@ -20,13 +20,13 @@ use pyo3::exceptions::PyImportError;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
 
-/// The package's records and exceptions, and the functions of `gc`, by name.
+/// The package's records, exceptions and context variables, and the functions of `gc`, by name.
 static IMPORTED: OnceLock<Py<PyDict>> = OnceLock::new();
 
 /// Imports everything up front, because an import can run Python code.
 pub(crate) fn import(py: Python<'_>) -> PyResult<()> {
     let names = PyDict::new(py);
-    for module in ["gc", "agentcoord.errors", "agentcoord.records"] {
+    for module in ["gc", "agentcoord._handling", "agentcoord.errors", "agentcoord.records"] {
         names.update(py.import(module)?.dict().as_mapping())?;
     }
     IMPORTED.get_or_init(|| names.unbind());
@@ -52,6 +52,11 @@ pub(crate) fn without_collector<T>(py: Python<'_>, convert: impl FnOnce() -> PyR
     let converted = convert();
     imported(py, "enable")?.call0()?;
     converted
+}
+
+/// Returns the value of one of the package's context variables. `ContextVar` is written in C.
+pub(crate) fn read_context_variable<'py>(py: Python<'py>, name: &str) -> PyResult<Bound<'py, PyAny>> {
+    without_collector(py, || imported(py, name)?.call_method0("get"))
 }
 
 /// Creates one of the package's records or exceptions, with `fields` as its attributes.

@@ -14,6 +14,7 @@ mod directory;
 mod ending;
 mod error;
 mod events;
+mod holds;
 mod interpreter;
 mod lock;
 mod log;
@@ -27,6 +28,7 @@ mod settings;
 mod task;
 mod views;
 mod worker;
+mod writer;
 
 use pyo3::prelude::*;
 

@@ -12,20 +12,22 @@ use pyo3::types::PyList;
 use tokio::sync::Mutex;
 
 use crate::call::Call;
-use crate::convert::{patience, seconds};
+use crate::convert::seconds;
 use crate::error::CallError;
+use crate::holds::Hold;
 use crate::interpreter::to_list;
-use crate::runtime::Owned;
+use crate::runtime::{self, Owned};
 use crate::task::Task;
+use crate::writer::Writer;
 
 /// How long a cancelled request gets to leave its queue, before a cycle that includes it counts as a deadlock.
 const WITHDRAWAL_TIME: Duration = Duration::from_millis(100);
 
 /// The options for locking files.
+#[derive(Clone)]
 pub(crate) struct Terms {
     pub(crate) paths: Vec<String>,
     pub(crate) intent: Option<String>,
-    pub(crate) wait: f64,
     pub(crate) ttl: Option<f64>,
     pub(crate) shared: bool,
     /// The thread or task that's asking for the lock. Deadlocks are detected between lanes.
@@ -35,6 +37,7 @@ pub(crate) struct Terms {
 }
 
 /// The lock or task that a new lock is nested in, so that the two don't conflict.
+#[derive(Clone)]
 pub(crate) enum Within {
     Lock(Guard),
     Task(Arc<agentcoord::Task>),
@@ -57,6 +60,7 @@ struct Held {
     client: CoordinationClient,
     guard: Guard,
     paths: Vec<LockPath>,
+    hold: std::sync::Mutex<Option<Hold>>,
 }
 
 /// A held lock. It's released in the background when Python drops it.
@@ -71,10 +75,18 @@ pub(crate) struct Lock {
 impl Lock {
     /// Locks files.
     pub(crate) async fn acquire(
+        writer: Writer,
         client: CoordinationClient,
         terms: Terms,
+        wait: Duration,
         within: Option<Within>,
     ) -> Result<Self, CallError> {
+        // A task's locks end with its claim, which has a hold of its own.
+        let description = match within {
+            Some(Within::Task(_)) => None,
+            _ => Some(format!("the lock on {}", terms.paths.join(", "))),
+        };
+
         let request = match within {
             None => client.lock_files(terms.paths).lane(terms.lane),
             Some(Within::Task(task)) => task.lock_files(terms.paths),
@@ -94,13 +106,16 @@ impl Lock {
         if terms.shared {
             request = request.shared();
         }
-        match wait_for_lock(request, patience(terms.wait)?).await {
-            Ok(lock) => Ok(Self::new(client, lock)),
+        match wait_for_lock(request, wait).await {
+            Ok(lock) => {
+                let hold = description.map(|description| writer.hold(&client, description));
+                Ok(Self::new(client, lock, hold))
+            }
             Err(error) => Err(CallError::of_lock(error, &client).await),
         }
     }
 
-    fn new(client: CoordinationClient, lock: FileLock) -> Self {
+    fn new(client: CoordinationClient, lock: FileLock, hold: Option<Hold>) -> Self {
         let paths = lock.paths().to_vec();
         Self {
             token: lock.token().0,
@@ -109,6 +124,7 @@ impl Lock {
                 client,
                 guard: Arc::new(Mutex::new(Some(lock))),
                 paths,
+                hold: hold.into(),
             }),
         }
     }
@@ -123,7 +139,9 @@ impl Lock {
 
     /// Releases the lock. A second call does nothing.
     fn release(&self, py: Python<'_>) -> PyResult<Call> {
-        let guard = Arc::clone(&self.held.get(py)?.guard);
+        let held = self.held.get(py)?;
+        let guard = Arc::clone(&held.guard);
+        runtime::lock(&held.hold).take();
 
         // A lock that's dropped is released too, and the session's next request waits for that. It wouldn't wait for a
         // shielded call, and could run into its own lock.

@@ -14,10 +14,10 @@ use pyo3::prelude::*;
 
 use crate::approval::{Approval, read_approvers};
 use crate::call::Call;
-use crate::closing::{Endings, OpenSession};
-use crate::convert::{self, in_range, moment, not_negative, patience, seconds, time_limit};
+use crate::closing::OpenSession;
+use crate::convert::{self, in_range, moment, not_negative, seconds, time_limit};
 use crate::directory::CurrentDirectory;
-use crate::error::ended;
+use crate::error::{CallError, ended};
 use crate::interpreter::from_list;
 use crate::lock::{Lock, Terms, Within};
 use crate::new_task::{TaskOptions, to_new_tasks};
@@ -26,6 +26,7 @@ use crate::permit::Permit;
 use crate::runtime::Owned;
 use crate::settings::warn_about_ignored_settings;
 use crate::task::Task;
+use crate::writer::Writer;
 
 /// Opens a session. `use_settings` is `None` if the program hasn't said whether it wants the settings.
 #[pyfunction]
@@ -104,6 +105,7 @@ pub(crate) fn open(
         }
         Ok(Session {
             current_directory: follows_current_directory.then(|| CurrentDirectory::new(directory, &config.root)),
+            first_name: client.name().to_owned(),
             open: Owned::new(OpenSession::new(client)),
         })
     };
@@ -114,22 +116,29 @@ pub(crate) fn open(
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Session {
     open: Owned<Arc<OpenSession>>,
+    /// The only name that a forked process can read.
+    first_name: String,
     /// `None` if the session was given a directory.
     current_directory: Option<CurrentDirectory>,
 }
 
 impl Session {
-    /// Returns the client, if the session can be used.
-    pub(crate) fn client(&self, py: Python<'_>) -> PyResult<CoordinationClient> {
-        let client = &self.open.get(py)?.client;
-        if client.is_lost() {
-            return Err(ended(py, &format!("{}'s session has ended", client.name())));
+    /// Fails if the session has ended for good.
+    pub(crate) fn usable(&self, py: Python<'_>) -> PyResult<&Arc<OpenSession>> {
+        let open = self.open.get(py)?;
+        if open.sessions.has_ended() {
+            return Err(ended(py, &format!("{}'s session has ended", self.name(py))));
         }
-        Ok(client.clone())
+        Ok(open)
     }
 
-    pub(crate) fn endings(&self, py: Python<'_>) -> PyResult<Endings> {
-        Ok(self.open.get(py)?.endings.clone())
+    /// Returns a client for reads, which work between sessions too.
+    pub(crate) fn client(&self, py: Python<'_>) -> PyResult<CoordinationClient> {
+        Ok(self.usable(py)?.sessions.current())
+    }
+
+    pub(crate) fn writer(&self, py: Python<'_>) -> PyResult<Writer> {
+        Writer::new(py, self.usable(py)?)
     }
 
     fn resolve(&self, paths: &mut [String]) {
@@ -143,14 +152,17 @@ impl Session {
 impl Session {
     /// The agent's name. If the requested name was taken, it has a number appended.
     #[getter]
-    fn name(&self, py: Python<'_>) -> PyResult<String> {
-        Ok(self.open.get(py)?.client.name().to_owned())
+    fn name(&self, py: Python<'_>) -> String {
+        match self.open.get(py) {
+            Ok(open) => open.sessions.current().name().to_owned(),
+            Err(_) => self.first_name.clone(),
+        }
     }
 
     /// Whether this process can still use the session.
     #[getter]
     fn is_open(&self, py: Python<'_>) -> bool {
-        self.open.get(py).is_ok_and(|open| !open.client.is_lost())
+        self.open.get(py).is_ok_and(|open| !open.sessions.has_ended())
     }
 
     /// Closes the session. Returns `None` in a forked process, which doesn't own it.
@@ -160,15 +172,13 @@ impl Session {
     }
 
     fn working_on(&self, py: Python<'_>, what: String) -> PyResult<Call> {
-        let client = self.client(py)?;
-        Ok(Call::new(async move { Ok(client.working_on(what).await?) }))
+        let writer = self.writer(py)?;
+        Ok(writer.call(move |client| async move { Ok(client.working_on(what).await?) }))
     }
 
     fn busy_for(&self, py: Python<'_>, duration: f64) -> PyResult<Call> {
-        let client = self.client(py)?;
-        Ok(Call::new(async move {
-            Ok(client.busy_for(seconds("seconds", duration)?).await?)
-        }))
+        let writer = self.writer(py)?;
+        Ok(writer.call(move |client| async move { Ok(client.busy_for(seconds("seconds", duration)?).await?) }))
     }
 
     #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
@@ -186,19 +196,21 @@ impl Session {
         within_lock: Option<&Lock>,
         within_task: Option<&Task>,
     ) -> PyResult<Call> {
-        let client = self.client(py)?;
+        let writer = self.writer(py)?;
         let within = Within::new(py, within_lock, within_task)?;
         self.resolve(&mut paths);
         let terms = Terms {
             paths,
             intent,
-            wait,
             ttl,
             shared,
             lane,
             call_site,
         };
-        Ok(Call::new(Lock::acquire(client, terms, within)))
+        let acquire = writer.clone().send(wait, move |client, wait| {
+            Lock::acquire(writer, client, terms, wait, within)
+        });
+        Ok(Call::new(acquire))
     }
 
     #[pyo3(signature = (name, permits, *, wait, intent))]
@@ -210,8 +222,11 @@ impl Session {
         wait: f64,
         intent: Option<String>,
     ) -> PyResult<Call> {
-        let client = self.client(py)?;
-        Ok(Call::new(Permit::acquire(client, name, permits, wait, intent)))
+        let writer = self.writer(py)?;
+        let acquire = writer.clone().send(wait, move |client, wait| {
+            Permit::acquire(writer, client, name, permits, wait, intent)
+        });
+        Ok(Call::new(acquire))
     }
 
     fn create_tasks(
@@ -219,14 +234,11 @@ impl Session {
         py: Python<'_>,
         #[pyo3(from_py_with = from_list)] mut tasks: Vec<TaskOptions>,
     ) -> PyResult<Call> {
-        let client = self.client(py)?;
+        let writer = self.writer(py)?;
         for task in &mut tasks {
             self.resolve(&mut task.touches);
         }
-        Ok(Call::new(async move {
-            let created = client.create_tasks(to_new_tasks(tasks)?).await?;
-            Ok(created.into_iter().map(|task| task.key).collect::<Vec<_>>())
-        }))
+        Ok(Call::new(create_tasks(writer, tasks)))
     }
 
     #[pyo3(signature = (id, *, title, description, tags, priority))]
@@ -239,9 +251,9 @@ impl Session {
         tags: Option<&Bound<'_, PyAny>>,
         priority: Option<String>,
     ) -> PyResult<Call> {
-        let client = self.client(py)?;
+        let writer = self.writer(py)?;
         let tags: Option<Vec<String>> = tags.map(from_list).transpose()?;
-        Ok(Call::new(async move {
+        Ok(writer.call(move |client| async move {
             let priority = priority.as_deref().map(convert::priority).transpose()?;
             let edited = client.edit_task(&id, move |mut edit| {
                 edit.title = title;
@@ -259,13 +271,13 @@ impl Session {
     }
 
     fn cancel_task(&self, py: Python<'_>, id: String, reason: Option<String>) -> PyResult<Call> {
-        let client = self.client(py)?;
-        Ok(Call::new(async move { Ok(client.cancel_task(&id, reason).await?) }))
+        let writer = self.writer(py)?;
+        Ok(writer.call(move |client| async move { Ok(client.cancel_task(&id, reason).await?) }))
     }
 
     fn redrive_task(&self, py: Python<'_>, id: String) -> PyResult<Call> {
-        let client = self.client(py)?;
-        Ok(Call::new(async move { Ok(client.redrive_task(&id).await.map(drop)?) }))
+        let writer = self.writer(py)?;
+        Ok(writer.call(move |client| async move { Ok(client.redrive_task(&id).await.map(drop)?) }))
     }
 
     #[pyo3(signature = (ids, *, timeout, any))]
@@ -277,22 +289,26 @@ impl Session {
         any: bool,
     ) -> PyResult<Call> {
         let client = self.client(py)?;
+        let sessions = self.usable(py)?.sessions.clone();
         let work = async move {
             let mut wait = client.wait_tasks(&ids).timeout(time_limit("timeout", timeout)?);
             if any {
                 wait = wait.any();
             }
-            Ok(wait.await?)
+            tokio::select! {
+                outcomes = wait => Ok(outcomes?),
+                // The wait itself only notices if the session that it started in is closed.
+                () = sessions.closed() => Err(client.stale_session_error().into()),
+            }
         };
         Ok(Call::with_conversion(work, outcome::to_records))
     }
 
     fn claim_task_by_id(&self, py: Python<'_>, id: String) -> PyResult<Call> {
-        let client = self.client(py)?;
-        let endings = self.endings(py)?;
-        Ok(Call::new(async move {
+        let writer = self.writer(py)?;
+        Ok(writer.clone().call(move |client| async move {
             let task = client.claim_task_by_id(&id).await?;
-            Ok(Task::watched(task, endings))
+            Ok(Task::watched(task, &writer.open, writer.holder()))
         }))
     }
 
@@ -304,16 +320,16 @@ impl Session {
         wait: f64,
         lease: Option<f64>,
     ) -> PyResult<Call> {
-        let client = self.client(py)?;
-        let endings = self.endings(py)?;
-        Ok(Call::new(async move {
-            let mut claim = client.claim_task(tags).wait(patience(wait)?);
+        let writer = self.writer(py)?;
+        let claim = writer.clone().send(wait, move |client, wait| async move {
+            let mut claim = client.claim_task(tags).wait(wait);
             if let Some(lease) = lease {
                 claim = claim.lease(seconds("lease", lease)?);
             }
             let task = claim.await?;
-            Ok(task.map(|task| Task::watched(task, endings)))
-        }))
+            Ok(task.map(|task| Task::watched(task, &writer.open, writer.holder())))
+        });
+        Ok(Call::new(claim))
     }
 
     #[pyo3(signature = (title, message, *, priority, tags, to))]
@@ -326,8 +342,8 @@ impl Session {
         #[pyo3(from_py_with = from_list)] tags: Vec<String>,
         #[pyo3(from_py_with = from_list)] to: Vec<String>,
     ) -> PyResult<Call> {
-        let client = self.client(py)?;
-        Ok(Call::new(async move {
+        let writer = self.writer(py)?;
+        Ok(writer.call(move |client| async move {
             let mut thread = client
                 .post_thread(title, message)
                 .priority(ThreadPriority::parse(&priority)?);
@@ -345,8 +361,8 @@ impl Session {
         message: String,
         #[pyo3(from_py_with = from_list)] to: Vec<String>,
     ) -> PyResult<Call> {
-        let client = self.client(py)?;
-        Ok(Call::new(async move {
+        let writer = self.writer(py)?;
+        Ok(writer.call(move |client| async move {
             let reply = to
                 .iter()
                 .fold(client.reply(thread, message), |reply, addressee| reply.to(addressee));
@@ -364,10 +380,8 @@ impl Session {
     }
 
     fn mark_read(&self, py: Python<'_>, up_to: u64) -> PyResult<Call> {
-        let client = self.client(py)?;
-        Ok(Call::new(async move {
-            Ok(client.run(ReadInbox { up_to }).await.map(drop)?)
-        }))
+        let writer = self.writer(py)?;
+        Ok(writer.call(move |client| async move { Ok(client.run(ReadInbox { up_to }).await.map(drop)?) }))
     }
 
     #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
@@ -383,8 +397,8 @@ impl Session {
         expires_in: Option<f64>,
         key: Option<String>,
     ) -> PyResult<Call> {
-        let client = self.client(py)?;
-        Ok(Call::new(async move {
+        let writer = self.writer(py)?;
+        Ok(writer.clone().call(move |client| async move {
             let quorum = in_range("quorum", quorum, 1..=limits::VOTERS as u32)?;
             let mut request = client.request_approval(action_type, description).quorum(quorum);
             if let Some(payload) = payload {
@@ -399,16 +413,28 @@ impl Session {
             if let Some(key) = key {
                 request = request.key(key);
             }
-            Ok(Approval::new(request.await?))
+            Ok(Approval::new(request.await?, writer.open))
         }))
     }
 
     fn log_decision(&self, py: Python<'_>, decision_type: String, context: String, reason: String) -> PyResult<Call> {
-        let client = self.client(py)?;
-        Ok(Call::new(async move {
-            Ok(client.log_decision(decision_type, context, reason).await?)
-        }))
+        let writer = self.writer(py)?;
+        Ok(writer.call(move |client| async move { Ok(client.log_decision(decision_type, context, reason).await?) }))
     }
+}
+
+async fn create_tasks(writer: Writer, tasks: Vec<TaskOptions>) -> Result<Vec<String>, CallError> {
+    let tasks = to_new_tasks(tasks)?;
+    let create = writer.send(0.0, move |client, _| async move {
+        let mut created = Vec::new();
+        match client.create_tasks_into(tasks, &mut created).await {
+            Err(error) if created.is_empty() => Err(error.into()),
+            // The writer mustn't see a later error, because starting over would create the first tasks twice.
+            outcome => Ok(outcome.map(|()| created)),
+        }
+    });
+
+    Ok(create.await??.into_iter().map(|task| task.key).collect())
 }
 
 /// A message in the agent's inbox.

@@ -1,23 +1,24 @@
 //! A claimed task.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use agentcoord::Error;
+use agentcoord::{CoordinationClient, Error, Noun};
 use pyo3::prelude::*;
 use pyo3::types::PyList;
 use tokio::runtime::Handle;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
 
 use crate::call::Call;
-use crate::closing::Endings;
+use crate::closing::{Endings, OpenSession};
 use crate::convert::{in_range, seconds};
 use crate::ending::Ending;
+use crate::holds::{Hold, Holder, Holds};
 use crate::interpreter::to_list;
 use crate::outcome;
-use crate::runtime::Owned;
+use crate::runtime::{Owned, lock};
 
 /// How long to wait before watching a claim. Watching costs a read, which a task that finishes sooner can skip.
 const WATCH_DELAY: Duration = Duration::from_millis(20);
@@ -28,18 +29,43 @@ pub(crate) struct Claim {
     /// Whether the program has finished the task. It's locked while that request is in flight, because the notification that
     /// the claim is over can arrive before the reply.
     has_ended: Mutex<bool>,
-    is_lost: AtomicBool,
+    is_lost: watch::Sender<bool>,
     endings: Endings,
+    holds: Holds,
+    /// Set while the program is working on the task.
+    hold: std::sync::Mutex<Option<Hold>>,
+    /// How many handlers and `with` blocks are running for the task.
+    blocks: AtomicUsize,
 }
 
 impl Claim {
-    pub(crate) fn new(task: Arc<agentcoord::Task>, endings: Endings) -> Arc<Self> {
+    pub(crate) fn new(task: Arc<agentcoord::Task>, open: &OpenSession) -> Arc<Self> {
         Arc::new(Self {
             task,
             has_ended: Mutex::default(),
-            is_lost: AtomicBool::new(false),
-            endings,
+            is_lost: watch::Sender::new(false),
+            endings: open.endings.clone(),
+            holds: open.holds.clone(),
+            hold: std::sync::Mutex::default(),
+            blocks: AtomicUsize::new(0),
         })
+    }
+
+    fn take_hold(&self, holder: Holder) {
+        let description = format!("the claim on task {}", self.task.id());
+        *lock(&self.hold) = Some(self.holds.add(self.task.client(), holder, description));
+    }
+
+    /// Records that the program has stopped working on the task, unless it's still inside a block for it.
+    fn let_go(&self) {
+        if self.blocks.load(Ordering::Relaxed) > 0 {
+            return;
+        }
+
+        let mut hold = lock(&self.hold);
+        if hold.take().is_some() && self.task.client().is_lost() {
+            self.mark_lost();
+        }
     }
 
     /// Returns the fencing token, which no other claim has.
@@ -48,7 +74,27 @@ impl Claim {
     }
 
     pub(crate) fn mark_lost(&self) {
-        self.is_lost.store(true, Ordering::Relaxed);
+        self.is_lost.send_replace(true);
+    }
+
+    pub(crate) fn client(&self) -> &CoordinationClient {
+        self.task.client()
+    }
+
+    /// Waits until the claim is marked as lost, and returns the error that says so.
+    pub(crate) async fn lost(&self) -> Error {
+        // This can only fail if the sender is dropped, and `self` owns it.
+        drop(self.is_lost.subscribe().wait_for(|is_lost| *is_lost).await);
+
+        if self.client().is_lost() {
+            return self.client().stale_session_error();
+        }
+        Error::Stale {
+            noun: Noun::Task,
+            id: self.task.id().to_owned(),
+            owner: None,
+            current: None,
+        }
     }
 
     fn has_ended(&self) -> bool {
@@ -58,13 +104,21 @@ impl Claim {
     async fn end(&self, ending: Ending) -> agentcoord::Result<()> {
         let mut has_ended = self.has_ended.lock().await;
 
-        match ending.0 {
-            Ok(result) => self.task.complete_raw(result).await?,
-            Err(reason) => drop(self.task.fail(reason).await?),
-        }
+        let outcome = match ending.0 {
+            Ok(result) => self.task.complete_raw(result).await,
+            Err(reason) => self.task.fail(reason).await.map(drop),
+        };
 
-        *has_ended = true;
-        Ok(())
+        match &outcome {
+            Ok(()) => {
+                *has_ended = true;
+                lock(&self.hold).take();
+            }
+            // The program still has the task, and is expected to try again.
+            Err(Error::Invalid { .. }) => {}
+            Err(_) => self.let_go(),
+        }
+        outcome
     }
 
     async fn watch(self: Arc<Self>) {
@@ -132,8 +186,10 @@ pub(crate) struct Task {
 
 impl Task {
     /// Wraps a task that the program claimed itself. This must be called on the runtime.
-    pub(crate) fn watched(task: agentcoord::Task, endings: Endings) -> Self {
-        let claim = Claim::new(Arc::new(task), endings);
+    pub(crate) fn watched(task: agentcoord::Task, open: &OpenSession, holder: Holder) -> Self {
+        let claim = Claim::new(Arc::new(task), open);
+        claim.take_hold(holder);
+
         let mut watcher = JoinSet::new();
         watcher.spawn(Arc::clone(&claim).watch());
         let delivery = Delivery {
@@ -168,6 +224,15 @@ impl Task {
         }
     }
 
+    /// Returns the claim that code in this task's handler is bound to, if the task came from the client with these
+    /// `holds`. Background work that a handler has started is free to move on, unless the handler lost its task.
+    pub(crate) fn handler_claim(&self, py: Python<'_>, holds: &Holds) -> Option<Arc<Claim>> {
+        // A forked child has sessions of its own.
+        let claim = self.claim.get(py).ok()?;
+        let is_bound = lock(&claim.hold).is_some() || *claim.is_lost.borrow();
+        (is_bound && claim.holds.is_same(holds)).then(|| Arc::clone(claim))
+    }
+
     /// Returns the underlying library task.
     pub(crate) fn claimed(&self, py: Python<'_>) -> PyResult<Arc<agentcoord::Task>> {
         Ok(Arc::clone(&self.claim.get(py)?.task))
@@ -184,6 +249,24 @@ impl Task {
         Ok(())
     }
 
+    /// Marks the start of a handler or a `with` block.
+    fn enter(&self, py: Python<'_>) -> PyResult<()> {
+        let claim = self.claim.get(py)?;
+        let is_outermost = claim.blocks.fetch_add(1, Ordering::Relaxed) == 0;
+        if is_outermost && self.delivery.get(py)?.is_none() {
+            claim.take_hold(Holder::Handler);
+        }
+        Ok(())
+    }
+
+    /// Marks its end. This does nothing in a child that was forked inside it.
+    fn leave(&self, py: Python<'_>) {
+        if let Ok(claim) = self.claim.get(py) {
+            claim.blocks.fetch_sub(1, Ordering::Relaxed);
+            claim.let_go();
+        }
+    }
+
     #[getter]
     fn tags<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
         to_list(py, &self.tags)
@@ -191,7 +274,7 @@ impl Task {
 
     #[getter]
     fn is_lost(&self, py: Python<'_>) -> PyResult<bool> {
-        Ok(self.claim.get(py)?.is_lost.load(Ordering::Relaxed))
+        Ok(*self.claim.get(py)?.is_lost.borrow())
     }
 
     /// Whether the program has finished the task.

@@ -14,15 +14,16 @@ use tokio::sync::{Mutex, oneshot, watch};
 use tokio::task::JoinSet;
 
 use crate::call::Call;
-use crate::closing::Endings;
+use crate::closing::{Endings, OpenSession};
 use crate::convert::{in_range, not_negative, seconds, time_limit};
 use crate::ending::Ending;
-use crate::error::raise;
+use crate::error::{CallError, raise};
 use crate::interpreter::{from_list, to_object};
 use crate::record::{Object, fields, record};
 use crate::runtime::{Owned, lock, runtime};
 use crate::session::Session;
 use crate::task::{Claim, Task};
+use crate::writer::Writer;
 
 /// The same limit as in `agentcoord tasks work`.
 const MAX_CONCURRENCY: usize = 1_000;
@@ -44,7 +45,8 @@ enum Order {
 struct Handlers {
     orders: UnboundedSender<Order>,
     abandoned: Arc<AtomicU64>,
-    endings: Endings,
+    open: Arc<OpenSession>,
+    phase: watch::Receiver<Phase>,
 }
 
 /// One run of the handler. If Python drops it unfinished, its task is released.
@@ -53,6 +55,7 @@ pub(crate) struct Job {
     claim: Owned<Arc<Claim>>,
     reply: Owned<std::sync::Mutex<Option<oneshot::Sender<Ending>>>>,
     is_abandoned: Arc<AtomicBool>,
+    phase: Owned<watch::Receiver<Phase>>,
 }
 
 #[pymethods]
@@ -68,7 +71,17 @@ impl Job {
     }
 
     /// Reports that the handler has returned, which frees its slot.
-    fn finish(&self, py: Python<'_>, ending: Ending) -> PyResult<()> {
+    fn finish(&self, py: Python<'_>, mut ending: Ending) -> PyResult<()> {
+        // A signal may have reached the handler's subprocesses too, and cut its work short.
+        let is_interrupted = match *self.phase.get(py)?.borrow() {
+            Phase::Working | Phase::Stopping => false,
+            Phase::Terminating => ending.0.as_ref().is_err_and(Failure::is_retry),
+            Phase::Releasing => true,
+        };
+        if is_interrupted {
+            ending = Ending(Err(Failure::put_back("the worker is shutting down")));
+        }
+
         let reply = lock(self.reply.get(py)?).take();
         if let Some(reply) = reply {
             // Nobody is listening if the worker has released the task in the meantime.
@@ -96,13 +109,14 @@ impl Drop for CancelOnDrop<'_> {
 
 /// Hands a task to Python, and waits for its handler to return.
 async fn handle(task: Arc<agentcoord::Task>, claim_over: ClaimLost, handlers: Handlers) -> HandlerResult {
-    let claim = Claim::new(Arc::clone(&task), handlers.endings);
+    let claim = Claim::new(Arc::clone(&task), &handlers.open);
     let (reply, mut returned) = oneshot::channel();
     let is_abandoned = Arc::new(AtomicBool::new(false));
     let job = Job {
         claim: Owned::new(Arc::clone(&claim)),
         reply: Owned::new(Some(reply).into()),
         is_abandoned: Arc::clone(&is_abandoned),
+        phase: Owned::new(handlers.phase),
     };
     // If this fails, the job is dropped and so its task is released.
     drop(handlers.orders.send(Order::Start(job)));
@@ -137,6 +151,8 @@ async fn handle(task: Arc<agentcoord::Task>, claim_over: ClaimLost, handlers: Ha
 enum Phase {
     Working,
     Stopping,
+    /// Like `Stopping`, after SIGTERM.
+    Terminating,
     Releasing,
 }
 
@@ -198,12 +214,36 @@ impl Options {
     }
 }
 
+/// Lets a worker continue in later sessions, unless it runs inside a lock or claim that's lost along with this one.
+fn outlive_session(py: Python<'_>, worker: agentcoord::Worker, writer: &Writer) -> PyResult<agentcoord::Worker> {
+    if writer.handler_claim.is_some() {
+        return Ok(worker);
+    }
+
+    let sessions = writer.open.sessions.clone();
+    let find_lost = writer.open.holds.around_worker();
+    if let Some(lost) = find_lost(&sessions.current()) {
+        return Err(CallError::fenced(&sessions.current(), lost).raise(py));
+    }
+
+    Ok(worker.continue_in(sessions.clone(), move || {
+        let Some(lost) = find_lost(&sessions.current()) else {
+            return true;
+        };
+        tracing::warn!("the worker is stopping, because it was started inside {lost}, which has been lost");
+        false
+    }))
+}
+
 /// A running worker. If Python drops it, its tasks are released in the background.
 #[pyclass(name = "Worker", frozen, module = "agentcoord._native")]
 pub(crate) struct NativeWorker {
     running: Owned<Arc<Running>>,
     #[pyo3(get)]
     concurrency: i64,
+    /// How many seconds the handlers get after SIGTERM.
+    #[pyo3(get)]
+    termination_grace: f64,
     abandoned: Arc<AtomicU64>,
     endings: Endings,
 }
@@ -219,18 +259,24 @@ impl NativeWorker {
 impl NativeWorker {
     #[new]
     fn start(py: Python<'_>, session: &Session, options: Options) -> PyResult<Py<Self>> {
-        let client = session.client(py)?;
+        let writer = session.writer(py)?;
         let concurrency = options.concurrency;
+        // SIGKILL follows sooner or later, so waiting without a limit would only turn a deploy into a crash.
+        let termination_grace = if options.grace.is_finite() { options.grace } else { 0.0 };
         let phase = watch::Sender::new(Phase::Working);
-        let worker = options.configure(&client, &phase).map_err(|error| raise(py, error))?;
+        let worker = options
+            .configure(&writer.first_session(), &phase)
+            .map_err(|error| raise(py, error))?;
+        let worker = outlive_session(py, worker, &writer)?;
 
         let (sender, orders) = unbounded_channel();
         let abandoned = Arc::default();
-        let endings = session.endings(py)?;
+        let endings = writer.open.endings.clone();
         let handlers = Handlers {
             orders: sender,
             abandoned: Arc::clone(&abandoned),
-            endings: endings.clone(),
+            open: writer.open,
+            phase: phase.subscribe(),
         };
         let work = worker.run_raw(Arc::new(move |task, claim_over| {
             Box::pin(handle(task, claim_over, handlers.clone()))
@@ -246,6 +292,7 @@ impl NativeWorker {
         let worker = Self {
             running: Owned::new(Arc::new(running)),
             concurrency,
+            termination_grace,
             abandoned,
             endings,
         };
@@ -286,6 +333,15 @@ impl NativeWorker {
     /// Stops claiming, and starts the grace period.
     fn stop(&self, py: Python<'_>) -> PyResult<()> {
         self.advance(py, Phase::Stopping)
+    }
+
+    /// Stops claiming after SIGTERM, and releases the running tasks once `termination_grace` is over.
+    fn terminate(&self, py: Python<'_>) -> PyResult<()> {
+        if self.termination_grace > 0.0 {
+            self.advance(py, Phase::Terminating)
+        } else {
+            self.release(py)
+        }
     }
 
     /// Stops claiming, and releases the running tasks.

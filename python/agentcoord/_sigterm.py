@@ -1,0 +1,160 @@
+"""Delays SIGTERM until the process's workers have released their tasks, so that a deploy doesn't count as a crash.
+
+The process then dies of the signal, as it would have anyway. `SystemExit` wouldn't do, because a program can catch it,
+and because the interpreter would wait for any threads that the handlers have started.
+"""
+
+from __future__ import annotations
+
+import _thread
+import os
+import signal
+import sys
+import threading
+import time
+from collections.abc import Callable, Generator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+
+from . import _native
+
+# How long the backend gets to take the tasks back. If it's unreachable, they return when the session expires.
+_RELEASE_TIMEOUT = 5.0
+# How long each of the later steps can take.
+_CLEANUP_TIMEOUT = 1.0
+_POLL_INTERVAL = 0.005
+
+
+@dataclass
+class _State:
+    workers: set[_native.Worker] = field(default_factory=set)
+    main_thread_workers: int = 0
+    is_terminating: bool = False
+    is_ready_to_die: bool = False
+
+
+_state = _State()
+
+
+def is_terminating() -> bool:
+    """Returns whether the process is about to die, in which case `work` mustn't return as if it had finished."""
+    return _state.is_terminating
+
+
+@contextmanager
+def protect(start: Callable[[], _native.Worker]) -> Generator[_native.Worker, None, None]:
+    """Starts a worker. Only one on the main thread can catch the signal, but it does so on behalf of them all."""
+    state = _state
+    with _catch_signal(state):
+        worker = start()
+        state.workers.add(worker)
+        try:
+            if state.is_terminating:
+                worker.release()
+            yield worker
+        finally:
+            state.workers.discard(worker)
+
+
+@contextmanager
+def _catch_signal(state: _State) -> Generator[None, None, None]:
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+
+    state.main_thread_workers += 1
+    try:
+        _replace_handler(signal.SIG_DFL, _on_signal)
+        yield
+    finally:
+        state.main_thread_workers -= 1
+        if state.main_thread_workers == 0 and not state.is_terminating:
+            _replace_handler(_on_signal, signal.SIG_DFL)
+
+
+def _replace_handler(old: object, new: Callable[[int, object], None] | signal.Handlers) -> None:
+    """Leaves the program's own handler alone, whenever it was installed."""
+    if signal.getsignal(signal.SIGTERM) is old:
+        # In an embedded interpreter, `threading` can be wrong about which thread is the main one.
+        with suppress(ValueError):
+            signal.signal(signal.SIGTERM, new)
+
+
+def _on_signal(_number: int, _frame: object) -> None:
+    if _state.is_ready_to_die:
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        signal.raise_signal(signal.SIGTERM)
+        # The kernel doesn't apply a signal's default action to PID 1.
+        os._exit(128 + signal.SIGTERM)
+
+    # A second signal means nothing. Wrappers forward one that the whole process group has already received.
+    if _state.is_terminating:
+        return
+    _state.is_terminating = True
+
+    workers = list(_state.workers)
+    for worker in workers:
+        worker.terminate()
+    # The main thread has to keep serving the handlers, or may be blocked by one.
+    _thread.start_new_thread(_shut_down, (workers,))
+
+
+def _shut_down(workers: list[_native.Worker]) -> None:
+    try:
+        grace = max((worker.termination_grace for worker in workers), default=0.0)
+        joins = [worker.join() for worker in workers]
+        _wait_until(lambda: all(join.wait(0) for join in joins), grace + _RELEASE_TIMEOUT)
+
+        # Cancelled handlers may still be in their `finally` blocks.
+        _wait_until(lambda: not _state.workers, _CLEANUP_TIMEOUT)
+
+        # A flush blocks if nobody reads the output.
+        flush = threading.Thread(target=_flush_output, daemon=True)
+        flush.start()
+        flush.join(_CLEANUP_TIMEOUT)
+
+        if closing := _native.close_sessions():
+            _wait_until(lambda: closing.wait(0), _CLEANUP_TIMEOUT)
+
+        # Only the main thread can restore the default action.
+        _state.is_ready_to_die = True
+        os.kill(os.getpid(), signal.SIGTERM)
+        time.sleep(_CLEANUP_TIMEOUT)
+    finally:
+        os._exit(128 + signal.SIGTERM)
+
+
+def _wait_until(is_done: Callable[[], bool], timeout: float) -> None:
+    # Under gevent this is a greenlet, and a native wait would stop all the others.
+    deadline = time.monotonic() + timeout
+    while not is_done() and time.monotonic() < deadline:
+        time.sleep(_POLL_INTERVAL)
+
+
+def _flush_output() -> None:
+    for stream in (sys.stdout, sys.stderr):
+        # The stream may be missing, broken or closed.
+        with suppress(AttributeError, OSError, ValueError):
+            stream.flush()
+
+
+if sys.platform != "win32":
+    _forking = threading.local()
+
+    def _block_signal() -> None:
+        # Python drops a signal that it catches just after a fork, such as the one from a prompt `Process.terminate`.
+        if signal.getsignal(signal.SIGTERM) is _on_signal:
+            _forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+
+    def _unblock_signal() -> None:
+        mask = vars(_forking).pop("mask", None)
+        if mask is not None:
+            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+
+    def _reset_in_child() -> None:
+        global _state
+        _state = _State()
+        _replace_handler(_on_signal, signal.SIG_DFL)
+        _unblock_signal()
+
+    os.register_at_fork(before=_block_signal, after_in_parent=_unblock_signal, after_in_child=_reset_in_child)
