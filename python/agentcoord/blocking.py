@@ -66,6 +66,7 @@ class CoordinationClient:
 
     def __init__(self, session: _native.Session) -> None:
         self._session = session
+        self._assigned_name: str | None = None
         self.agents = AgentRegistry(session)
         self.tasks = TaskQueue(session)
         self.board = Board(session)
@@ -75,7 +76,12 @@ class CoordinationClient:
     @property
     def name(self) -> str:
         """The agent's name. If the name you asked for was already taken, a number is appended to it."""
-        return self._session.name
+        return self._session.name if self._assigned_name is None else self._assigned_name
+
+    @name.setter
+    def name(self, name: str) -> None:
+        # Subclasses and test doubles assign to this. It doesn't rename the agent.
+        self._assigned_name = name
 
     @classmethod
     def session(

@@ -276,14 +276,20 @@ impl SessionBuilder {
             metadata: None,
         };
 
-        CoordinationClient::register(
+        let client = CoordinationClient::register(
             connection.clone(),
             &connection,
             register.into(),
             cwd.into(),
             self.temporary,
         )
-        .await
+        .await?;
+
+        // Of two programs that start together, at least one sees the other, because each registers before it looks.
+        if self.connection.is_none() {
+            connection.log_advisories().await;
+        }
+        Ok(client)
     }
 }
 
@@ -305,11 +311,6 @@ impl CoordinationClient {
         let actor = Actor::Session(registered.session.clone());
         let standing = watch::Sender::new(Standing::Live);
         let heartbeat = Heartbeats::start(&connection, &registered.session, epoch, standing.clone(), session_lock)?;
-
-        // Of two programs that start together, at least one sees the other, because each registers before it looks.
-        if self.connection.is_none() {
-            connection.log_advisories().await;
-        }
 
         let session = Session {
             actor,
