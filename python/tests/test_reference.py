@@ -73,6 +73,8 @@ def members(cls):
             found += attributes(function.body)
         elif "property" in map(ast.unparse, function.decorator_list):
             found.append((f"{function.name}: {ast.unparse(function.returns)}", ast.get_docstring(function)))
+        elif f"{function.name}.setter" in map(ast.unparse, function.decorator_list):
+            continue
         elif not function.name.startswith("_"):
             found.append((signature(function), ast.get_docstring(function)))
     return found

@@ -49,6 +49,13 @@ pub(crate) const FRAMEWORKS: Suite = Suite {
     tests: &["python/tests/frameworks"],
 };
 
+/// The journey of a deployed service, which needs root to set up its containers.
+pub(crate) const DEPLOYMENT: Suite = Suite {
+    packages: &[],
+    sources: &["examples/service"],
+    tests: &["python/tests/deployment"],
+};
+
 /// Returns whether a supported Python version is installed.
 pub(crate) fn supported() -> bool {
     let check = "import sys, venv; sys.exit(sys.version_info < (3, 10))";

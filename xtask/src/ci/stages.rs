@@ -3,7 +3,7 @@
 use anyhow::Result;
 
 use crate::agents::{self, Which};
-use crate::python::{FRAMEWORKS, Install, PACKAGE, versions};
+use crate::python::{DEPLOYMENT, FRAMEWORKS, Install, PACKAGE, versions};
 use crate::{
     api, browser, code_size, dist, docs, github, installers, lint, lua, macos, servers, setup, test, tidy, windows,
 };
@@ -79,6 +79,7 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Full, "portable", macos::test),
     Stage::new(Tier::Full, "wine", windows::test).after(windows::prepare),
     Stage::new(Tier::Full, "wheel", || PACKAGE.test(Install::Wheel, &[])).after(|| PACKAGE.prepare()),
+    Stage::new(Tier::Full, "deployment", || DEPLOYMENT.test(Install::Wheel, &[])).after(|| DEPLOYMENT.prepare()),
     Stage::new(Tier::Full, "python-versions", versions::test).after(versions::prepare),
     Stage::new(Tier::Full, "frameworks", || FRAMEWORKS.test(Install::Wheel, &[])).after(|| FRAMEWORKS.prepare()),
     Stage::new(Tier::Full, "agents", agents::meet).after(|| agents::prepare(Which::Fast)),
