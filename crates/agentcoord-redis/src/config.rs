@@ -338,7 +338,8 @@ impl fmt::Debug for RedisUrl {
     }
 }
 
-/// Timeouts for talking to the server.
+/// Timeouts for talking to the server. Each is measured from the connection's last progress, so a call that's large, or
+/// queued behind others, may take longer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Deadlines {
     /// The timeout for opening a connection, which takes two to four round trips, and for each call that inspects the

@@ -18,7 +18,7 @@ use crate::keys::{Keys, STATE_FIELD};
 use crate::namespace::{Role, ServerInfo, inspect_server};
 use crate::risk::Risk;
 use crate::wakes::Channels;
-use crate::wire::{MAX_REDIRECTS, ServerConnection, convert_reply, open, with_timeout};
+use crate::wire::{MAX_REDIRECTS, ServerConnection, convert_reply, open};
 
 /// What a server must match before any operation is sent to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -172,8 +172,11 @@ impl Connection {
 
     pub(crate) async fn unsubscribe(&self, channel: &str) -> Result<(), Fault> {
         self.channels.remove(channel);
-        let mut conn = self.admit().await?;
-        let result = with_timeout(self.deadlines.call, conn.connection.unsubscribe(channel)).await;
+        let conn = self.admit().await?;
+        let mut connection = conn.connection.clone();
+        let result = conn
+            .with_timeout(self.deadlines.call, connection.unsubscribe(channel))
+            .await;
         conn.check_result(result)
     }
 
@@ -272,7 +275,10 @@ impl Connection {
     #[boxed]
     async fn send_subscribe(&self, conn: &ServerConnection, channels: &[String]) -> Result<(), Fault> {
         let mut connection = conn.connection.clone();
-        match with_timeout(self.deadlines.call, connection.subscribe(channels)).await {
+        match conn
+            .with_timeout(self.deadlines.call, connection.subscribe(channels))
+            .await
+        {
             Err(fault @ Fault::Unusable { policy, .. }) if policy == LOGIN_POLICY => {
                 tracing::debug!(%fault, "could not subscribe to wake-ups");
                 Ok(())

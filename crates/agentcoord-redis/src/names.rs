@@ -8,8 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::process::{Command, Stdio};
 
 use agentcoord_core::boxed;
-use redis::RedisFuture;
-use redis::io::AsyncDNSResolver;
+use futures_util::future::select_ok;
 use tokio::net::{TcpStream, lookup_host};
 
 /// Resolves a host name through the system if this binary is statically linked. An empty result means that the caller
@@ -43,9 +42,16 @@ fn parse_getent_output(output: &str) -> Vec<IpAddr> {
         .collect()
 }
 
-/// Connects to a server.
+/// Connects to a server. Tries all its addresses at once, because some may be unreachable.
 pub(crate) async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
-    TcpStream::connect(resolve_host(host, port).await?.as_slice()).await
+    let addresses = resolve_host(host, port).await?;
+    if addresses.is_empty() {
+        return Err(io::Error::other(format!("{host} has no address")));
+    }
+
+    let attempts = addresses.into_iter().map(TcpStream::connect).map(Box::pin);
+    let (socket, _) = select_ok(attempts).await?;
+    Ok(socket)
 }
 
 /// Returns the address where a server accepts connections, for a client that would only resolve names through libc.
@@ -56,23 +62,6 @@ pub(crate) async fn find_reachable_address(host: &str, port: u16) -> Option<IpAd
 
     let socket = connect(host, port).await.ok()?;
     Some(socket.peer_addr().ok()?.ip())
-}
-
-/// The resolver used by the `redis` crate.
-pub(crate) struct Resolver;
-
-impl AsyncDNSResolver for Resolver {
-    fn resolve<'a, 'b: 'a>(
-        &'a self,
-        host: &'b str,
-        port: u16,
-    ) -> RedisFuture<'a, Box<dyn Iterator<Item = SocketAddr> + Send + 'a>> {
-        Box::pin(async move {
-            let addresses: Box<dyn Iterator<Item = SocketAddr> + Send> =
-                Box::new(resolve_host(host, port).await?.into_iter());
-            Ok(addresses)
-        })
-    }
 }
 
 #[boxed]

@@ -15,7 +15,7 @@ use crate::config::{Deadlines, RedisUrl};
 use crate::error::{Fault, SERVER_POLICY};
 use crate::keys::{self, BEGUN_FIELD, Keys};
 use crate::risk::Risk;
-use crate::wire::{ServerConnection, with_server, with_timeout};
+use crate::wire::{ServerConnection, with_server};
 
 /// A server's replication role.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -225,8 +225,9 @@ pub(crate) async fn inspect_server(conn: &ServerConnection, meta_key: &str) -> R
     pipe.ignore_errors();
 
     let mut connection = conn.connection.clone();
-    let (hello, fields, server, memory, persistence, replication): Replies =
-        with_timeout(conn.deadlines.connect, pipe.query_async(&mut connection)).await?;
+    let (hello, fields, server, memory, persistence, replication): Replies = conn
+        .with_timeout(conn.deadlines.connect, pipe.query_async(&mut connection))
+        .await?;
 
     let url = &conn.server;
     let version = check_version(url, &hello)?;
@@ -329,8 +330,9 @@ async fn try_write(conn: &ServerConnection, probe_key: &str, version: &str) -> R
     pipe.cmd("FCALL").arg("none").arg(1).arg(probe_key).ignore_errors();
 
     let mut connection = conn.connection.clone();
-    let (written, called): (RedisResult<()>, RedisResult<()>) =
-        with_timeout(conn.deadlines.connect, pipe.query_async(&mut connection)).await?;
+    let (written, called): (RedisResult<()>, RedisResult<()>) = conn
+        .with_timeout(conn.deadlines.connect, pipe.query_async(&mut connection))
+        .await?;
 
     written.map_err(Fault::from_call)?;
     match called.map_err(Fault::from_call) {

@@ -15,9 +15,9 @@ use crate::error::Fault;
 use crate::names;
 use crate::tls::Certificates;
 
-/// Given the `error` from a plaintext connection, returns a fault if it turns out that the server expects TLS.
-pub(crate) async fn detect_tls_server(url: &RedisUrl, error: &RedisError, timeout: Duration) -> Option<Fault> {
-    if !error.is_connection_dropped() || error.is_connection_refusal() {
+/// Given the `error` from logging in, returns a fault if the URL asks for plaintext but the server expects TLS.
+pub(crate) async fn detect_tls_server(url: &RedisUrl, error: &RedisError) -> Option<Fault> {
+    if url.certificates().is_some() || !error.is_connection_dropped() {
         return None;
     }
 
@@ -25,8 +25,8 @@ pub(crate) async fn detect_tls_server(url: &RedisUrl, error: &RedisError, timeou
     let name = ServerName::try_from(host.to_owned()).ok()?;
     let connector = TlsConnector::from(Arc::new(Certificates::default().load().ok()?));
 
-    let handshake = async { connector.connect(name, names::connect(host, port).await?).await };
-    let has_tls = match tokio::time::timeout(timeout, handshake).await.ok()? {
+    let socket = names::connect(host, port).await.ok()?;
+    let has_tls = match connector.connect(name, socket).await {
         Ok(_) => true,
         // These errors show that the server speaks TLS, even if this client doesn't trust it.
         Err(error) => matches!(

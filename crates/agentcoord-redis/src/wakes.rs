@@ -12,6 +12,8 @@ use parking_lot::Mutex;
 use redis::aio::{AsyncPushSender, SendError};
 use redis::{Msg, PushInfo, PushKind};
 
+use crate::progress::Progress;
+
 /// The channels that each of the backend's connections subscribes to.
 #[derive(Default)]
 pub(crate) struct Channels {
@@ -58,22 +60,26 @@ pub(crate) struct PushReceiver {
     is_subscribed: AtomicBool,
     /// Set on drop.
     is_closed: Arc<AtomicBool>,
+    progress: Progress,
 }
 
 impl PushReceiver {
-    pub(crate) fn new(sink: Option<WakeSink>, is_closed: Arc<AtomicBool>) -> Self {
+    pub(crate) fn new(sink: Option<WakeSink>, is_closed: Arc<AtomicBool>, progress: Progress) -> Self {
         Self {
             sink,
             is_subscribed: AtomicBool::new(false),
             is_closed,
+            progress,
         }
     }
 }
 
 impl AsyncPushSender for PushReceiver {
     fn send(&self, push: PushInfo) -> Result<(), SendError> {
-        if push.kind == PushKind::Subscribe {
-            self.is_subscribed.store(true, Ordering::Relaxed);
+        match push.kind {
+            PushKind::Subscribe => self.is_subscribed.store(true, Ordering::Relaxed),
+            PushKind::Message => self.progress.discount_read(),
+            _ => {}
         }
         if let (Some(sink), Some(message)) = (&self.sink, Msg::from_push_info(push)) {
             sink(message.get_payload().map_or(Wake::Everything, Wake::Topic));

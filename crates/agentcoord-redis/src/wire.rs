@@ -1,5 +1,6 @@
 //! Low-level exchanges with a server: finding it, connecting, and sending a command with a timeout.
 
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -7,18 +8,14 @@ use std::time::Duration;
 use agentcoord_core::engine::WakeSink;
 use agentcoord_core::{Error, boxed};
 use redis::aio::MultiplexedConnection;
-use redis::io::tcp::TcpSettings;
-use redis::{AsyncConnectionConfig, Client, Cmd, FromRedisValue, Pipeline, RedisError, Value};
+use redis::{AsyncConnectionConfig, Cmd, FromRedisValue, Pipeline, RedisError, Value};
 use tokio::task::JoinSet;
-use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::config::{Deadlines, RedisUrl};
 use crate::error::{Fault, LOGIN_POLICY};
-use crate::names::{self, Resolver};
-use crate::scheme;
-use crate::tls::Certificates;
+use crate::progress::Progress;
 use crate::wakes::PushReceiver;
+use crate::{scheme, socket};
 
 /// The maximum number of cluster redirects to follow. Any more means that the nodes don't agree yet.
 pub(crate) const MAX_REDIRECTS: usize = 3;
@@ -32,6 +29,9 @@ pub(crate) struct ServerConnection {
     pub(crate) deadlines: Deadlines,
     /// Whether the connection is known to be broken.
     is_broken: Arc<AtomicBool>,
+    progress: Progress,
+    /// The task that reads and writes the socket. It's aborted when the last clone is dropped.
+    _driver: Arc<JoinSet<()>>,
 }
 
 impl ServerConnection {
@@ -52,12 +52,26 @@ impl ServerConnection {
 
     #[boxed]
     async fn send(&self, command: &Cmd, timeout: Duration) -> Result<Value, Fault> {
-        with_timeout(timeout, command.query_async(&mut self.connection.clone())).await
+        self.with_timeout(timeout, command.query_async(&mut self.connection.clone()))
+            .await
     }
 
     #[boxed]
     pub(crate) async fn send_pipeline(&self, pipe: &Pipeline, timeout: Duration) -> Result<Value, Fault> {
-        with_timeout(timeout, pipe.query_async(&mut self.connection.clone())).await
+        self.with_timeout(timeout, pipe.query_async(&mut self.connection.clone()))
+            .await
+    }
+
+    /// Awaits a request, unless this connection makes no progress for `timeout`.
+    pub(crate) async fn with_timeout<T>(
+        &self,
+        timeout: Duration,
+        request: impl Future<Output = Result<T, RedisError>>,
+    ) -> Result<T, Fault> {
+        match self.progress.unless_stalled(timeout, request).await {
+            Some(result) => result.map_err(Fault::from_call),
+            None => Err(Fault::Lost(format!("timed out after {} ms", timeout.as_millis()), None)),
+        }
     }
 
     pub(crate) fn is_broken(&self) -> bool {
@@ -186,27 +200,45 @@ pub(crate) async fn open(
 
 #[boxed]
 async fn open_at(url: &RedisUrl, deadlines: Deadlines, sink: Option<WakeSink>) -> Result<ServerConnection, Fault> {
+    let progress = Progress::new();
+    let has_tls = url.certificates().is_some();
+    let connect = async {
+        tokio::select! {
+            result = log_in(url, deadlines, sink, progress.clone()) => result,
+            // Start probing halfway through, so that the result arrives before the timeout.
+            Some(fault) = scheme::detect_plaintext_server(url, deadlines.connect / 2), if has_tls => Err(fault),
+        }
+    };
+
+    match progress.unless_stalled(deadlines.connect, connect).await {
+        Some(result) => result,
+        None => Err(Fault::from_connect(
+            url,
+            io::Error::from(io::ErrorKind::TimedOut).into(),
+        )),
+    }
+}
+
+async fn log_in(
+    url: &RedisUrl,
+    deadlines: Deadlines,
+    sink: Option<WakeSink>,
+    progress: Progress,
+) -> Result<ServerConnection, Fault> {
     let is_broken = Arc::new(AtomicBool::new(false));
     let config = AsyncConnectionConfig::new()
-        .set_connection_timeout(Some(deadlines.connect))
-        .set_dns_resolver(Resolver)
-        // This crate applies its own deadline to each call.
+        // This crate applies its own timeout to each call.
         .set_response_timeout(None)
-        .set_push_sender(PushReceiver::new(sink, Arc::clone(&is_broken)));
+        .set_push_sender(PushReceiver::new(sink, Arc::clone(&is_broken), progress.clone()));
 
-    let connection = match url.certificates() {
-        Some(certificates) => {
-            let connect = async {
-                tokio::select! {
-                    result = open_tls(url, certificates, config) => result,
-                    // Start probing halfway through, so that the result arrives before the timeout.
-                    Some(fault) = scheme::detect_plaintext_server(url, deadlines.connect / 2) => Err(fault),
-                }
-            };
-            let result = tokio::time::timeout(deadlines.connect, connect).await;
-            result.map_err(|elapsed| Fault::from_connect(url, std::io::Error::from(elapsed).into()))??
+    let socket = socket::connect(url, progress.clone()).await?;
+    let settings = url.connection_info().redis_settings();
+    let (connection, driver) = match MultiplexedConnection::new_with_config(settings, socket, config).await {
+        Ok(opened) => opened,
+        Err(error) => {
+            let wrong_scheme = scheme::detect_tls_server(url, &error).await;
+            return Err(wrong_scheme.unwrap_or_else(|| Fault::from_connect(url, error)));
         }
-        None => open_plaintext(url, deadlines, &config).await?,
     };
 
     Ok(ServerConnection {
@@ -214,62 +246,7 @@ async fn open_at(url: &RedisUrl, deadlines: Deadlines, sink: Option<WakeSink>) -
         server: url.clone(),
         deadlines,
         is_broken,
+        progress,
+        _driver: Arc::new(JoinSet::from_iter([driver])),
     })
-}
-
-async fn open_plaintext(
-    url: &RedisUrl,
-    deadlines: Deadlines,
-    config: &AsyncConnectionConfig,
-) -> Result<MultiplexedConnection, Fault> {
-    // Otherwise, the OS holds back small requests until earlier ones are acknowledged.
-    let tcp_settings = TcpSettings::default().set_nodelay(true);
-    let info = url.connection_info().clone().set_tcp_settings(tcp_settings);
-    let client = Client::open(info).map_err(|error| Fault::from_connect(url, error))?;
-
-    match client.get_multiplexed_async_connection_with_config(config).await {
-        Ok(connection) => Ok(connection),
-        Err(error) => {
-            let wrong_scheme = scheme::detect_tls_server(url, &error, deadlines.connect).await;
-            Err(wrong_scheme.unwrap_or_else(|| Fault::from_connect(url, error)))
-        }
-    }
-}
-
-async fn open_tls(
-    url: &RedisUrl,
-    certificates: &Certificates,
-    config: AsyncConnectionConfig,
-) -> Result<MultiplexedConnection, Fault> {
-    let io_fault = |error: std::io::Error| Fault::from_connect(url, error.into());
-    let connector = TlsConnector::from(Arc::new(certificates.load()?));
-    let (host, port) = url.host_and_port();
-    let name = ServerName::try_from(host.to_owned())
-        .map_err(|error| Fault::tls(format!("{url} has an invalid host name: {error}")))?;
-
-    let socket = names::connect(host, port).await.map_err(io_fault)?;
-    // Otherwise, the OS holds back small requests until earlier ones are acknowledged.
-    socket.set_nodelay(true).map_err(io_fault)?;
-    let stream = connector.connect(name, socket).await.map_err(io_fault)?;
-
-    let settings = url.connection_info().redis_settings();
-    let result = MultiplexedConnection::new_with_config(settings, stream, config).await;
-    let (connection, driver) = result.map_err(|error| Fault::from_connect(url, error))?;
-
-    // The driver exits when the last clone of the connection is dropped.
-    drop(tokio::spawn(driver));
-    Ok(connection)
-}
-
-pub(crate) async fn with_timeout<T>(
-    timeout: Duration,
-    request: impl Future<Output = Result<T, RedisError>>,
-) -> Result<T, Fault> {
-    match tokio::time::timeout(timeout, request).await {
-        Ok(result) => result.map_err(Fault::from_call),
-        Err(elapsed) => Err(Fault::Lost(
-            format!("timed out after {} ms", timeout.as_millis()),
-            Some(elapsed.into()),
-        )),
-    }
 }

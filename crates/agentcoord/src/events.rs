@@ -152,10 +152,13 @@ impl EventStream {
     /// Follows the active backend, riding out short outages. If `wait` is set, this also waits for events.
     #[boxed]
     async fn advance(&mut self, wait: bool) -> Result<()> {
-        let mut retries = self.connection.retry_limit();
+        let mut retries = None;
         while let Err(error) = self.try_advance(wait).await {
             // The next backend may be missing events that we've delivered, so we have to find our position again.
             self.follower = None;
+
+            // Time spent waiting for events isn't part of the outage.
+            let retries = retries.get_or_insert_with(|| self.connection.retry_limit());
             retries.wait_or_fail(error).await?;
         }
         Ok(())

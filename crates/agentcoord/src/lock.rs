@@ -15,6 +15,7 @@ use agentcoord_core::owner::Lane;
 use agentcoord_core::store::Backend;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
+use futures_util::future::join;
 use tokio::time::Instant;
 
 use crate::connection::{Cancellation, RECHECK_INTERVAL, TicketWatcher};
@@ -228,7 +229,7 @@ impl LockBuilder {
         tokio::select! {
             () = connection.cancellations().wait_until_empty() => {}
             () = self.client.lost() => {}
-            () = tokio::time::sleep(self.wait.max(connection.config().patience)) => {
+            _ = join(tokio::time::sleep(self.wait), connection.stalled()) => {
                 return Err(Error::unavailable("timed out releasing locks that were dropped earlier"));
             }
         }

@@ -7,12 +7,13 @@ use super::tree::{Tree, uses};
 /// The only file that may contain Redis key names.
 const KEYS: &str = "crates/agentcoord-redis/src/keys.rs";
 
-/// The code that may be platform-specific. The testkit runs servers that aren't available on Windows, and the `fred`
-/// crate only supports socket paths on Unix.
-const SYSTEMS: [&str; 3] = [
+/// The code that may be platform-specific. The testkit runs servers that aren't available on Windows, and the sockets
+/// for Redis differ between systems.
+const SYSTEMS: [&str; 4] = [
     "crates/agentcoord-system/",
     "crates/agentcoord-testkit/",
     "crates/agentcoord-redis/src/config.rs",
+    "crates/agentcoord-redis/src/socket.rs",
 ];
 
 /// Finds Redis key names outside the file that defines them.

@@ -10,9 +10,10 @@ use std::time::Duration;
 use agentcoord_core::approval::{ApprovalStatus, ConsumeApproval, Consumed};
 use agentcoord_core::op::{Actor, answer};
 use agentcoord_core::{Disposition, Error, Result, boxed};
+use futures_util::future::join;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::Connection;
 
@@ -42,9 +43,13 @@ impl Consumer {
             (request, earlier)
         };
         let time_left = deadline.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
-        let (mut request, earlier) = timeout(time_left.max(connection.config().patience), acquire_slot)
-            .await
-            .map_err(|_| Error::unavailable("the backend is not responding, so the approval's status is unknown"))?;
+        let (mut request, earlier) = tokio::select! {
+            biased;
+            acquired = acquire_slot => acquired,
+            _ = join(sleep(time_left), connection.stalled()) => {
+                return Err(Error::unavailable("the backend is not responding, so the approval's status is unknown"));
+            }
+        };
 
         match earlier {
             Some(Ok(Ok(decision))) if decision.status != ApprovalStatus::Pending => return Ok(decision),

@@ -5,13 +5,14 @@ use std::time::Instant;
 
 use agentcoord_core::engine::Channel;
 use agentcoord_core::ids::Id;
-use agentcoord_core::{Result, boxed};
+use agentcoord_core::{Error, Result, boxed};
 use agentcoord_system::fork::PerProcess;
 use parking_lot::Mutex;
 use tokio::runtime::{self, Handle};
 use tokio::sync::Mutex as AsyncMutex;
 
 use super::background::Background;
+use super::progress::Progress;
 use super::task_watch::SharedFollower;
 use crate::engine::notifications::Notifications;
 use crate::engine::{ActiveEngine, Opened};
@@ -24,6 +25,8 @@ pub(super) struct Link {
     pub(super) opened: AsyncMutex<Option<Arc<Opened>>>,
     /// When the backend last turned out to be unreachable as it was being opened, and why.
     pub(super) last_outage: Mutex<Option<(Instant, String)>>,
+    /// Shared with its siblings, which send its cancellations.
+    pub(super) progress: Progress,
     pub(super) task_follower: SharedFollower,
     /// The clients that are gone, but whose tickets are still subscribed.
     pub(super) departed: Mutex<Vec<Id>>,
@@ -39,11 +42,16 @@ pub(super) struct Upkeep {
 
 impl Link {
     pub(super) fn new(engine: ActiveEngine, notifications: Notifications) -> Arc<Self> {
+        Self::with_progress(engine, notifications, Progress::default())
+    }
+
+    fn with_progress(engine: ActiveEngine, notifications: Notifications, progress: Progress) -> Arc<Self> {
         Arc::new(Self {
             engine,
             notifications,
             opened: AsyncMutex::default(),
             last_outage: Mutex::default(),
+            progress,
             task_follower: SharedFollower::default(),
             departed: Mutex::default(),
             upkeep: Mutex::default(),
@@ -83,7 +91,20 @@ impl Link {
 
     /// Creates a link to the same workspace, for use on another runtime.
     pub(super) fn sibling(&self) -> Arc<Self> {
-        Self::new(self.engine.clone(), self.notifications.clone())
+        Self::with_progress(self.engine.clone(), self.notifications.clone(), self.progress.clone())
+    }
+
+    /// Reports the reply to a mutation.
+    pub(super) fn report_reply(&self, opened: &Opened, verb: &str) {
+        self.progress.record_reply(opened);
+        self.engine.report_reply(opened, verb);
+    }
+
+    /// Reports a failed call that began at `started`.
+    pub(super) fn report_failure(&self, opened: &Opened, error: &Error, started: Instant) {
+        self.progress.record_failure();
+        self.engine
+            .report_failure(opened, error, self.progress.quiet_since(started));
     }
 
     /// Returns the thread that keeps this link's sessions alive, and whether this call started it.

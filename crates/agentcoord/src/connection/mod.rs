@@ -14,6 +14,7 @@ mod first_write;
 mod housekeeping;
 mod in_doubt;
 mod link;
+mod progress;
 mod queued;
 mod reads;
 mod requests;
@@ -44,7 +45,6 @@ pub(crate) use housekeeping::Blockers;
 pub(crate) use in_doubt::resolve_all as resolve_all_in_doubt;
 use link::Link;
 use requests::{RequestNumberGuard, Requests};
-use retry_limit::RetryLimit;
 use task_watch::SharedFollower;
 pub(crate) use task_watch::{Change, OpenLog, TaskState, ended_tasks};
 pub(crate) use ticket_watcher::TicketWatcher;
@@ -459,7 +459,7 @@ impl Connection {
 
         let outcome = opened.store.engine().step(call).await;
         match &outcome {
-            Ok(_) => self.inner.link.engine.report_reply(&opened, verb),
+            Ok(_) => self.inner.link.report_reply(&opened, verb),
             Err(error) => self.report_failure(&opened, error, started).await,
         }
         outcome
@@ -473,17 +473,13 @@ impl Connection {
         if error.disposition() == Disposition::Permanent {
             return;
         }
-        self.inner.link.engine.report_failure(failed, error, started);
+        self.inner.link.report_failure(failed, error, started);
 
         let mut opened = self.inner.link.opened.lock().await;
         // Another task may have reopened the backend already, and that connection hasn't failed.
         if opened.as_ref().is_some_and(|current| Arc::ptr_eq(current, failed)) {
             *opened = None;
         }
-    }
-
-    pub(crate) fn retry_limit(&self) -> RetryLimit {
-        RetryLimit::new(self.config().patience, self.retries_until)
     }
 
     /// Returns whether the backend or epoch has changed. If the mode word is unreadable, either may have, so this

@@ -38,7 +38,10 @@ impl ActiveReads {
             let started = Instant::now();
             let error = match self.connection.opened().await {
                 Ok(opened) => match read(Arc::clone(opened.store.engine())).await {
-                    Ok(value) => return Ok(value),
+                    Ok(value) => {
+                        self.connection.inner.link.progress.record_reply(&opened);
+                        return Ok(value);
+                    }
                     Err(error) => {
                         self.connection.report_failure(&opened, &error, started).await;
                         error

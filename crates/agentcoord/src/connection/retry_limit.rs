@@ -5,30 +5,53 @@ use std::time::{Duration, Instant};
 use agentcoord_core::{Disposition, Error, Result, boxed};
 use agentcoord_fs::is_disk_full;
 
+use super::Connection;
+use super::progress::Progress;
+
 /// The delay between retries while the backend is unreachable.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// The delay between retries once an outage has outlasted the configured patience.
 const LONG_OUTAGE_RETRY_DELAY: Duration = Duration::from_millis(500);
 
+impl Connection {
+    pub(crate) fn retry_limit(&self) -> RetryLimit {
+        RetryLimit::new(
+            self.inner.link.progress.clone(),
+            self.config().patience,
+            self.retries_until,
+        )
+    }
+
+    /// Resolves once the backend has made no progress for the configured patience. Use it to limit a wait for other
+    /// calls to finish.
+    #[doc(hidden)]
+    pub async fn stalled(&self) {
+        self.inner.link.progress.wait_for_stall(self.config().patience).await;
+    }
+}
+
 /// A limit on how long the backend may be unreachable.
 #[derive(Debug)]
 pub(crate) struct RetryLimit {
-    /// After this, the outage counts as long, and only waits keep retrying.
-    warn_at: Instant,
-    /// `None` means never.
-    give_up_at: Option<Instant>,
+    progress: Progress,
+    patience: Duration,
+    /// Retries continue at least until this time, or forever if it's `None`.
+    until: Option<Instant>,
+    started: Instant,
+    /// When the outage began, or `None` before the first failure.
+    outage_since: Option<Instant>,
     /// The delay before the next retry.
     pause: Duration,
 }
 
 impl RetryLimit {
-    /// Sets a limit that's reached after `patience`, or at `until` if that's later. If `until` is `None`, there's no
-    /// limit.
-    pub(super) fn new(patience: Duration, until: Option<Instant>) -> Self {
-        let warn_at = Instant::now() + patience;
+    fn new(progress: Progress, patience: Duration, until: Option<Instant>) -> Self {
         Self {
-            warn_at,
-            give_up_at: until.map(|at| at.max(warn_at)),
+            progress,
+            patience,
+            until,
+            started: Instant::now(),
+            outage_since: None,
             pause: Duration::ZERO,
         }
     }
@@ -39,18 +62,24 @@ impl RetryLimit {
     /// Returns `error` if retrying wouldn't help or time is up.
     #[boxed]
     pub(crate) async fn wait_or_fail(&mut self, error: Error) -> Result<()> {
-        let now = Instant::now();
+        // Only replies before the first failure count, because a server may answer other calls and refuse this one
+        // forever.
+        let outage_since = *self
+            .outage_since
+            .get_or_insert_with(|| self.progress.quiet_since(self.started));
+        let is_long_outage = outage_since.elapsed() >= self.patience;
+        let is_time_up = is_long_outage && self.until.is_some_and(|until| until <= Instant::now());
 
         // A full disk counts as unavailable, but waiting for space would only delay the error.
         let is_hopeless = error.disposition() == Disposition::Permanent || is_disk_full(&error);
-        if is_hopeless || self.give_up_at.is_some_and(|at| at <= now) {
+        if is_hopeless || is_time_up {
             return Err(error);
         }
 
-        let next_pause = if now < self.warn_at {
-            RETRY_DELAY
-        } else {
+        let next_pause = if is_long_outage {
             LONG_OUTAGE_RETRY_DELAY
+        } else {
+            RETRY_DELAY
         };
         let pause = std::mem::replace(&mut self.pause, next_pause);
         if pause < next_pause && next_pause == LONG_OUTAGE_RETRY_DELAY {
@@ -75,12 +104,7 @@ mod tests {
             reason: "another epoch".to_owned(),
         };
         let started = Instant::now();
-        let later = started + Duration::from_secs(60);
-        let mut retries = RetryLimit {
-            warn_at: later,
-            give_up_at: Some(later),
-            pause: Duration::ZERO,
-        };
+        let mut retries = RetryLimit::new(Progress::default(), Duration::from_secs(60), Some(started));
 
         assert!(retries.wait_or_fail(fenced()).await.is_ok());
         assert!(retries.wait_or_fail(fenced()).await.is_ok());
@@ -95,7 +119,7 @@ mod tests {
             Err(Error::Refused { .. })
         ));
 
-        retries.give_up_at = Some(started);
+        retries.patience = RETRY_DELAY;
         assert!(matches!(
             retries.wait_or_fail(fenced()).await,
             Err(Error::Fenced { .. })

@@ -6,4 +6,5 @@ mod misconfiguration;
 mod outside_git;
 mod sentinel;
 mod services;
+mod slow_links;
 mod tls;
