@@ -55,10 +55,11 @@ impl OpenSession {
 
     pub(crate) async fn close(self: Arc<Self>) -> agentcoord::Result<()> {
         // During an outage, a worker's requests would wait indefinitely.
-        let patience = self.sessions.current().connection().config().patience;
-        tokio::time::timeout(patience, self.endings.0.closed())
-            .await
-            .unwrap_or(());
+        let client = self.sessions.current();
+        tokio::select! {
+            () = self.endings.0.closed() => {}
+            () = client.connection().stalled() => {}
+        }
 
         self.sessions.stop_reopening().await.close().await
     }

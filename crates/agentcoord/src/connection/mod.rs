@@ -457,6 +457,7 @@ impl Connection {
         };
         let verb = call.verb;
 
+        let _in_flight = self.inner.link.progress.begin_call(&opened);
         let outcome = opened.store.engine().step(call).await;
         match &outcome {
             Ok(_) => self.inner.link.report_reply(&opened, verb),

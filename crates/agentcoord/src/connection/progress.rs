@@ -8,6 +8,9 @@ use parking_lot::Mutex;
 
 use crate::engine::Opened;
 
+/// How often to check on a call that's taking longer than the patience.
+const SLOW_CALL_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
 /// The latest outcomes of a link's calls. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Progress(Arc<Mutex<Latest>>);
@@ -16,9 +19,16 @@ pub(super) struct Progress(Arc<Mutex<Latest>>);
 struct Latest {
     reply: Option<Instant>,
     failure: Option<Instant>,
+    /// Each mutation that Redis has yet to answer holds a clone.
+    in_flight: Arc<()>,
 }
 
 impl Progress {
+    /// Counts a mutation as in flight until the result is dropped.
+    pub(super) fn begin_call(&self, opened: &Opened) -> Option<Arc<()>> {
+        (opened.serving.engine == EngineKind::Redis).then(|| Arc::clone(&self.0.lock().in_flight))
+    }
+
     pub(super) fn record_reply(&self, opened: &Opened) {
         // SQLite serves reads even while every write is stuck.
         if opened.serving.engine == EngineKind::Redis {
@@ -47,6 +57,11 @@ impl Progress {
                 return;
             }
             time_left = patience.saturating_sub(self.quiet_since(started).elapsed());
+
+            // A large request may still be on its way. If its connection stalls, it fails by itself.
+            if Arc::strong_count(&self.0.lock().in_flight) > 1 {
+                time_left = time_left.max(SLOW_CALL_CHECK_INTERVAL);
+            }
         }
     }
 }

@@ -231,7 +231,10 @@ impl Slots {
     /// Waits for dropped claims to be withdrawn. If that takes too long, it carries on in the background.
     pub(super) async fn wait_for_withdrawals(&self) {
         // A timeout is fine, since the withdrawals don't depend on this call.
-        drop(tokio::time::timeout(self.patience(), self.wait_until_withdrawn()).await);
+        tokio::select! {
+            () = self.wait_until_withdrawn() => {}
+            () = self.stalled() => {}
+        }
     }
 
     async fn wait_until_withdrawn(&self) {
@@ -242,8 +245,8 @@ impl Slots {
         }
     }
 
-    pub(super) fn patience(&self) -> Duration {
-        self.client().connection().config().patience
+    pub(super) async fn stalled(&self) {
+        self.client().connection().stalled().await;
     }
 
     /// Runs the handler and records the result. Returns the next task if it was claimed in the same step.
@@ -329,7 +332,7 @@ impl Slots {
     /// Resolves once a worker that's releasing its tasks has waited long enough for an unresponsive backend.
     async fn shutdown_timeout(&self) {
         self.phases.wait_for(Phase::Releasing).await;
-        tokio::time::sleep(self.patience()).await;
+        self.stalled().await;
     }
 }
 

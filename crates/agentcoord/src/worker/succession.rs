@@ -34,8 +34,10 @@ impl Succession {
             return Ok(());
         }
 
-        let replaced = tokio::time::timeout(slots.patience(), self.replace_session(slots)).await;
-        replaced.unwrap_or_else(|_| Err(client.stale_session_error()))
+        tokio::select! {
+            replaced = self.replace_session(slots) => replaced,
+            () = slots.stalled() => Err(client.stale_session_error()),
+        }
     }
 
     #[boxed]

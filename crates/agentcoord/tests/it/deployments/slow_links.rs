@@ -136,3 +136,20 @@ async fn neither_further_requests_nor_wake_ups_keep_an_unanswered_call_alive() {
         _ = tokio::time::timeout(TEST_TIMEOUT, keep_busy) => panic!("the call never timed out"),
     }
 }
+
+#[tokio::test]
+async fn stopping_worker_sends_all_its_results() {
+    let server = RedisServer::start();
+    let (_env, client) = open_session(&start_slow_link(server.port())).await;
+    client.create_task(NewTask::titled("job").tag("large")).await.unwrap();
+
+    let (returned, mut has_returned) = tokio::sync::watch::channel(());
+    let stop = async move { has_returned.changed().await.unwrap() };
+    let worker = client.worker("large").until(stop).grace(Duration::from_millis(100));
+    let handler = move |_| {
+        returned.send_replace(());
+        async { Ok("x".repeat(1_000_000)) }
+    };
+
+    assert_eq!(worker.run(handler).await.unwrap().completed, 1);
+}
