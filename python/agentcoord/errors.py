@@ -87,9 +87,16 @@ class Refused(AgentCoordError):
 
 
 class Unavailable(AgentCoordError):
-    """The backend is unreachable or unusable. The message says why, and whether the operation may have taken effect.
+    """The backend is unreachable or unusable. The message says why.
 
     It's also raised if a forked process uses a session, lock or task that it inherited from its parent.
+    """
+
+
+class OutcomeUnknown(Unavailable):
+    """A kind of `Unavailable` where the request was sent but no reply arrived, so it may or may not have taken effect.
+
+    Check before you repeat the call, or give it a `key` so that repeating it is safe.
     """
 
 

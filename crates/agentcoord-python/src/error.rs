@@ -124,6 +124,7 @@ impl CallError {
             Error::Ambiguous { .. } => exception(py, "Refused", &text, &[("rule", Some("ambiguous"))]),
             Error::WrongState { .. } => exception(py, "Refused", &text, &[("rule", Some("wrong_state"))]),
             Error::Held { .. } => exception(py, "Refused", &text, &[("rule", Some("held"))]),
+            Error::OutcomeUnknown { .. } => exception(py, "OutcomeUnknown", &text, &[]),
             _ => exception(py, "Unavailable", &text, &[]),
         }
     }
