@@ -20,6 +20,8 @@ use crate::tls::{CERTIFICATE_PARAMETERS, Certificates};
 #[derive(Clone)]
 pub struct RedisUrl {
     info: ConnectionInfo,
+    /// The address that the user gave, which stays the same after a redirect.
+    configured_address: String,
     /// `None` without TLS.
     certificates: Option<Certificates>,
     sentinels: Option<Sentinels>,
@@ -107,6 +109,7 @@ impl RedisUrl {
             .find(|(key, _)| key == "namespace")
             .map(|(_, name)| name.into_owned());
         Ok(Some(Self {
+            configured_address: info.addr().to_string(),
             info,
             certificates,
             sentinels: None,
@@ -252,6 +255,10 @@ impl RedisUrl {
             ConnectionAddr::Tcp(host, port) => (host, *port),
             _ => ("", 0),
         }
+    }
+
+    pub(crate) fn configured_address(&self) -> &str {
+        &self.configured_address
     }
 
     pub(crate) fn certificates(&self) -> Option<&Certificates> {

@@ -8,6 +8,7 @@
 
 mod certificate;
 mod change_feed;
+mod cluster;
 mod config;
 mod connection;
 #[doc(hidden)]

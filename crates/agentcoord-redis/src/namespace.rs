@@ -11,6 +11,7 @@ use agentcoord_core::record::SCHEMA;
 use agentcoord_core::{Error, Result, boxed, script};
 use redis::{FromRedisValue, RedisResult, Value};
 
+use crate::cluster;
 use crate::config::{Deadlines, RedisUrl};
 use crate::error::{Fault, SERVER_POLICY};
 use crate::keys::{self, BEGUN_FIELD, Keys};
@@ -244,6 +245,12 @@ pub(crate) async fn inspect_server(conn: &ServerConnection, meta_key: &str) -> R
         other => other,
     })?;
 
+    if hello_field(&hello, "mode") == "cluster" {
+        discover_nodes(conn).await?;
+    } else {
+        cluster::forget_nodes(url);
+    }
+
     // Some managed services hide the role. In that case, the test write in `probe_server` determines it.
     let role = match hello_field(&hello, "role").as_str() {
         "replica" | "slave" => Role::Replica,
@@ -266,6 +273,21 @@ pub(crate) async fn inspect_server(conn: &ServerConnection, meta_key: &str) -> R
         risks: Risk::find_in(&info),
         meta: Meta::from_fields(meta_key, &fields)?,
     })
+}
+
+/// Asks a cluster node for the others, and remembers them.
+async fn discover_nodes(conn: &ServerConnection) -> Result<(), Fault> {
+    match conn.query::<Vec<_>>(redis::cmd("CLUSTER").arg("SHARDS")).await {
+        Ok(shards) => cluster::remember_nodes(&conn.server, &shards),
+        Err(fault @ Fault::Lost(..)) => return Err(fault),
+        Err(fault) if cluster::known_nodes(&conn.server).is_empty() => {
+            tracing::warn!(%fault, "could not list the cluster's nodes, so the one in the Redis URL has to stay up");
+            cluster::remember_nodes(&conn.server, &[]);
+        }
+        // The nodes that are already known will have to do.
+        Err(_) => {}
+    }
+    Ok(())
 }
 
 /// Returns a field of the reply to HELLO, or an empty string if it's missing.

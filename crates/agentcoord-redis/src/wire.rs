@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use agentcoord_core::engine::WakeSink;
 use agentcoord_core::{Error, boxed};
+use futures_util::future::select_ok;
 use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, Cmd, FromRedisValue, Pipeline, RedisError, Value};
 use tokio::task::JoinSet;
@@ -15,10 +16,12 @@ use crate::config::{Deadlines, RedisUrl};
 use crate::error::{Fault, LOGIN_POLICY};
 use crate::progress::Progress;
 use crate::wakes::PushReceiver;
-use crate::{scheme, socket};
+use crate::{cluster, scheme, socket};
 
 /// The maximum number of cluster redirects to follow. Any more means that the nodes don't agree yet.
 pub(crate) const MAX_REDIRECTS: usize = 3;
+/// How long the cluster node in the URL has to respond before the others are tried too.
+const HEAD_START: Duration = Duration::from_millis(100);
 
 /// An open connection to a server.
 #[derive(Clone, Debug)]
@@ -192,9 +195,47 @@ pub(crate) async fn open(
     deadlines: Deadlines,
     sink: Option<WakeSink>,
 ) -> Result<ServerConnection, Fault> {
-    match node {
-        Some(node) => open_at(node, deadlines, sink).await,
-        None => open_at(&find_primary(url, deadlines).await?, deadlines, sink).await,
+    if let Some(node) = node {
+        return open_at(node, deadlines, sink).await;
+    }
+
+    let other_nodes = cluster::known_nodes(url);
+    if other_nodes.is_empty() {
+        return open_at(&find_primary(url, deadlines).await?, deadlines, sink).await;
+    }
+
+    // Any working node will do, because it redirects to the right one.
+    let mut attempts = vec![Box::pin(open_working_node(
+        url,
+        Duration::ZERO,
+        deadlines,
+        sink.clone(),
+    ))];
+    for node in &other_nodes {
+        attempts.push(Box::pin(open_working_node(node, HEAD_START, deadlines, sink.clone())));
+    }
+    select_ok(attempts).await.map(|(conn, _)| conn)
+}
+
+/// Connects to a cluster node after a delay. Fails if it's cut off from its cluster, or has been replaced by an empty
+/// node.
+async fn open_working_node(
+    node: &RedisUrl,
+    delay: Duration,
+    deadlines: Deadlines,
+    sink: Option<WakeSink>,
+) -> Result<ServerConnection, Fault> {
+    tokio::time::sleep(delay).await;
+    let conn = open_at(node, deadlines, sink).await?;
+
+    match conn.query::<String>(redis::cmd("CLUSTER").arg("INFO")).await {
+        Ok(info) if info.contains("cluster_state:fail") => Err(Fault::Unconnected(
+            format!("{node} reports that its cluster is down"),
+            None,
+        )),
+        Err(fault @ Fault::Lost(..)) => Err(fault),
+        // The user may not be allowed to ask.
+        Ok(_) | Err(_) => Ok(conn),
     }
 }
 

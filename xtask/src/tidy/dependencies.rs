@@ -12,7 +12,7 @@ use crate::command;
 const EDGES: &[(&str, &[&str])] = &[
     ("agentcoord-system", &[]),
     ("agentcoord-core", &[]),
-    ("agentcoord-redis", &["agentcoord-core"]),
+    ("agentcoord-redis", &["agentcoord-core", "agentcoord-system"]),
     ("agentcoord-fs", &["agentcoord-core", "agentcoord-system"]),
     ("agentcoord-util", &["agentcoord-core", "agentcoord-system"]),
     (

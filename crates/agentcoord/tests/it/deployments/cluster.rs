@@ -3,11 +3,12 @@
 use std::process::Command;
 use std::time::Duration;
 
+use agentcoord::StreamItem;
 use agentcoord_testkit::redis_server::RedisServer;
 use redis::FromRedisValue;
 
-use crate::failover::hosts::assert_locks_survive;
-use crate::test_env::SHARED;
+use crate::failover::hosts::{assert_locks_survive, open_session};
+use crate::test_env::{SHARED, TestEnv};
 
 /// Starts three primaries that split the slots between them, each with `replicas` replicas.
 fn start_cluster(replicas: usize) -> Vec<RedisServer> {
@@ -93,8 +94,9 @@ fn promote_replica(nodes: &mut [RedisServer]) {
     query::<()>(&nodes[replica], &["CLUSTER", "FAILOVER", "TAKEOVER"]).unwrap();
 }
 
-/// Checks that agents keep working when the workspace moves to another node.
-async fn assert_survives_move(mut nodes: Vec<RedisServer>, change: impl FnOnce(&mut [RedisServer])) {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn agents_follow_a_slot_migration() {
+    let mut nodes = start_cluster(0);
     let owner = find_owner(&nodes);
     // Connect to the other nodes, which redirect to the owner.
     let urls: Vec<String> = nodes
@@ -104,15 +106,41 @@ async fn assert_survives_move(mut nodes: Vec<RedisServer>, change: impl FnOnce(&
         .map(|(_, node)| node.url())
         .collect();
 
-    assert_locks_survive([&urls[0], &urls[1], &urls[0]], true, async || change(&mut nodes)).await;
+    assert_locks_survive([&urls[0], &urls[1], &urls[0]], true, async || move_slot(&mut nodes)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn agents_follow_a_slot_migration() {
-    assert_survives_move(start_cluster(0), move_slot).await;
+async fn agents_follow_a_promoted_replica_even_if_their_url_names_the_dead_primary() {
+    let mut nodes = start_cluster(1);
+    let owner = find_owner(&nodes);
+    let url = nodes[owner].url();
+    let other_url = nodes[(owner + 1) % 3].url();
+
+    let host = TestEnv::shared_at(&url);
+    let watcher = open_session(&host, "watcher").await;
+    let mut events = watcher.events(None).await.unwrap();
+
+    assert_locks_survive([&other_url, &url, &url], true, async || promote_replica(&mut nodes)).await;
+
+    watcher.create_task("after the failover").await.unwrap();
+    while !matches!(events.next().await.unwrap(), StreamItem::Event(event) if event.verb == "task/create") {}
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn agents_follow_a_promoted_replica() {
-    assert_survives_move(start_cluster(1), promote_replica).await;
+async fn agents_reconnect_while_the_node_in_their_url_is_frozen() {
+    let nodes = start_cluster(0);
+    let owner = find_owner(&nodes);
+    let entry = &nodes[(owner + 1) % 3];
+    let url = entry.url();
+
+    let change = async || {
+        for node in &nodes {
+            node.command(&["CONFIG", "SET", "cluster-require-full-coverage", "no"]);
+        }
+        entry.pause();
+        for kind in ["normal", "pubsub"] {
+            nodes[owner].command(&["CLIENT", "KILL", "TYPE", kind]);
+        }
+    };
+    assert_locks_survive([&url, &url, &url], false, change).await;
 }
