@@ -14,7 +14,7 @@ use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo, ProtocolVersion,
 use url::Url;
 
 use crate::error::Fault;
-use crate::tls::{CERTIFICATE_PARAMETERS, Certificates};
+use crate::tls::{CERTIFICATE_PARAMETERS, Certificates, VERIFY_PARAMETER};
 
 /// The address of a Redis or Valkey server (`redis://`, `rediss://` or `unix://`), or of its sentinels.
 #[derive(Clone)]
@@ -318,18 +318,17 @@ fn format_address(host: &str, port: u16) -> String {
     }
 }
 
-/// Returns the URL's query string, keeping only the certificate file parameters.
+/// Returns the URL's query string, keeping only the parameters about certificates.
 fn certificate_query(url: &Url) -> String {
-    let is_file = |part: &&str| {
-        CERTIFICATE_PARAMETERS
-            .iter()
-            .any(|name| part.split('=').next() == Some(name))
+    let is_kept = |part: &&str| {
+        let name = part.split('=').next().unwrap_or_default();
+        CERTIFICATE_PARAMETERS.contains(&name) || name == VERIFY_PARAMETER
     };
-    let files: Vec<&str> = url.query().unwrap_or_default().split('&').filter(is_file).collect();
-    if files.is_empty() {
+    let kept: Vec<&str> = url.query().unwrap_or_default().split('&').filter(is_kept).collect();
+    if kept.is_empty() {
         String::new()
     } else {
-        format!("?{}", files.join("&"))
+        format!("?{}", kept.join("&"))
     }
 }
 

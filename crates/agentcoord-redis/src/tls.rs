@@ -12,11 +12,13 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use url::Url;
 
-use crate::certificate::SelfSignedVerifier;
+use crate::certificate::{AnyCertificate, SelfSignedVerifier};
 use crate::error::Fault;
 
 /// The URL parameters that specify certificate files. They're named after redis-cli's options.
 pub(crate) const CERTIFICATE_PARAMETERS: [&str; 3] = ["cacert", "cert", "key"];
+/// The URL parameter that turns verification off. It's named after redis-py's option.
+pub(crate) const VERIFY_PARAMETER: &str = "ssl_cert_reqs";
 
 /// The CAs that this machine trusts.
 static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
@@ -33,6 +35,8 @@ pub(crate) struct Certificates {
     authorities: Option<PathBuf>,
     /// The client certificate and its key.
     identity: Option<(PathBuf, PathBuf)>,
+    /// Whether to accept any server certificate.
+    skips_verification: bool,
 }
 
 impl Certificates {
@@ -55,6 +59,7 @@ impl Certificates {
         Ok(Self {
             authorities: authorities?,
             identity,
+            skips_verification: skips_verification(url),
         })
     }
 
@@ -74,6 +79,10 @@ impl Certificates {
             .map_err(|error| tls_fault(&error))?;
 
         let config = match &self.authorities {
+            _ if self.skips_verification => {
+                let verifier = AnyCertificate(provider.signature_verification_algorithms);
+                config.dangerous().with_custom_certificate_verifier(Arc::new(verifier))
+            }
             Some(file) => {
                 let authorities = read_certificates(file)?;
                 let mut roots = RootCertStore::empty();
@@ -100,6 +109,12 @@ impl Certificates {
             None => Ok(config.with_no_client_auth()),
         }
     }
+}
+
+/// Returns whether the URL turns verification off, in redis-py's spelling or Celery's. Any other value leaves it on.
+fn skips_verification(url: &Url) -> bool {
+    url.query_pairs()
+        .any(|(key, value)| key == VERIFY_PARAMETER && matches!(value.to_lowercase().as_str(), "none" | "cert_none"))
 }
 
 /// Returns the path in one of the URL's query parameters.

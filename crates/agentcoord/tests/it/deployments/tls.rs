@@ -127,3 +127,23 @@ async fn plaintext_url_for_a_tls_server_is_refused() {
         .await;
     }
 }
+
+#[tokio::test]
+async fn verification_is_only_skipped_if_the_url_says_so() {
+    let authority = Authority::generate();
+    let server = RedisServer::start_with_own_certificate(&authority.self_signed_files());
+    let url = |value| format!("rediss://127.0.0.1:{}?ssl_cert_reqs={value}", server.port());
+
+    for value in ["none", "CERT_NONE"] {
+        let mut env = TestEnv::shared_at(&url(value));
+        lock_and_release(&env.session("one").await.unwrap(), "a.rs").await;
+
+        // It also applies to the saved URL, and to the event feed's connection.
+        env.redis_url = None;
+        drop(env.session("two").await.unwrap().events(None).await.unwrap());
+    }
+
+    for value in ["required", "optional", "non", ""] {
+        assert_refused(&url(value), "self-signed certificate").await;
+    }
+}
