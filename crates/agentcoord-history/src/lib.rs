@@ -3,6 +3,7 @@
 //! [`History`] reads the events in a range of time, and folds them into a [`Timeline`] with one lane per agent. The cost
 //! depends on the number of events in the range, not on the length of the log. A [`Report`](report::Report) sums a
 //! timeline up. [`narration`] puts each event into words, and a [`story`] collects those about one task or agent.
+//! [`queue`] keeps running figures for monitoring.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
@@ -10,6 +11,7 @@ mod cursor;
 mod history;
 mod internal_locks;
 pub mod narration;
+pub mod queue;
 pub mod records;
 pub mod report;
 pub mod story;

@@ -1,20 +1,30 @@
-//! Exposes the numbers from `status` in Prometheus's text format.
+//! Exposes the numbers from `status` and the [monitor](super::monitor) in Prometheus's text format.
 
 use std::fmt;
+use std::time::Duration;
 
+use agentcoord::core::record::State;
 use anyhow::Context as _;
 use serde_json::Value;
+use tokio::sync::watch;
 
 use super::html::lists::AGENT_STATES;
+use super::monitor::Observed;
 use crate::error::CliError;
 use crate::output::Meta;
 use crate::ui::runner::{CommandLine, CommandRunner};
 
+/// How long a scrape waits for the monitor to read the latest events. Prometheus gives up after twice as long.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Reads the current metrics, formatted for Prometheus.
-pub(super) async fn read_metrics(runner: CommandRunner<'_>) -> Result<String, CliError> {
+pub(super) async fn read_metrics(
+    runner: CommandRunner<'_>,
+    observed: &mut watch::Receiver<Observed>,
+) -> Result<String, CliError> {
     // Take the numbers from the command, so that they match what people see.
     let status = runner.run(&CommandLine::new("status")).await?;
-    let event_count = runner.context().store().await?.state().await?.csn.0;
+    let state = runner.context().store().await?.state().await?;
     let meta = runner.context().meta().await;
 
     let status: Value = status
@@ -22,13 +32,63 @@ pub(super) async fn read_metrics(runner: CommandRunner<'_>) -> Result<String, Cl
         .and_then(|json| serde_json::from_str(&json))
         .context("could not read the status as JSON")?;
 
-    Ok(build_metrics(&status, event_count, &meta)
+    // After a timeout, the counters are merely late.
+    let caught_up = observed.wait_for(|observed| observed.has_reached(state.csn));
+    drop(tokio::time::timeout(CATCH_UP_TIMEOUT, caught_up).await);
+
+    let status_metrics = build_status_metrics(&status, state.csn.0, &meta);
+    let queue_metrics = build_queue_metrics(&observed.borrow(), &state);
+    Ok(status_metrics
         .iter()
+        .chain(&queue_metrics)
         .map(Metric::to_string)
         .collect())
 }
 
-fn build_metrics(status: &Value, event_count: u64, meta: &Meta) -> [Metric; 7] {
+fn build_queue_metrics(observed: &Observed, state: &State) -> [Metric; 5] {
+    let totals = observed.queue.totals();
+
+    // While the monitor is behind, its oldest task may have been claimed long ago.
+    let mut age = Vec::new();
+    if observed.has_reached(state.csn) {
+        let now = state.clock.wall;
+        let since = observed.queue.oldest_ready_since().unwrap_or(now);
+        age.push(Sample::seconds(Duration::from_millis(now.saturating_sub(since))));
+    }
+
+    [
+        Metric::gauge(
+            "oldest_ready_task_age_seconds",
+            "How long the oldest ready task has been waiting for a worker, or 0 if there is none.",
+            age,
+        ),
+        Metric::counter(
+            "tasks_completed_total",
+            "Total number of tasks that completed.",
+            [Sample::unlabelled(totals.completed)],
+        ),
+        Metric::counter(
+            "tasks_failed_total",
+            "Total number of tasks that became failed or dead.",
+            [Sample::unlabelled(totals.failed)],
+        ),
+        Metric::counter(
+            "task_attempts_failed_total",
+            "Total number of failed attempts, including those that were retried, by cause.",
+            [
+                Sample::labelled("cause", "error", totals.failed_attempts),
+                Sample::labelled("cause", "worker_lost", totals.lost_attempts),
+            ],
+        ),
+        Metric::counter(
+            "events_missed_total",
+            "Total number of events that left the log before they could be counted.",
+            [Sample::unlabelled(observed.missed_events)],
+        ),
+    ]
+}
+
+fn build_status_metrics(status: &Value, event_count: u64, meta: &Meta) -> [Metric; 7] {
     let agents =
         AGENT_STATES.map(|state| Sample::labelled("state", state, count_items(&status["agents"], "state", state)));
     let locks = samples_by_state(&status["locks"]);
@@ -112,21 +172,28 @@ impl fmt::Display for Metric {
 struct Sample {
     /// The labels with their braces, or nothing.
     labels: String,
-    value: u64,
+    value: f64,
 }
 
 impl Sample {
     fn unlabelled(value: u64) -> Self {
         Self {
             labels: String::new(),
-            value,
+            value: value as f64,
+        }
+    }
+
+    fn seconds(duration: Duration) -> Self {
+        Self {
+            labels: String::new(),
+            value: duration.as_millis() as f64 / 1000.0,
         }
     }
 
     fn labelled(label: &str, label_value: &str, value: u64) -> Self {
         Self {
             labels: format!("{{{label}=\"{label_value}\"}}"),
-            value,
+            value: value as f64,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `serve`: shows the workspace as a web dashboard.
 //!
-//! The [`server`] authenticates each request and hands it to the [`renderer`], the one task that talks to the backend.
+//! The [`server`] authenticates each request and hands it to the [`renderer`], the one task that runs commands.
 //! The renderer loads the [`content`] of a [`view`] by running commands, renders it as [`html`], and runs [`actions`].
 
 mod actions;
@@ -10,6 +10,7 @@ mod histories;
 mod html;
 mod merge_queue;
 mod metrics;
+mod monitor;
 mod range;
 mod renderer;
 mod server;
@@ -24,6 +25,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tower_service::Service;
 
+use self::monitor::{Observed, check_health, follow_queue};
 use self::renderer::Renderer;
 use self::server::{Authenticator, HostName, TOKEN_VARIABLE, build_router};
 use super::feed::{EventFeed, EventLog};
@@ -46,7 +48,8 @@ const MAX_QUEUED_REQUESTS: usize = 64;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "To sign in, open the link that this command prints. Each link works once. To let Prometheus scrape \
-                  /metrics, set AGENTCOORD_SERVE_TOKEN and send that token in an `Authorization: Bearer` header."
+                  /metrics, set AGENTCOORD_SERVE_TOKEN and send that token in an `Authorization: Bearer` header. \
+                  Health checks can request /healthz without it."
 )]
 pub(crate) struct Args {
     /// Address and port to listen on [default: 127.0.0.1:7177, or the next free port]
@@ -62,7 +65,7 @@ pub(crate) struct Args {
 }
 
 /// Serves the dashboard until a signal arrives.
-pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Result<Exit, CliError> {
+pub(crate) async fn run(context: &Context, mut args: Args, dispatch: Dispatch) -> Result<Exit, CliError> {
     let mut signals = Signals::catch_termination()?;
 
     let requested = args.address.as_deref();
@@ -73,10 +76,19 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
     let listener = bind_listener(requested).await.map_err(address_error)?;
     let address = listener.local_addr().map_err(address_error)?;
 
-    // Requests are checked by their `Host` header, and there's no way to know which names refer to this machine.
+    // Browsers are checked by their `Host` header, and there's no way to know which names refer to this machine.
+    let token = context.environment().variable(TOKEN_VARIABLE);
     if address.ip().is_unspecified() && args.hosts.is_empty() {
-        let message = format!("--address: {address} listens on all interfaces, so it needs a host name");
-        return Err(CliError::invalid(message).next("give the name that browsers will use", "--host NAME"));
+        if token.is_none() {
+            let message = format!(
+                "--address: {address} listens on all interfaces, so it needs a host name for browsers, or \
+                 {TOKEN_VARIABLE} for Prometheus"
+            );
+            return Err(CliError::invalid(message).next("give the name that browsers will use", "--host NAME"));
+        }
+
+        // Prometheus and probes need no name, and a browser can still connect through a forwarded port.
+        args.hosts.push(HostName::localhost());
     }
 
     // An extra host name means that there's a proxy, and other machines may connect through it.
@@ -89,7 +101,12 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
 
     let context = embedded_context(context);
     let feed = EventFeed::open(&context).await?;
-    let auth = Authenticator::new(address, &args.hosts, context.environment().variable(TOKEN_VARIABLE))?;
+    let auth = Authenticator::new(address, &args.hosts, token)?;
+
+    let connection = context.connection().await?;
+    let latest_event = context.store().await?.state().await?.csn;
+    let observed = watch::Sender::new(Observed::starting_after(latest_event));
+    let is_healthy = watch::Sender::new(true);
 
     if requested.is_none() && address.port() != DEFAULT_PORTS.start {
         output::write_stderr(&format!(
@@ -102,14 +119,21 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
 
     let (log_sender, log) = watch::channel(EventLog::new());
     let (request_sender, requests) = mpsc::channel(MAX_QUEUED_REQUESTS);
-    let renderer = Renderer::new(CommandRunner::new(&context, dispatch), log, access);
-    let router = build_router(Arc::new(auth), request_sender);
+    let renderer = Renderer::new(
+        CommandRunner::new(&context, dispatch),
+        log,
+        observed.subscribe(),
+        access,
+    );
+    let router = build_router(Arc::new(auth), request_sender, is_healthy.subscribe());
     let server = agentcoord_http::serve(listener, move |request| router.clone().call(request));
 
     tokio::select! {
         error = feed.publish(&log_sender) => Err(error),
         () = renderer.run(requests) => Ok(Exit::Done),
         never = server => match never {},
+        never = follow_queue(connection, &observed) => match never {},
+        never = check_health(connection, &is_healthy) => match never {},
         never = context.run_upkeep() => match never {},
         _ = signals.wait() => Ok(Exit::Done),
     }

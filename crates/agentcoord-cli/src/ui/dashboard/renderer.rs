@@ -1,4 +1,4 @@
-//! The one task that talks to the backend.
+//! The one task that runs commands for the server.
 //!
 //! It renders each view once for all the pages that show it, and only for as long as a page does.
 
@@ -13,6 +13,7 @@ use super::content::ContentLoader;
 use super::histories::Histories;
 use super::html::layout::{Content, Frame};
 use super::metrics::read_metrics;
+use super::monitor::Observed;
 use super::view::{View, ViewParams};
 use crate::error::CliError;
 use crate::operations::inbox::read_inbox;
@@ -80,16 +81,23 @@ impl CachedView {
 pub(super) struct Renderer<'a> {
     runner: CommandRunner<'a>,
     log: watch::Receiver<EventLog>,
+    observed: watch::Receiver<Observed>,
     access: Access,
     views: Vec<CachedView>,
     histories: Histories,
 }
 
 impl<'a> Renderer<'a> {
-    pub(super) fn new(runner: CommandRunner<'a>, log: watch::Receiver<EventLog>, access: Access) -> Self {
+    pub(super) fn new(
+        runner: CommandRunner<'a>,
+        log: watch::Receiver<EventLog>,
+        observed: watch::Receiver<Observed>,
+        access: Access,
+    ) -> Self {
         Self {
             runner,
             log,
+            observed,
             access,
             views: Vec::new(),
             histories: Histories::default(),
@@ -134,7 +142,7 @@ impl<'a> Renderer<'a> {
                 self.refresh_watched_views(|_| true).await;
                 send_reply(reply, outcome);
             }
-            Request::ReadMetrics { reply } => send_reply(reply, read_metrics(self.runner).await),
+            Request::ReadMetrics { reply } => send_reply(reply, read_metrics(self.runner, &mut self.observed).await),
             Request::AuditReplayedCode { reply } => {
                 self.audit_replayed_code().await;
                 send_reply(reply, ());

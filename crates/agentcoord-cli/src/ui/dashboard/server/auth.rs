@@ -9,6 +9,9 @@
 //!
 //! Any website can make a browser send requests here. The first two checks refuse those, and no response has the CORS
 //! headers that would let another origin read it.
+//!
+//! Monitoring tools use addresses that this server can't know, so there are two exceptions. The health endpoint is open
+//! to anyone, and the metrics only need the bearer token. Unlike a cookie, a browser never sends that on its own.
 
 use std::mem;
 use std::net::SocketAddr;
@@ -31,6 +34,9 @@ use crate::ui::dashboard::html::layout::render_sign_in_page;
 
 /// Holds the bearer token that scripts use instead of a cookie.
 pub(in crate::ui::dashboard) const TOKEN_VARIABLE: &str = "AGENTCOORD_SERVE_TOKEN";
+
+pub(super) const METRICS_PATH: &str = "/metrics";
+pub(super) const HEALTH_PATH: &str = "/healthz";
 
 /// These need no credentials: the static files contain no data, and `/session` is how a browser gets its cookie.
 const PUBLIC_PATHS: [&str; 6] = [
@@ -88,6 +94,7 @@ enum Rejection {
     UnknownHost,
     ForeignOrigin,
     NotSignedIn,
+    WrongToken,
     NotJson,
 }
 
@@ -162,9 +169,13 @@ impl Authenticator {
     }
 
     fn check_request(&self, request: &Request) -> Result<(), Rejection> {
+        if request.uri().path() == HEALTH_PATH {
+            return Ok(());
+        }
+
         let host = header(request, HOST).unwrap_or_default();
         if !self.hosts.iter().any(|known| known.eq_ignore_ascii_case(host)) {
-            return Err(Rejection::UnknownHost);
+            return self.check_scrape(request);
         }
 
         if header(request, ORIGIN).is_some_and(|origin| !self.is_own_origin(origin, host)) {
@@ -177,6 +188,21 @@ impl Authenticator {
 
         if request.method() == Method::POST && !has_json_body(request) {
             return Err(Rejection::NotJson);
+        }
+        Ok(())
+    }
+
+    /// Checks a request for an unknown host, which only a scraper may send.
+    fn check_scrape(&self, request: &Request) -> Result<(), Rejection> {
+        let is_scrape = request.uri().path() == METRICS_PATH
+            && header(request, AUTHORIZATION).is_some()
+            && header(request, ORIGIN).is_none();
+
+        if !is_scrape {
+            return Err(Rejection::UnknownHost);
+        }
+        if !self.has_token(request) {
+            return Err(Rejection::WrongToken);
         }
         Ok(())
     }
@@ -198,12 +224,14 @@ impl Authenticator {
         let cookies = header(request, COOKIE).unwrap_or_default().split("; ");
         let has_cookie = cookies.fold(false, |found, cookie| secrets_match(cookie, &self.cookie) | found);
 
-        let has_token = match (header(request, AUTHORIZATION), &self.token) {
+        has_cookie || self.has_token(request)
+    }
+
+    fn has_token(&self, request: &Request) -> bool {
+        match (header(request, AUTHORIZATION), &self.token) {
             (Some(given), Some(token)) => token.matches(given),
             _ => false,
-        };
-
-        has_cookie || has_token
+        }
     }
 
     fn lock_codes(&self) -> MutexGuard<'_, SignInCodes> {
@@ -217,6 +245,7 @@ impl IntoResponse for Rejection {
             Self::UnknownHost => (StatusCode::FORBIDDEN, "unknown host name; see --host\n").into_response(),
             Self::ForeignOrigin => (StatusCode::FORBIDDEN, "cross-origin requests are refused\n").into_response(),
             Self::NotSignedIn => (StatusCode::UNAUTHORIZED, render_sign_in_page()).into_response(),
+            Self::WrongToken => (StatusCode::UNAUTHORIZED, "wrong bearer token\n").into_response(),
             Self::NotJson => (StatusCode::UNSUPPORTED_MEDIA_TYPE, "expected application/json\n").into_response(),
         }
     }

@@ -46,6 +46,14 @@ impl FromStr for HostName {
 }
 
 impl HostName {
+    pub(in crate::ui::dashboard) fn localhost() -> Self {
+        Self {
+            scheme: None,
+            host: "localhost".to_owned(),
+            port: None,
+        }
+    }
+
     /// The `Origin` of a browser that opens this name, for a server that listens on `address`.
     pub(super) fn origin(&self, address: SocketAddr) -> String {
         // If only this machine can reach the server, any other name must belong to a proxy, which we assume uses TLS.

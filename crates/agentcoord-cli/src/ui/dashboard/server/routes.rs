@@ -16,9 +16,9 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
-use super::auth::{Authenticator, SignIn, authenticate};
+use super::auth::{Authenticator, HEALTH_PATH, METRICS_PATH, SignIn, authenticate};
 use super::compression::compress_response;
 use crate::output::{self, text};
 use crate::ui::dashboard::actions::{ActionForm, ActionOutcome};
@@ -46,6 +46,7 @@ type HandlerResult = Result<Response, Response>;
 struct Server {
     auth: Arc<Authenticator>,
     renderer: mpsc::Sender<Request>,
+    is_healthy: watch::Receiver<bool>,
     long_polls: Arc<Semaphore>,
 }
 
@@ -64,7 +65,11 @@ impl Server {
     }
 }
 
-pub(in crate::ui::dashboard) fn build_router(auth: Arc<Authenticator>, renderer: mpsc::Sender<Request>) -> Router {
+pub(in crate::ui::dashboard) fn build_router(
+    auth: Arc<Authenticator>,
+    renderer: mpsc::Sender<Request>,
+    is_healthy: watch::Receiver<bool>,
+) -> Router {
     Router::new()
         .route("/page.css", static_file("text/css; charset=utf-8", STYLESHEET))
         .route("/page.js", static_file("text/javascript; charset=utf-8", SCRIPT))
@@ -75,7 +80,8 @@ pub(in crate::ui::dashboard) fn build_router(auth: Arc<Authenticator>, renderer:
             static_file("text/javascript; charset=utf-8", CHARTS_SCRIPT),
         )
         .route("/session", post(sign_in))
-        .route("/metrics", get(get_metrics))
+        .route(METRICS_PATH, get(get_metrics))
+        .route(HEALTH_PATH, get(get_health))
         .route("/", get(get_page))
         .route("/{*path}", get(get_page).post(post_action))
         // Later layers wrap earlier ones, so a request is authenticated before it reaches any handler.
@@ -85,6 +91,7 @@ pub(in crate::ui::dashboard) fn build_router(auth: Arc<Authenticator>, renderer:
         .with_state(Server {
             auth,
             renderer,
+            is_healthy,
             long_polls: Arc::new(Semaphore::new(MAX_LONG_POLLS)),
         })
 }
@@ -173,6 +180,15 @@ async fn get_metrics(State(server): State<Server>) -> HandlerResult {
         Ok(metrics) => ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], metrics).into_response(),
         Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{}\n", text::error(&error))).into_response(),
     })
+}
+
+/// Anyone can request this, so it never says why the backend is unavailable.
+async fn get_health(State(server): State<Server>) -> (StatusCode, &'static str) {
+    if *server.is_healthy.borrow() {
+        (StatusCode::OK, "ok\n")
+    } else {
+        (StatusCode::SERVICE_UNAVAILABLE, "unavailable\n")
+    }
 }
 
 fn parse_json<T: DeserializeOwned>(body: &[u8]) -> Result<T, Response> {

@@ -1,0 +1,155 @@
+//! Running figures for the task queue: how tasks have ended, and how long the ready ones have been waiting.
+//!
+//! They come from events, because the records can't provide them. Finished tasks get pruned, and a task doesn't store
+//! when it became ready.
+
+use std::collections::HashMap;
+
+use agentcoord::Result;
+use agentcoord::core::Store;
+use agentcoord::core::op::decode;
+use agentcoord::core::record::{Event, FailedAttemptRecord, TaskRecord};
+use agentcoord::core::table::{Keyed, Table};
+use agentcoord::core::task::{Task, TaskFilter, TaskQueue, TaskStatus};
+use agentcoord::core::time::WallMs;
+use futures_util::future::try_join_all;
+
+use crate::records::written_records;
+
+/// How many ready tasks are read at once.
+const PAGE_SIZE: usize = 1_000;
+
+/// How often each thing has happened. These numbers never go down.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Totals {
+    /// Tasks that completed.
+    pub completed: u64,
+    /// Tasks that became failed or dead.
+    pub failed: u64,
+    /// Attempts whose worker reported a failure, whether or not they were retried.
+    pub failed_attempts: u64,
+    /// Attempts that lost their worker.
+    pub lost_attempts: u64,
+}
+
+/// What the events so far say about the queue.
+#[derive(Debug, Default)]
+pub struct QueueStats {
+    totals: Totals,
+    /// When each ready task became ready, by key.
+    ready_since: HashMap<String, WallMs>,
+    /// The tasks that finished in the latest event's millisecond, and when. Another event may rewrite them within it.
+    just_finished: HashMap<String, WallMs>,
+}
+
+impl QueueStats {
+    /// Returns the totals over all recorded events.
+    #[must_use]
+    pub fn totals(&self) -> Totals {
+        self.totals
+    }
+
+    /// Returns when the task that has waited longest for a worker became ready.
+    #[must_use]
+    pub fn oldest_ready_since(&self) -> Option<WallMs> {
+        self.ready_since.values().copied().min()
+    }
+
+    /// Replaces the ready tasks with the result of [`read_ready_tasks`], at the start or after missing events.
+    pub fn replace_ready_tasks(&mut self, mut tasks: HashMap<String, WallMs>) {
+        for (key, since) in &mut tasks {
+            if let Some(seen) = self.ready_since.get(key) {
+                *since = (*since).max(*seen);
+            }
+        }
+        self.ready_since = tasks;
+    }
+
+    /// Takes the next event into account.
+    pub fn record_event(&mut self, event: &Event) {
+        self.just_finished.retain(|_, at| *at == event.at);
+        for Keyed { key, record } in written_records::<TaskRecord>(event) {
+            self.track_readiness(&key, &record, event.at);
+            self.count_ending(key, &record, event.at);
+        }
+
+        for attempt in written_records::<FailedAttemptRecord>(event) {
+            if attempt.crashed == Some(true) {
+                self.totals.lost_attempts += 1;
+            } else {
+                self.totals.failed_attempts += 1;
+            }
+        }
+    }
+
+    fn track_readiness(&mut self, key: &str, task: &TaskRecord, now: WallMs) {
+        // An offered task is still waiting, because the worker may never confirm it.
+        if task.status == TaskStatus::Pending || task.offer.is_some() {
+            self.ready_since.entry(key.to_owned()).or_insert(now);
+        } else {
+            self.ready_since.remove(key);
+        }
+    }
+
+    fn count_ending(&mut self, key: String, task: &TaskRecord, now: WallMs) {
+        // A finished task is written again when it's edited, or as its dependents are updated.
+        if task.completed_at != Some(now) {
+            self.just_finished.remove(&key);
+            return;
+        }
+        if self.just_finished.insert(key, now).is_some() {
+            return;
+        }
+
+        match task.status {
+            TaskStatus::Completed => self.totals.completed += 1,
+            TaskStatus::Failed | TaskStatus::Dead => self.totals.failed += 1,
+            _ => {}
+        }
+    }
+}
+
+/// Reads the keys of the ready tasks, each with the earliest time at which it can have become ready.
+///
+/// # Errors
+/// `Unavailable` if the backend is unreachable.
+pub async fn read_ready_tasks(store: &Store) -> Result<HashMap<String, WallMs>> {
+    let mut ready = HashMap::new();
+    let mut filter = TaskFilter {
+        statuses: vec![TaskStatus::Pending],
+        limit: PAGE_SIZE,
+        ..TaskFilter::default()
+    };
+
+    loop {
+        let page = TaskQueue::list(store, &filter).await?;
+        let times = try_join_all(page.items.iter().map(|task| read_earliest_ready_time(store, task))).await?;
+        ready.extend(page.items.into_iter().map(|task| task.key).zip(times));
+
+        if page.cursor.is_none() {
+            return Ok(ready);
+        }
+        filter.cursor = page.cursor;
+    }
+}
+
+/// Returns the latest of a task's creation, its start time, its dependencies' completions and its last failure.
+async fn read_earliest_ready_time(store: &Store, task: &Task) -> Result<WallMs> {
+    let mut since = task.created_at.max(task.not_before.unwrap_or(0));
+
+    if task.has_dependencies == Some(true) {
+        let dependencies = store.dependencies(&task.key).await?;
+        let keys: Vec<String> = dependencies.into_iter().map(|dependency| dependency.key).collect();
+        for dependency in store.task_records(&keys).await?.into_iter().flatten() {
+            since = since.max(dependency.completed_at.unwrap_or(0));
+        }
+    }
+
+    if let Some(number) = task.failed_attempts {
+        let keys = [FailedAttemptRecord::key(&task.key, number)];
+        if let Some(bytes) = store.engine().fetch(Table::FailedAttempt, &keys).await?.pop().flatten() {
+            since = since.max(decode::<FailedAttemptRecord>(&bytes, &keys[0])?.at);
+        }
+    }
+    Ok(since)
+}
