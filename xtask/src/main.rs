@@ -17,6 +17,7 @@ mod limits;
 mod lint;
 mod lua;
 mod macos;
+mod promtool;
 mod python;
 mod report;
 mod servers;

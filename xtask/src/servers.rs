@@ -71,7 +71,7 @@ fn unpack(directory: &Path) -> Result<String> {
         .map(|(n, _)| directory.join("bin").join(n))
         .collect();
     if !servers.iter().all(|server| starts(server)) {
-        fetch(&directory)?;
+        fetch(&directory, &PACKAGES)?;
         wrap(&directory)?;
         if let Some(broken) = servers.iter().find(|server| !starts(server)) {
             bail!("{} was unpacked but does not start", broken.display());
@@ -86,9 +86,10 @@ fn starts(server: &Path) -> bool {
     command::output(Command::new(server).arg("--version")).is_ok()
 }
 
-fn fetch(directory: &Path) -> Result<()> {
+/// Downloads Debian packages, and unpacks them in the `root` folder of `directory`.
+pub(crate) fn fetch(directory: &Path, packages: &[&str]) -> Result<()> {
     if !command::installed("apt-get") || !command::installed("dpkg") {
-        bail!("unpacking the servers requires apt-get and dpkg");
+        bail!("unpacking Debian packages requires apt-get and dpkg");
     }
     for part in ["apt/lists/partial", "apt/cache/archives/partial", "deb", "root"] {
         fs::create_dir_all(directory.join(part))?;
@@ -115,7 +116,7 @@ fn fetch(directory: &Path) -> Result<()> {
         apt
     };
     command::output(apt().arg("update"))?;
-    command::output(apt().arg("download").args(PACKAGES))?;
+    command::output(apt().arg("download").args(packages))?;
     for package in fs::read_dir(directory.join("deb"))? {
         command::output(
             Command::new("dpkg")

@@ -5,7 +5,8 @@ use anyhow::Result;
 use crate::agents::{self, Which};
 use crate::python::{DEPLOYMENT, FRAMEWORKS, Install, PACKAGE, versions};
 use crate::{
-    api, browser, code_size, dist, docs, github, installers, lint, lua, macos, servers, setup, test, tidy, windows,
+    api, browser, code_size, dist, docs, github, installers, lint, lua, macos, promtool, servers, setup, test, tidy,
+    windows,
 };
 
 /// How thorough a run is. Each tier builds on the ones before it.
@@ -76,6 +77,7 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Full, "servers", test::on_all_servers).after(servers::prepare),
     Stage::new(Tier::Full, "privileged", test::privileged),
     Stage::new(Tier::Full, "installers", installers::test).after(installers::prepare),
+    Stage::new(Tier::Full, "promtool", promtool::test).after(promtool::prepare),
     Stage::new(Tier::Full, "portable", macos::test),
     Stage::new(Tier::Full, "wine", windows::test).after(windows::prepare),
     Stage::new(Tier::Full, "wheel", || PACKAGE.test(Install::Wheel, &[])).after(|| PACKAGE.prepare()),
