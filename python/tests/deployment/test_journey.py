@@ -64,7 +64,7 @@ class Production(Datacenter):
 
     def count_completions(self):
         metrics = self.fetch("/metrics", "--oauth2-bearer", TOKEN)
-        return int(re.search(r"^agentcoord_task_completions_total (\d+)", metrics, re.MULTILINE)[1])
+        return int(re.search(r"^agentcoord_tasks_completed_total (\d+)", metrics, re.MULTILINE)[1])
 
     def operate(self, *arguments):
         """Runs a command from a new directory, on the servers' side of any partition."""
