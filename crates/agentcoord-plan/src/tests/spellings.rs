@@ -66,3 +66,29 @@ async fn every_spelling_of_a_table_is_refused() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_priority_means_the_same_with_or_without_quotes() {
+    let beads = r#"{"id": "bd-1", "title": "Ship", "status": "open", "priority": N}"#;
+    let ralph = r#"{"userStories": [{"id": "US-1", "title": "Ship", "priority": N}]}"#;
+    let backlog = "---\nid: task-1\ntitle: Ship\nstatus: To Do\npriority: N\ndependencies: []\n---\n";
+    let own = r#"{"title": "Ship", "priority": N}"#;
+    let cases = [
+        (beads, "1", 4),
+        (beads, "0", 5),
+        (beads, "3.0", 2),
+        (ralph, "5", 1),
+        (ralph, "12", 1),
+        (backlog, "1", 4),
+        (own, "1", 1),
+    ];
+
+    for (format, number, expected) in cases {
+        for spelling in [number.to_owned(), format!("\"{number}\"")] {
+            let text = format.replace('N', &spelling);
+            let workspace = Workspace::new().await;
+            workspace.import(&text).await;
+            assert_eq!(workspace.task("Ship").await.priority, expected, "{text}");
+        }
+    }
+}

@@ -7,6 +7,8 @@ use super::fields::{Object, elements, find_fields, is_spelling_of, scalar_to_str
 use crate::formats::prose::{Label, parse_label, parse_title_label};
 use crate::item::{Item, ItemState};
 
+/// Trackers count from P0, the most urgent, to P4. Our own numbers run the other way.
+const LOWEST_RANK: u64 = 4;
 /// The fields that can hold the title, in order of preference.
 const TITLE_FIELDS: &[&str] = &["title", "subject", "content", "summary", "task", "text"];
 /// The fields that make up the description, each with the heading that introduces it.
@@ -301,20 +303,25 @@ fn read_phase(object: &Object, title: &str) -> Option<Label> {
 }
 
 fn read_priority(object: &Object) -> Result<Option<u8>, PriorityError> {
+    if let Some(rank) = find_rank(object) {
+        return priority::parse(&format!("P{}", rank.min(LOWEST_RANK))).map(Some);
+    }
     match object.get("priority") {
         None | Some(Value::Null) => Ok(None),
-        Some(_) if find_low_rank(object).is_some() => Ok(Some(1)),
-        // Trackers count from P0, the most urgent.
-        Some(Value::Number(number)) => priority::parse(format!("p{number}").trim_end_matches(".0")).map(Some),
         Some(Value::String(word)) => priority::parse(word).map(Some),
         Some(_) => Err(PriorityError),
     }
 }
 
+/// Returns a task's priority, if it's a number. Quotes make no difference, and front matter only has strings.
+fn find_rank(object: &Object) -> Option<u64> {
+    let text = scalar_to_string(object.get("priority")?)?;
+    text.trim().trim_end_matches(".0").parse().ok()
+}
+
 /// Returns a task's priority, if it's a number past P4. Ralph gives each story a rank of its own.
 pub(super) fn find_low_rank(object: &Object) -> Option<u64> {
-    let number = object.get("priority")?.as_number()?.to_string();
-    number.trim_end_matches(".0").parse().ok().filter(|&rank| rank > 4)
+    find_rank(object).filter(|&rank| rank > LOWEST_RANK)
 }
 
 fn read_tags(object: &Object) -> Vec<String> {
