@@ -40,14 +40,16 @@ pub(crate) fn detect_content(source: &mut Source, reporter: &dyn Reporter) -> Re
         return Err(unsupported_format(source, "a binary file"));
     }
 
-    let head = String::from_utf8_lossy(&head);
+    let head = text::decode_leniently(&head);
     let head = head.trim_start_matches(text::is_blank);
 
-    if head.starts_with("```")
-        && let Some(json) = unwrap_fenced_json(&String::from_utf8_lossy(&source.read_all()?))
-    {
-        source.replace_content(json)?;
-        return detect_content(source, reporter);
+    if head.starts_with("```") {
+        let bytes = source.read_all()?;
+        if let Some(json) = unwrap_fenced_json(&text::decode_leniently(&bytes)) {
+            warn_unless_utf8(source, &bytes, reporter);
+            source.replace_content(json)?;
+            return detect_content(source, reporter);
+        }
     }
 
     if looks_like_json_lines(head) {
@@ -102,7 +104,7 @@ fn parse_first_line(source: &mut Source) -> Result<Option<Value>, PlanError> {
 
     while let Some(line) = lines.next_line()? {
         if !line.bytes.trim_ascii().is_empty() {
-            let json = text::normalize_json_whitespace(&String::from_utf8_lossy(line.bytes));
+            let json = text::normalize_json_whitespace(&text::decode_leniently(line.bytes));
             // If the line is invalid, validation will report it along with any others.
             return Ok(serde_json::from_str(&json).ok());
         }
@@ -112,7 +114,11 @@ fn parse_first_line(source: &mut Source) -> Result<Option<Value>, PlanError> {
 
 /// Handles JSON that's read into memory: a sequence of objects, an array of them, or an object with lists of them.
 fn detect_json_document(source: &mut Source, reporter: &dyn Reporter) -> Result<Content, PlanError> {
-    let json = text::normalize_json_whitespace(&String::from_utf8_lossy(&source.read_all()?));
+    let bytes = source.read_all()?;
+    warn_unless_utf8(source, &bytes, reporter);
+    let json = text::normalize_json_whitespace(&text::decode_leniently(&bytes));
+    drop(bytes);
+
     let file = source.name().to_owned();
     let invalid = |cause| PlanError::InvalidJson {
         file: file.clone(),
@@ -139,6 +145,16 @@ fn detect_json_document(source: &mut Source, reporter: &dyn Reporter) -> Result<
             source.replace_content(&payloads::to_json_lines(&json).map_err(invalid)?)?;
             Ok(Content::JsonLines)
         }
+    }
+}
+
+/// Windows-1252 is only the likeliest of many encodings, so the user has to know about the guess.
+fn warn_unless_utf8(source: &Source, bytes: &[u8], reporter: &dyn Reporter) {
+    if let Err(error) = str::from_utf8(bytes) {
+        reporter.warn(&Warning::GuessedEncoding {
+            file: source.name().to_owned(),
+            line: bytes[..error.valid_up_to()].split(|&byte| byte == b'\n').count(),
+        });
     }
 }
 

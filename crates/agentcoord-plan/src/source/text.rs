@@ -6,6 +6,11 @@ const LINE_BREAKS: [char; 4] = ['\n', '\r', '\u{2028}', '\u{2029}'];
 const BYTE_ORDER_MARK: char = '\u{feff}';
 const UTF16_LE_MARK: &[u8] = &[0xff, 0xfe];
 const UTF16_BE_MARK: &[u8] = &[0xfe, 0xff];
+/// What the bytes from 0x80 to 0x9f mean in Windows-1252. Every other byte is its own code point.
+const WINDOWS_1252_EXTRAS: [char; 32] = [
+    '€', '\u{fffd}', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\u{fffd}', 'Ž', '\u{fffd}', '\u{fffd}',
+    '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\u{fffd}', 'ž', 'Ÿ',
+];
 
 /// Whether the bytes start with a UTF-16 byte order mark, as some Windows editors write it.
 pub(crate) fn is_utf16(bytes: &[u8]) -> bool {
@@ -27,6 +32,19 @@ pub(crate) fn decode_utf16(bytes: &[u8]) -> String {
     char::decode_utf16(units)
         .map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER))
         .collect()
+}
+
+/// Decodes UTF-8, and takes any invalid bytes for Windows-1252, so that one stray byte doesn't garble the rest.
+pub(crate) fn decode_leniently(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().iter().map(|&byte| match byte {
+            0x80..=0x9f => WINDOWS_1252_EXTRAS[usize::from(byte - 0x80)],
+            _ => char::from(byte),
+        }));
+    }
+    text
 }
 
 /// Encodes text as UTF-16, in the order that a byte order mark stands for. The mark itself isn't included.

@@ -92,3 +92,26 @@ async fn a_priority_means_the_same_with_or_without_quotes() {
         }
     }
 }
+
+#[tokio::test]
+async fn json_in_windows_1252_is_read_with_a_note() {
+    let workspace = Workspace::new().await;
+    let cases: [(&[u8], usize); 5] = [
+        (b"[\n{\"number\": 1, \"title\": \"Gr\xf6\xdfe \x80\"}]", 2),
+        (b"{\"id\": \"bd-1\", \"title\": \"Gr\xf6\xdfe \x80\"}\n", 1),
+        (b"[{\"title\": \"Gr\xf6\xdfe \x80\"}]", 1),
+        (b"```json\n[\n{\"title\": \"Gr\xf6\xdfe \x80\"}]\n```\n", 3),
+        // The rest of this one is UTF-8.
+        (b"[{\"number\": 1, \"title\": \"Gr\xc3\xb6\xc3\x9fe \x80\"}]", 1),
+    ];
+
+    for (content, line) in cases {
+        assert_eq!(workspace.preview(content).await.expect("a preview"), "Größe €");
+        let notes = workspace.notes.take();
+        assert_eq!(notes.lines().count(), 1, "{notes}");
+        assert!(
+            notes.contains(&format!("line {line}, which was read as Windows-1252")),
+            "{notes}"
+        );
+    }
+}
