@@ -91,7 +91,7 @@ impl SettingsFile {
     }
 
     pub(super) fn parse(path: PathBuf, bytes: Vec<u8>) -> Result<Self, SettingsError> {
-        match parse_values(bytes) {
+        match parse_values(&bytes) {
             Ok(values) => Ok(Self { path, values }),
             Err(problem) => Err(SettingsError::InvalidFile { path, problem }),
         }
@@ -180,10 +180,8 @@ fn find_scope(name: &str) -> Option<Scope> {
 }
 
 /// Parses and validates a file, or describes its first problem.
-fn parse_values(bytes: Vec<u8>) -> Result<Table, String> {
-    let text = String::from_utf8(bytes).map_err(|_| "the file is not valid UTF-8")?;
-    let table = toml::from_str(&text).map_err(|error| error.message().to_owned())?;
-    let values = flatten_sections(table);
+fn parse_values(bytes: &[u8]) -> Result<Table, String> {
+    let values = flatten_sections(parse_toml(bytes)?);
 
     for (name, value) in &values {
         match find_scope(name) {
@@ -198,6 +196,27 @@ fn parse_values(bytes: Vec<u8>) -> Result<Table, String> {
         }
     }
     Ok(values)
+}
+
+/// An error names its line. Unlike toml's own errors, it doesn't quote that line, which may have a password.
+fn parse_toml(bytes: &[u8]) -> Result<Table, String> {
+    let text = str::from_utf8(bytes).map_err(|error| {
+        format!(
+            "line {}: the file is not valid UTF-8",
+            find_line(bytes, error.valid_up_to())
+        )
+    })?;
+
+    toml::from_str(text).map_err(|error| match error.span() {
+        Some(span) => format!("line {}: {}", find_line(bytes, span.start), error.message()),
+        None => error.message().to_owned(),
+    })
+}
+
+/// Returns the number of the line that has this offset. The end of the file belongs to its last line.
+fn find_line(bytes: &[u8], offset: usize) -> usize {
+    let before = bytes.trim_ascii_end().iter().take(offset);
+    before.filter(|&&byte| byte == b'\n').count() + 1
 }
 
 fn check_type(name: &str, value: &Value) -> Result<(), String> {
@@ -248,4 +267,28 @@ fn flatten_sections(table: Table) -> Table {
         }
     }
     flat
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_syntax_error_names_its_line_without_quoting_it() {
+        let cases: [(&[u8], usize); 7] = [
+            (b"[land\ncheck = \"hunter2\"\n", 1),
+            (b"# Ours\nredis_url = redis://:hunter2@host\n\n[land]\n", 2),
+            (b"\r\n\r\nredis_url = \"redis://:hunter2@host\r\n[land]\r\n", 3),
+            (b"[land]\nhunter2\n", 2),
+            (b"hunter2 = 1\n\nhunter2 = 2\n", 3),
+            (b"[land]\ncheck = '''hunter2\n", 2),
+            (b"[land]\ncheck = \"hunter2\xe9\"\n", 2),
+        ];
+
+        for (bytes, line) in cases {
+            let problem = parse_values(bytes).expect_err("a syntax error");
+            assert!(problem.starts_with(&format!("line {line}: ")), "{problem}");
+            assert!(!problem.contains("hunter2"), "{problem}");
+        }
+    }
 }
