@@ -7,6 +7,7 @@ use agentcoord_plan::Part;
 
 use crate::error::Result;
 use crate::event::{Event, TaskName};
+use crate::marks::Mark;
 use crate::record::{Entry, Records, RunRecord};
 use crate::run::Run;
 use crate::summary::Summary;
@@ -53,13 +54,13 @@ impl Run {
     }
 
     /// Tells the person something about a task, now and in the summary.
-    pub(crate) async fn remark_on(&self, task: &TaskName, mark: &str, remarks: Vec<String>) {
+    pub(crate) async fn remark_on(&self, task: &TaskName, mark: &Mark, remarks: Vec<String>) {
         if remarks.is_empty() {
             return;
         }
         let mut new: BTreeSet<String> = remarks.into_iter().collect();
         let change = async |record: &mut RunRecord| {
-            for entry in record.entries.iter_mut().filter(|entry| entry.mark == mark) {
+            for entry in record.entries.iter_mut().filter(|entry| entry.mark == *mark) {
                 new.retain(|remark| !entry.remarks.contains(remark));
                 entry.remarks.extend(new.iter().cloned());
                 entry.remarks.truncate(MAX_REMARKS);

@@ -1,9 +1,12 @@
 //! Ties a task, its questions and its commits to an entry of the run's record, by the entry's *mark*.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
+use agentcoord::core::ids::Id;
 use agentcoord::core::task::Task;
 use agentcoord_git::{CommitId, Git};
+use serde::{Deserialize, Serialize};
 
 use crate::error::Result;
 
@@ -13,12 +16,68 @@ const TRAILER: &str = "AgentCoord-Task: ";
 const REVERT: &str = "This reverts commit ";
 const TAG_PREFIX: &str = "item:";
 
-pub(crate) fn mark_tag(mark: &str) -> String {
-    format!("{TAG_PREFIX}{mark}")
+/// Names one piece of work in its task's tag, its branch, its job's file and its trailer.
+///
+/// A part's key stands for a text, and a task's ID for a place in the queue. A mark outlives the task, and doing the
+/// same text again takes a new one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct Mark(String);
+
+impl Mark {
+    /// The length of a new mark. One that's a task's ID may be longer.
+    const DIGITS: usize = 8;
+
+    pub(crate) fn random() -> Self {
+        Self::new(&Id::random().as_str()[..Self::DIGITS])
+    }
+
+    /// Wraps a mark that was read from a tag or a file's name, or a task's ID that serves as one.
+    pub(crate) fn new(text: &str) -> Self {
+        Self(text.to_owned())
+    }
+
+    /// A task that someone has added to a run by hand is marked with its own ID.
+    pub(crate) fn of_task(task: &Task) -> Self {
+        let tagged = task.tags.iter().filter_map(|tag| tag.strip_prefix(TAG_PREFIX));
+        tagged
+            .map(Self::new)
+            .find(Self::is_well_formed)
+            .unwrap_or_else(|| Self::new(&task.key))
+    }
+
+    pub(crate) fn is_well_formed(&self) -> bool {
+        self.0.len() >= Self::DIGITS && self.0.bytes().all(|digit| digit.is_ascii_hexdigit())
+    }
+
+    pub(crate) fn is_id_of(&self, task: &Task) -> bool {
+        self.0 == task.key
+    }
+
+    /// Returns a new ID that starts with the mark, so that a task and its branch go by the same name.
+    pub(crate) fn generate_task_id(&self) -> Id {
+        let random = Id::random();
+        let id = format!("{}{}", &self.0[..Self::DIGITS], &random.as_str()[Self::DIGITS..]);
+        id.parse().unwrap_or(random)
+    }
+
+    pub(crate) fn to_tag(&self) -> String {
+        format!("{TAG_PREFIX}{self}")
+    }
+
+    pub(crate) fn to_trailer(&self) -> String {
+        format!("{TRAILER}{self}")
+    }
+
+    pub(crate) fn as_str(&self) -> &str {
+        &self.0
+    }
 }
 
-pub(crate) fn mark_trailer(mark: &str) -> String {
-    format!("{TRAILER}{mark}")
+impl fmt::Display for Mark {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
 }
 
 pub(crate) fn is_trailer(line: &str) -> bool {
@@ -35,18 +94,11 @@ pub fn is_part_of_run(task: &Task) -> bool {
     task.tags.iter().any(|tag| is_mark_tag(tag))
 }
 
-/// A task that someone has added to a run by hand is marked with its own ID.
-pub(crate) fn mark_of(task: &Task) -> &str {
-    let is_valid = |mark: &&str| mark.len() >= 8 && mark.bytes().all(|digit| digit.is_ascii_hexdigit());
-    let mut marks = task.tags.iter().filter_map(|tag| tag.strip_prefix(TAG_PREFIX));
-    marks.find(is_valid).unwrap_or(&task.key)
-}
-
 /// The marks in the history of a commit.
 #[derive(Debug, Default)]
 pub(crate) struct Trailers {
     scanned: Option<CommitId>,
-    commits: BTreeMap<String, CommitId>,
+    commits: BTreeMap<Mark, CommitId>,
     /// For each commit that has been reverted, the one that did so.
     reverts: BTreeMap<String, CommitId>,
 }
@@ -85,7 +137,7 @@ impl Trailers {
             };
             let commit = CommitId::parse(commit.as_bytes())?;
             let marks = message.lines().filter_map(|line| line.trim().strip_prefix(TRAILER));
-            self.commits.extend(marks.map(|mark| (mark.to_owned(), commit.clone())));
+            self.commits.extend(marks.map(|mark| (Mark::new(mark), commit.clone())));
 
             let reverted = message
                 .lines()
@@ -97,7 +149,7 @@ impl Trailers {
     }
 
     /// Finds the commit with which a task has landed.
-    pub(crate) fn find(&self, mark: &str) -> Option<&CommitId> {
+    pub(crate) fn find(&self, mark: &Mark) -> Option<&CommitId> {
         self.commits.get(mark)
     }
 
@@ -109,7 +161,7 @@ impl Trailers {
         (index % 2 == 0).then_some(last)
     }
 
-    pub(crate) fn marks(&self) -> impl Iterator<Item = &str> {
-        self.commits.keys().map(String::as_str)
+    pub(crate) fn marks(&self) -> impl Iterator<Item = &Mark> {
+        self.commits.keys()
     }
 }

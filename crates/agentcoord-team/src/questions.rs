@@ -11,7 +11,7 @@ use agentcoord::task_state::{TaskState, WAITING_NOTE};
 
 use crate::error::Result;
 use crate::event::TaskName;
-use crate::marks::{mark_of, mark_tag};
+use crate::marks::Mark;
 use crate::prompt::shorten;
 use crate::run::{Release, Run};
 use crate::threads::{Question, Threads};
@@ -28,14 +28,14 @@ pub(crate) fn is_waiting_for_answer(task: &Task) -> bool {
 }
 
 /// Posts a question, and returns its thread. The reply would interrupt the seat's next task, so it's not from the seat.
-pub(crate) async fn ask(run: &Run, task: &TaskName, mark: &str, question: &str) -> Result<String> {
+pub(crate) async fn ask(run: &Run, task: &TaskName, mark: &Mark, question: &str) -> Result<String> {
     let client = run.open_own_session().await?;
     let thread = client.post_thread(format!("About {}", shorten(&task.title, 32)), question);
 
     let posted = thread
         .to("@human")
         .tag(QUESTION_TAG)
-        .tag(mark_tag(mark))
+        .tag(mark.to_tag())
         .link(&task.id)
         .await?;
     client.close().await?;
@@ -43,7 +43,7 @@ pub(crate) async fn ask(run: &Run, task: &TaskName, mark: &str, question: &str) 
 }
 
 /// Lists the questions about the task that has this mark, oldest first.
-pub(crate) async fn list_questions(run: &Run, mark: &str) -> Result<Vec<Question>> {
+pub(crate) async fn list_questions(run: &Run, mark: &Mark) -> Result<Vec<Question>> {
     let store = run.connection.store().await?;
     Threads::list(&store).await?.read_questions(&store, mark).await
 }
@@ -53,7 +53,7 @@ pub(crate) async fn wake_answered(run: &Run, client: &CoordinationClient) -> Res
     let scheduled = run.list_tasks(&[TaskStatus::Scheduled]).await?;
 
     for task in scheduled.into_iter().filter(is_waiting_for_answer) {
-        let questions = list_questions(run, mark_of(&task)).await?;
+        let questions = list_questions(run, &Mark::of_task(&task)).await?;
         if questions.iter().any(|question| question.answer.is_none()) {
             continue;
         }

@@ -21,7 +21,7 @@ use tokio::sync::{Notify, mpsc, watch};
 
 use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop, TaskName};
-use crate::marks::{Trailers, mark_tag};
+use crate::marks::{Mark, Trailers};
 use crate::record::Effort;
 use crate::tasks::{list_tasks, to_note};
 use crate::team::Team;
@@ -62,20 +62,20 @@ pub(crate) struct Run {
     /// Held while the record is being updated.
     pub(crate) recording: tokio::sync::Mutex<()>,
     /// What each task has taken since the record was last updated, by mark.
-    pub(crate) efforts: Mutex<BTreeMap<String, Effort>>,
+    pub(crate) efforts: Mutex<BTreeMap<Mark, Effort>>,
     landed: Mutex<Trailers>,
     /// How many landings in a row have ended without a verdict.
     pub(crate) landing_errors: AtomicU32,
     /// These stay open to the end, because a task can come back to a seat that has left.
     sessions: Mutex<Vec<CoordinationClient>>,
     /// The marks of the tasks that have a job.
-    jobs: Mutex<BTreeSet<String>>,
+    jobs: Mutex<BTreeSet<Mark>>,
 }
 
 impl Run {
     pub(crate) async fn open(team: Team, invocation: Invocation, events: mpsc::UnboundedSender<Event>) -> Result<Self> {
         let seats = team.options.agents.iter().map(|agent| agent.seats);
-        let catch_up = team.record.find_catch_up().map(|entry| mark_tag(&entry.mark));
+        let catch_up = team.record.find_catch_up().map(|entry| entry.mark.to_tag());
 
         Ok(Self {
             connection: invocation.long_lived_connection().await?.clone(),
@@ -110,7 +110,7 @@ impl Run {
     }
 
     /// Finds the commit with which a task has landed, given where the target is.
-    pub(crate) fn find_landing(&self, mark: &str, target: &CommitId) -> Result<Option<CommitId>> {
+    pub(crate) fn find_landing(&self, mark: &Mark, target: &CommitId) -> Result<Option<CommitId>> {
         Ok(self
             .landed
             .lock()
@@ -145,18 +145,18 @@ impl Run {
         })
     }
 
-    pub(crate) fn add_job(&self, mark: &str) {
-        self.jobs.lock().insert(mark.to_owned());
+    pub(crate) fn add_job(&self, mark: &Mark) {
+        self.jobs.lock().insert(mark.clone());
     }
 
-    pub(crate) fn remove_job(&self, mark: &str) {
+    pub(crate) fn remove_job(&self, mark: &Mark) {
         self.jobs.lock().remove(mark);
         if !self.has_jobs() {
             self.changed.notify_one();
         }
     }
 
-    pub(crate) fn has_job(&self, mark: &str) -> bool {
+    pub(crate) fn has_job(&self, mark: &Mark) -> bool {
         self.jobs.lock().contains(mark)
     }
 
@@ -164,8 +164,8 @@ impl Run {
         !self.jobs.lock().is_empty()
     }
 
-    pub(crate) fn add_effort(&self, mark: &str, effort: Effort) {
-        self.efforts.lock().entry(mark.to_owned()).or_default().add(effort);
+    pub(crate) fn add_effort(&self, mark: &Mark, effort: Effort) {
+        self.efforts.lock().entry(mark.clone()).or_default().add(effort);
     }
 
     pub(crate) fn is_over_budget(&self) -> bool {
@@ -243,7 +243,7 @@ impl Run {
     }
 
     /// Completes a task if its trailer is on the target, and returns whether it is.
-    pub(crate) async fn complete_if_landed(&self, task: &TaskName, mark: &str, target: &CommitId) -> Result<bool> {
+    pub(crate) async fn complete_if_landed(&self, task: &TaskName, mark: &Mark, target: &CommitId) -> Result<bool> {
         let Some(commit) = self.find_landing(mark, target)? else {
             return Ok(false);
         };

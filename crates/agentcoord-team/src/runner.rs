@@ -19,7 +19,7 @@ use crate::error::Result;
 use crate::event::{Event, Stop, TaskName};
 use crate::job::Job;
 use crate::job::Next;
-use crate::marks::{mark_of, mark_tag};
+use crate::marks::Mark;
 use crate::questions::{is_waiting_for_answer, wake_answered};
 use crate::review::close_review;
 use crate::run::{Release, Run, pause_after};
@@ -124,7 +124,7 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
     let mut landings = Vec::new();
 
     for mark in run.list_jobs() {
-        let task = tasks.iter().find(|task| mark_of(task) == mark);
+        let task = tasks.iter().find(|task| Mark::of_task(task) == mark);
         // Whatever it was snoozed for may be over. This fails if its time has just come.
         if let Some(task) = task.filter(|task| task.status == TaskStatus::Scheduled && !is_waiting_for_answer(task)) {
             drop(client.run(WakeTask { key: task.key.clone() }).await);
@@ -132,7 +132,7 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
 
         let retired = run.team.record.retired.iter().find(|entry| entry.mark == mark);
         let unnamed = || TaskName {
-            id: mark.clone(),
+            id: mark.to_string(),
             title: retired.map(|entry| entry.part.title.clone()).unwrap_or_default(),
         };
         let Some(job) = Job::take_over(run, task.map_or_else(unnamed, TaskName::from), &mark)? else {
@@ -217,12 +217,15 @@ impl Watch<'_, '_> {
             .team
             .record
             .find_catch_up()
-            .filter(|entry| tag == mark_tag(&entry.mark))
+            .filter(|entry| tag == entry.mark.to_tag())
         {
-            if tasks.iter().any(|task| mark_of(task) == catch_up.mark && is_done(task)) {
+            if tasks
+                .iter()
+                .any(|task| Mark::of_task(task) == catch_up.mark && is_done(task))
+            {
                 run.tag.send_replace(run.team.record.tags().swap_remove(0));
             } else {
-                tasks.retain(|task| mark_of(task) == catch_up.mark);
+                tasks.retain(|task| Mark::of_task(task) == catch_up.mark);
             }
         }
 

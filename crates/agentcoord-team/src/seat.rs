@@ -14,7 +14,7 @@ use crate::event::Stop;
 use crate::job::Next;
 use crate::job::Turn;
 use crate::job::{Job, State};
-use crate::marks::mark_of;
+use crate::marks::Mark;
 use crate::questions::{list_questions, until_answered};
 use crate::run::{RETRY_DELAY, Release, Run, pause_after};
 use crate::waits::{is_open, until_others_are_done};
@@ -106,8 +106,9 @@ impl<'scope, 'run> Seat<'scope, 'run> {
     ) -> Result<Result<Job<'run>, Release>> {
         let run = self.run;
         let task = &detail.task;
+        let mark = Mark::of_task(task);
         // The claim has ended behind the back of the job that had it, which still has to park its work.
-        if run.has_job(mark_of(task)) {
+        if run.has_job(&mark) {
             return Ok(Err(Release::Snooze(RETRY_DELAY, "its work is being saved".to_owned())));
         }
         // Tasks land before they're done, so only a target that's read after this is sure to have their work.
@@ -115,11 +116,11 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         let target = run.land_context().fetch_target()?;
 
         // Another machine may have landed it, or the backend may have lost its completion.
-        if run.complete_if_landed(&task.into(), mark_of(task), &target).await? {
+        if run.complete_if_landed(&task.into(), &mark, &target).await? {
             return Ok(Err(Release::Requeue));
         }
 
-        let questions = list_questions(run, mark_of(task)).await?;
+        let questions = list_questions(run, &mark).await?;
         if questions.iter().any(|question| question.answer.is_none()) {
             return Ok(Err(until_answered()));
         }

@@ -8,7 +8,7 @@ use agentcoord::core::redact;
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord_check::last_lines;
 use agentcoord_git::{CommitId, branch_ref};
-use agentcoord_plan::Part;
+use agentcoord_plan::{Part, PartKey};
 use agentcoord_util::duration::now_millis;
 use serde::{Deserialize, Serialize};
 
@@ -16,7 +16,7 @@ use crate::agent::{Cost, find_caveats};
 use crate::changes::Changes;
 use crate::error::Result;
 use crate::event::{Stop, TaskName};
-use crate::marks::mark_of;
+use crate::marks::Mark;
 use crate::questions::is_waiting_for_answer;
 use crate::record::{CATCH_UP, Effort, Entry, Outcome, RunRecord};
 use crate::team::Team;
@@ -152,7 +152,7 @@ impl Team {
     /// Accounts for the entries of a record, and for any other task that was part of the run.
     pub(crate) async fn summarize(&self, store: &Store, pool: &Pool, mut record: RunRecord) -> Result<Summary> {
         // A clone that hasn't joined the workspace may have run another version of the plan in the meantime.
-        let marks: BTreeSet<String> = record.entries.iter().map(|entry| entry.mark.clone()).collect();
+        let marks: BTreeSet<Mark> = record.entries.iter().map(|entry| entry.mark.clone()).collect();
         let removed = self.record.entries.iter().filter(|entry| !marks.contains(&entry.mark));
         record.entries.extend(removed.cloned());
 
@@ -208,7 +208,7 @@ impl Team {
         for entry in record
             .entries
             .iter()
-            .filter(|entry| entry.part.key != CATCH_UP || !entry.is_done())
+            .filter(|entry| entry.part.key.as_str() != CATCH_UP || !entry.is_done())
         {
             let state = match absent.iter().find(|(other, _)| other.mark == entry.mark) {
                 Some(&(_, commit)) => TaskState::Missing { commit: commit.clone() },
@@ -231,26 +231,24 @@ impl Team {
     }
 
     /// Adds the tasks that someone has given the run's tag, unless they were finished before it started.
-    async fn add_loose_tasks(
-        &self,
-        store: &Store,
-        record: &mut RunRecord,
-        tasks: &HashMap<String, Task>,
-    ) -> Result<()> {
+    async fn add_loose_tasks(&self, store: &Store, record: &mut RunRecord, tasks: &HashMap<Mark, Task>) -> Result<()> {
         let is_recent = |task: &&Task| task.completed_at.is_none_or(|at| at >= self.started_at);
         let mut loose: Vec<&Task> = tasks.values().filter(is_recent).collect();
-        let marks: Vec<&String> = record
+        let marks: Vec<&Mark> = record
             .entries
             .iter()
             .chain(&record.retired)
             .map(|entry| &entry.mark)
             .collect();
-        loose.retain(|task| mark_of(task) == task.key && !marks.contains(&&task.key));
+        loose.retain(|task| {
+            let mark = Mark::of_task(task);
+            mark.is_id_of(task) && !marks.contains(&&mark)
+        });
         loose.sort_by_key(|task| task.seq);
 
         for task in loose {
-            let mut entry = Entry::new(Part::named(&task.key, &task.title), None);
-            entry.mark.clone_from(&task.key);
+            let mut entry = Entry::new(Part::named(PartKey::new(&task.key), &task.title), None);
+            entry.mark = Mark::of_task(task);
             entry.copy_outcome(store, task).await?;
             record.entries.push(entry);
         }
@@ -262,7 +260,7 @@ impl Team {
         store: &Store,
         threads: &Threads,
         entry: &Entry,
-        tasks: &HashMap<String, Task>,
+        tasks: &HashMap<Mark, Task>,
     ) -> Result<TaskState> {
         Ok(match (entry.outcome.clone(), tasks.get(&entry.mark)) {
             (Some(Outcome::Landed { commit, .. }), _) => TaskState::Landed { commit },

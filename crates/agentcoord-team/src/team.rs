@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 
 use crate::agent::{Agent, Cost, Grant};
 use crate::error::{Result, TeamError};
+use crate::marks::Mark;
 use crate::naming::{name_plan, name_queue};
 use crate::record::{Records, RunRecord};
 use crate::refs::Refs;
@@ -128,7 +129,7 @@ pub struct Team {
     pub(crate) passed: BTreeSet<TreeId>,
     pub(crate) record: RunRecord,
     /// The marks of the entries that have no task, because what they wait for won't be done.
-    pub(crate) unqueued: BTreeSet<String>,
+    pub(crate) unqueued: BTreeSet<Mark>,
     /// Whether the last run has ended, and there's nothing new to do.
     pub(crate) is_over: bool,
     /// Whether another machine is running the plan already.
@@ -268,7 +269,7 @@ impl Team {
     }
 
     /// Returns the name of the branch with a task's unfinished work.
-    pub(crate) fn branch_of(&self, mark: &str) -> String {
+    pub(crate) fn branch_of(&self, mark: &Mark) -> String {
         format!("team/{}-{mark}", self.name)
     }
 

@@ -9,7 +9,7 @@ use agentcoord::core::store::Backend;
 use agentcoord_util::escape::mention_author;
 
 use crate::error::Result;
-use crate::marks::{is_mark_tag, mark_tag};
+use crate::marks::{Mark, is_mark_tag};
 use crate::tasks::quote;
 
 const THREADS_PER_PAGE: usize = 200;
@@ -49,14 +49,14 @@ impl Threads {
         }
     }
 
-    pub(crate) fn list_open(&self, mark: &str) -> Vec<String> {
+    pub(crate) fn list_open(&self, mark: &Mark) -> Vec<String> {
         let open = self
             .about(mark)
             .filter(|thread| thread.record.status != ThreadStatus::Resolved);
         open.map(|thread| thread.key.clone()).collect()
     }
 
-    pub(crate) async fn read_questions(&self, store: &Store, mark: &str) -> Result<Vec<Question>> {
+    pub(crate) async fn read_questions(&self, store: &Store, mark: &Mark) -> Result<Vec<Question>> {
         let mut questions = Vec::new();
         for thread in self.about(mark) {
             let messages = store.board().messages(thread, 0, MAX_MESSAGES).await?;
@@ -79,12 +79,12 @@ impl Threads {
         Ok(questions)
     }
 
-    fn about(&self, mark: &str) -> impl Iterator<Item = &Thread> {
+    fn about(&self, mark: &Mark) -> impl Iterator<Item = &Thread> {
         // 27a4bb2c only linked a question to its task, whose ID has become its mark.
         self.0.iter().filter(
             move |thread| match thread.record.tags.iter().find(|tag| is_mark_tag(tag)) {
-                Some(tag) => *tag == mark_tag(mark),
-                None => thread.record.link.as_deref() == Some(mark),
+                Some(tag) => *tag == mark.to_tag(),
+                None => thread.record.link.as_deref() == Some(mark.as_str()),
             },
         )
     }

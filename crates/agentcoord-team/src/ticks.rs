@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path};
 
 use agentcoord_git::{Checkout, CommitId, RepoPath, TreeEntry};
-use agentcoord_plan::{Part, Phases, PlanFile};
+use agentcoord_plan::{Part, PartKey, Phases, PlanFile};
 
 use crate::error::{Result, TeamError};
 use crate::record::{Entry, RunRecord};
@@ -63,7 +63,7 @@ impl TrackedPlan<'_> {
         &self,
         entries: impl IntoIterator<Item = &'e Entry>,
         tip: &CommitId,
-    ) -> Result<BTreeSet<String>> {
+    ) -> Result<BTreeSet<PartKey>> {
         let git = self.refs.git();
         let mut by_start: BTreeMap<&CommitId, Vec<&Entry>> = BTreeMap::new();
         for (entry, start) in entries

@@ -11,7 +11,7 @@ use agentcoord::core::task::{EditTask, Task, TaskStatus, WakeTask};
 use agentcoord_plan::TaskLabel;
 
 use crate::error::Result;
-use crate::marks::mark_of;
+use crate::marks::Mark;
 use crate::questions::MAX_WAIT;
 use crate::record::CATCH_UP;
 use crate::run::{Release, Run};
@@ -34,11 +34,14 @@ pub(crate) fn is_open(task: &Task) -> bool {
 }
 
 fn waits_for(task: &Task, other: &Task) -> bool {
-    list_awaited_marks(task).any(|mark| mark == mark_of(other))
+    list_awaited_marks(task).any(|mark| mark == Mark::of_task(other))
 }
 
-fn list_awaited_marks(task: &Task) -> impl Iterator<Item = &str> {
-    task.tags.iter().filter_map(|tag| tag.strip_prefix(TAG_PREFIX))
+fn list_awaited_marks(task: &Task) -> impl Iterator<Item = Mark> {
+    task.tags
+        .iter()
+        .filter_map(|tag| tag.strip_prefix(TAG_PREFIX))
+        .map(Mark::new)
 }
 
 /// Finds the tasks that a closing line names by their IDs or labels.
@@ -77,11 +80,11 @@ impl Run {
             .iter()
             .chain(&record.retired)
             .filter(|entry| entry.is_done());
-        let done: BTreeSet<&str> = completed
-            .map(mark_of)
-            .chain(recorded.map(|entry| entry.mark.as_str()))
+        let done: BTreeSet<Mark> = completed
+            .map(Mark::of_task)
+            .chain(recorded.map(|entry| entry.mark.clone()))
             .collect();
-        Ok(list_awaited_marks(task).all(|mark| done.contains(mark)))
+        Ok(list_awaited_marks(task).all(|mark| done.contains(&mark)))
     }
 
     /// Makes a task wait for `others`, and returns whether it can. It can't if they're waiting for it.
@@ -102,7 +105,7 @@ impl Run {
         let new = open
             .into_iter()
             .chain(done)
-            .map(|other| format!("{TAG_PREFIX}{}", mark_of(other)));
+            .map(|other| format!("{TAG_PREFIX}{}", Mark::of_task(other)));
         let tags: BTreeSet<String> = kept.chain(new).take(limits::TAGS).collect();
 
         let request = EditTask::new(task.id.clone()).tags(tags.into_iter().collect());

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::file::PlanFile;
-use super::part::{LeftOut, Part, derive_key};
+use super::part::{LeftOut, Part, PartKey};
 use super::prompt::name_kept;
 use crate::formats::prose::{Label, parse_title_label};
 use crate::item::Item;
@@ -111,10 +111,10 @@ impl PlanFile {
         let ranges = self.group_lines(lines);
         let passages: Vec<_> = ranges.iter().map(|range| self.to_passage(range)).collect();
         let twins = passages.first().ok_or("has no lines with text")?.twins;
-        let key = derive_key(passages.iter().map(|passage| &passage.digest), twins);
+        let key = PartKey::derive(passages.iter().map(|passage| &passage.digest), twins);
         let part = Part {
             passages,
-            ..Part::named(&key, &to_title(&entry.title))
+            ..Part::named(key, &to_title(&entry.title))
         };
         Ok(self.fill_in(part, &ranges))
     }
@@ -215,7 +215,7 @@ fn parse_answer(text: &str) -> serde_json::Result<Answer> {
 }
 
 fn describe_cycles(parts: &[Part]) -> Vec<String> {
-    let index_by_key: HashMap<&String, usize> = parts.iter().map(|part| &part.key).zip(0..).collect();
+    let index_by_key: HashMap<&PartKey, usize> = parts.iter().map(|part| &part.key).zip(0..).collect();
     let to_item = |part: &Part| Item {
         dependencies: part
             .after

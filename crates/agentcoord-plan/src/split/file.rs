@@ -6,7 +6,7 @@ use std::path::Path;
 
 use agentcoord_util::digest::short_digest;
 
-use super::part::{Part, Passage};
+use super::part::{Part, PartKey, Passage};
 use crate::diff::describe_excerpt;
 use crate::error::PlanError;
 use crate::formats::markdown::{Line, read_lines, tick_lines};
@@ -25,7 +25,7 @@ pub struct PlanFile {
     pub(super) lines: Vec<Line>,
     /// What the importer makes of it. That's nothing if it can't read the file.
     pub(super) items: Vec<Part>,
-    item_by_key: HashMap<String, usize>,
+    item_by_key: HashMap<PartKey, usize>,
     /// The words of all lines, and the offset at which each line's begin, followed by their total length.
     words: String,
     offsets: Vec<usize>,
@@ -87,7 +87,7 @@ impl PlanFile {
 
     /// Finds the importer's item that has this key.
     #[must_use]
-    pub fn find_item(&self, key: &str) -> Option<&Part> {
+    pub fn find_item(&self, key: &PartKey) -> Option<&Part> {
         self.item_by_key.get(key).map(|&index| &self.items[index])
     }
 

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use agentcoord_util::digest::short_digest;
 
 use super::file::PlanFile;
-use super::part::{LeftOut, Part, TrackedPart, derive_key};
+use super::part::{LeftOut, Part, PartKey, TrackedPart};
 use crate::diff::{Plan, desired_task};
 use crate::error::PlanError;
 use crate::invalid_entries::MAX_LISTED_PROBLEMS;
@@ -73,7 +73,7 @@ impl PlanFile {
         for item in items {
             let digests = self.digest_item(item);
             let count = twins.entry(digests.clone()).or_default();
-            keys.push(derive_key(&digests, *count));
+            keys.push(PartKey::derive(&digests, *count));
             *count += 1;
         }
 
@@ -110,7 +110,7 @@ impl PlanFile {
                     .collect(),
                 start: item.lines.first().copied().unwrap_or_default(),
                 left_out,
-                ..Part::named(&keys[index], &item.title)
+                ..Part::named(keys[index].clone(), &item.title)
             });
         }
         parts

@@ -10,5 +10,5 @@ mod part;
 mod prompt;
 
 pub use self::file::PlanFile;
-pub use self::part::{LeftOut, Part, TrackedPart};
+pub use self::part::{LeftOut, Part, PartKey, TrackedPart};
 pub use self::prompt::MAX_SPLIT_BYTES;

@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Part {
-    /// A digest of its text and the headings above it, without checkbox states or spacing.
-    pub key: String,
+    /// Identifies it in every version of the plan that has its text.
+    pub key: PartKey,
     /// What it's called.
     pub title: String,
     /// The keys of the parts that it waits for.
-    pub after: Vec<String>,
+    pub after: Vec<PartKey>,
     /// Why it isn't a task.
     pub left_out: Option<LeftOut>,
     /// The text that an agent has chosen. It's empty for an item that the importer finds by itself.
@@ -32,6 +32,30 @@ pub struct Part {
     /// The index of the line where its longest passage begins. The others are usually remarks from elsewhere.
     #[serde(skip)]
     pub(super) start: usize,
+}
+
+/// A digest of a part's text and the headings above it, without checkbox states or spacing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct PartKey(String);
+
+impl PartKey {
+    /// Creates the key of a part that isn't in any file.
+    #[must_use]
+    pub fn new(name: impl Into<String>) -> Self {
+        Self(name.into())
+    }
+
+    /// Keys are stored, so this must never change.
+    pub(super) fn derive<'a>(digests: impl IntoIterator<Item = &'a String>, twins: usize) -> Self {
+        Self(format!("{}-{twins}", short_digest(digests)))
+    }
+
+    /// Returns the key as it's stored.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
 }
 
 /// Why a part of a plan isn't a task.
@@ -69,9 +93,9 @@ pub(super) struct Passage {
 impl Part {
     /// Creates a part that isn't in any file.
     #[must_use]
-    pub fn named(key: &str, title: &str) -> Self {
+    pub fn named(key: PartKey, title: &str) -> Self {
         Self {
-            key: key.to_owned(),
+            key,
             title: title.to_owned(),
             ..Self::default()
         }
@@ -87,9 +111,4 @@ impl Part {
     pub fn is_from_agent(&self) -> bool {
         !self.passages.is_empty()
     }
-}
-
-/// Keys are stored, so this must never change.
-pub(super) fn derive_key<'a>(digests: impl IntoIterator<Item = &'a String>, twins: usize) -> String {
-    format!("{}-{twins}", short_digest(digests))
 }

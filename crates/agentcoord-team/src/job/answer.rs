@@ -7,7 +7,7 @@ use super::{Job, Next};
 use crate::agent::{Closing, Keyword, Transcript, find_caveats};
 use crate::error::Result;
 use crate::event::Event;
-use crate::marks::mark_of;
+use crate::marks::Mark;
 use crate::questions::{ask, until_answered};
 use crate::tasks::keep_end;
 use crate::waits::{find_named, is_open, until_others_are_done};
@@ -95,7 +95,7 @@ impl Job<'_> {
     async fn wait_for(&mut self, line: &str) -> Result<Result<Next, Objection>> {
         let run = self.run;
         let mut others = find_named(line, run.list_tasks(&[]).await?);
-        others.retain(|other| mark_of(other) != self.mark);
+        others.retain(|other| Mark::of_task(other) != self.mark);
         let is_current = self
             .worktree
             .git

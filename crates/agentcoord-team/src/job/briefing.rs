@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::leftovers::ATTACHMENTS_DIR;
 use super::{Job, State};
 use crate::error::Result;
-use crate::marks::mark_of;
+use crate::marks::Mark;
 use crate::prompt::Briefing;
 use crate::questions::list_questions;
 use crate::record::Entry;
@@ -98,7 +98,7 @@ impl Job<'_> {
 
     async fn list_others(&self) -> Result<Vec<String>> {
         let mut tasks = self.run.list_tasks(&[]).await?;
-        tasks.retain(|task| mark_of(task) != self.mark);
+        tasks.retain(|task| Mark::of_task(task) != self.mark);
         tasks.sort_by_key(|task| task.seq);
 
         let lines = tasks.iter().map(|task| {

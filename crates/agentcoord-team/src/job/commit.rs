@@ -6,7 +6,7 @@ use agentcoord_util::text::shorten_title;
 
 use super::Job;
 use crate::error::Result;
-use crate::marks::{is_trailer, mark_trailer};
+use crate::marks::is_trailer;
 
 /// A hook that formats files fails when it has changed some, and one formatter can give another more to do.
 const MAX_HOOK_RUNS: usize = 3;
@@ -47,7 +47,7 @@ impl Job<'_> {
                 "--cleanup=whitespace",
             ]);
             amend
-                .args(["--trailer", &mark_trailer(&self.mark)])
+                .args(["--trailer", &self.mark.to_trailer()])
                 .until(&self.run.time_limit())
                 .run()?;
             self.record.has_own_commit = false;
@@ -93,12 +93,12 @@ impl Job<'_> {
     fn has_trailer(&self) -> Result<bool> {
         let git = &self.worktree.git;
         let message = git.messages([&git.resolve_head()?])?;
-        Ok(message.lines().any(|line| line == mark_trailer(&self.mark)))
+        Ok(message.lines().any(|line| line == self.mark.to_trailer()))
     }
 
     /// The output of a command that doesn't say `DONE:` wasn't written for a commit.
     fn write_message(&self) -> String {
-        let trailer = mark_trailer(&self.mark);
+        let trailer = self.mark.to_trailer();
         let title = shorten_title(&self.task.title);
         let Some(subject) = &self.record.subject else {
             return format!("{title}\n\n{trailer}");

@@ -6,7 +6,6 @@ use agentcoord_land::LandError;
 
 use super::{Job, State, WORKTREE_NUMBER};
 use crate::error::{Result, TeamError};
-use crate::marks::mark_trailer;
 
 impl Job<'_> {
     pub(super) async fn fill(&mut self, target: &CommitId, is_catch_up: bool) -> Result<()> {
@@ -108,7 +107,7 @@ impl Job<'_> {
             .merge_base(&base, target)?
             .ok_or(LandError::UnrelatedHistory)?;
 
-        let message = format!("{}\n\n{}", self.task.title, mark_trailer(&self.mark));
+        let message = format!("{}\n\n{}", self.task.title, self.mark.to_trailer());
         refs.commit(&refs.git().tree_of(&base)?, &[&fork, &base], &message)
     }
 }

@@ -104,7 +104,7 @@ impl Job<'_> {
     }
 
     fn aside_dir(&self) -> PathBuf {
-        self.run.pool.aside_dir().join(&self.mark)
+        self.run.pool.aside_dir().join(self.mark.as_str())
     }
 
     fn is_generated(&self, path: &RepoPath) -> bool {

@@ -24,7 +24,6 @@ use crate::agent::Keyword;
 use crate::error::Result;
 use crate::event::{Event, Stop};
 use crate::handover::work_on;
-use crate::marks::mark_trailer;
 use crate::record::Effort;
 use crate::run::Release;
 use crate::tasks::quote;
@@ -126,7 +125,7 @@ impl Job<'_> {
             options: Options {
                 auto_merge: AutoMergeScope::of(&self.run.team.settings),
                 summary: self.record.summary.clone(),
-                unique_trailer: Some((mark_trailer(&self.mark), target)),
+                unique_trailer: Some((self.mark.to_trailer(), target)),
                 leaves_untracked: true,
                 // What the base has is wanted, even if the target has had it before.
                 keeps_removed: self

@@ -33,7 +33,7 @@ use self::state::{Change, Verdict};
 pub(crate) use self::turn::Turn;
 use crate::error::{Result, TeamError};
 use crate::event::{Event, TaskName};
-use crate::marks::mark_of;
+use crate::marks::Mark;
 use crate::record::CATCH_UP;
 use crate::run::{Release, Run};
 
@@ -59,8 +59,7 @@ const WORKTREE_NUMBER: &str = "AGENTCOORD_WORKTREE";
 #[derive(Debug)]
 pub(crate) struct Job<'a> {
     pub(crate) run: &'a Run,
-    /// Names its branch and its file, and goes into its trailer.
-    pub(crate) mark: String,
+    pub(crate) mark: Mark,
     pub(crate) task: TaskName,
     pub(crate) record: JobRecord,
     pub(crate) worktree: Checkout,
@@ -82,7 +81,7 @@ impl<'a> Job<'a> {
         target: &CommitId,
         room: Option<SemaphorePermit<'a>>,
     ) -> Result<Self> {
-        let mark = mark_of(&detail.task);
+        let mark = &Mark::of_task(&detail.task);
         // Parking it has failed before, so the work is still there.
         if let Some(mut job) = Self::take_over(run, (&detail.task).into(), mark)? {
             job.assign(detail);
@@ -114,7 +113,7 @@ impl<'a> Job<'a> {
     }
 
     /// Takes a task that has been left in a worktree, and stops its agent if that has survived.
-    pub(crate) fn take_over(run: &'a Run, task: TaskName, mark: &str) -> Result<Option<Self>> {
+    pub(crate) fn take_over(run: &'a Run, task: TaskName, mark: &Mark) -> Result<Option<Self>> {
         let mut record = run.team.read_job(mark)?;
         if let Some(process) = record.process.take() {
             Self::kill_agent(&process);
@@ -136,12 +135,18 @@ impl<'a> Job<'a> {
         Ok(Some(Self::new(run, task, mark, record, (number, worktree))))
     }
 
-    fn new(run: &'a Run, task: TaskName, mark: &str, record: JobRecord, (number, worktree): (usize, Checkout)) -> Self {
+    fn new(
+        run: &'a Run,
+        task: TaskName,
+        mark: &Mark,
+        record: JobRecord,
+        (number, worktree): (usize, Checkout),
+    ) -> Self {
         run.add_job(mark);
         Self {
             run,
             task,
-            mark: mark.to_owned(),
+            mark: mark.clone(),
             branch: run.team.branch_of(mark),
             variables: Vec::new(),
             started: Instant::now(),
@@ -293,11 +298,11 @@ impl From<&Task> for TaskName {
 
 impl Run {
     /// Lists the marks of the tasks that have unfinished work on this machine.
-    pub(crate) fn list_jobs(&self) -> Vec<String> {
+    pub(crate) fn list_jobs(&self) -> Vec<Mark> {
         let files = state_file::list(&self.team.job_dir());
         files
             .iter()
-            .filter_map(|file| Some(file.file_stem()?.to_str()?.to_owned()))
+            .filter_map(|file| file.file_stem()?.to_str().map(Mark::new))
             .collect()
     }
 

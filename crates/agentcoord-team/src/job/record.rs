@@ -14,6 +14,7 @@ use super::state::{Progress, State};
 use super::submodule_state::Submodule;
 use crate::agent::Keyword;
 use crate::error::Result;
+use crate::marks::Mark;
 use crate::team::Team;
 
 /// What's stored about a task until it's done.
@@ -92,7 +93,7 @@ struct StoredJob {
 }
 
 impl Team {
-    pub(crate) fn read_job(&self, mark: &str) -> Result<JobRecord> {
+    pub(crate) fn read_job(&self, mark: &Mark) -> Result<JobRecord> {
         let stored: StoredJob = DurableFile::new(self.job_path(mark)).read()?.unwrap_or_default();
         let state = match (&stored.record.summary, &stored.record.feedback) {
             (None, _) => State::Open,
@@ -110,7 +111,7 @@ impl Team {
         })
     }
 
-    pub(crate) fn job_path(&self, mark: &str) -> PathBuf {
+    pub(crate) fn job_path(&self, mark: &Mark) -> PathBuf {
         self.job_dir().join(format!("{mark}.json"))
     }
 }

@@ -8,7 +8,6 @@ mod upgrade;
 
 use std::collections::BTreeSet;
 
-use agentcoord::core::ids::Id;
 use agentcoord_git::CommitId;
 use agentcoord_land::target_tag;
 use agentcoord_plan::Part;
@@ -16,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::outcomes::{list_tracked_parts, save_outcomes};
 pub(crate) use self::store::Records;
+use crate::marks::Mark;
 use crate::threads::Question;
 
 /// The key of the task that merges the base into the target, if git can't. It's also that task's tag.
@@ -55,9 +55,7 @@ pub(crate) struct RunRecord {
 #[serde(default)]
 pub(crate) struct Entry {
     pub(crate) part: Part,
-    /// Names the work in its task's tag, its branch and its trailer. It's random, so doing the same text again is
-    /// other work.
-    pub(crate) mark: String,
+    pub(crate) mark: Mark,
     /// The short ID of its latest task.
     pub(crate) id: String,
     pub(crate) outcome: Option<Outcome>,
@@ -123,7 +121,7 @@ impl RunRecord {
     pub(crate) fn find_catch_up(&self) -> Option<&Entry> {
         self.entries
             .iter()
-            .find(|entry| entry.part.key == CATCH_UP && !entry.is_finished())
+            .find(|entry| entry.part.key.as_str() == CATCH_UP && !entry.is_finished())
     }
 
     /// Lists the entries that have landed in this run, with their commits.
@@ -146,9 +144,9 @@ impl Entry {
     }
 
     pub(crate) fn new(part: Part, added_at: Option<CommitId>) -> Self {
-        let mark = Id::random().as_str()[..8].to_owned();
+        let mark = Mark::random();
         Self {
-            id: mark.clone(),
+            id: mark.to_string(),
             part,
             mark,
             added_at,

@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::{CATCH_UP, Entry, Outcome, Records, RunRecord};
 use crate::error::{Result, TeamError};
-use crate::marks::{Trailers, mark_of};
+use crate::marks::{Mark, Trailers};
 use crate::refs::{MAX_RACES, Refs};
 use crate::tasks::{keep_end, list_tasks};
 use crate::threads::Threads;
@@ -29,12 +29,9 @@ impl RunRecord {
         store: &Store,
         git: &Git,
         target: Option<&CommitId>,
-    ) -> Result<HashMap<String, Task>> {
+    ) -> Result<HashMap<Mark, Task>> {
         let tasks = list_tasks(store, &self.tags()[..1], &[]).await?;
-        let tasks: HashMap<String, Task> = tasks
-            .into_iter()
-            .map(|task| (mark_of(&task).to_owned(), task))
-            .collect();
+        let tasks: HashMap<Mark, Task> = tasks.into_iter().map(|task| (Mark::of_task(&task), task)).collect();
         let threads = Threads::list(store).await?;
         let trailers = target.map(|target| Trailers::scan(git, target)).transpose()?;
 
@@ -209,7 +206,10 @@ pub async fn list_tracked_parts(context: LandContext<'_>) -> Result<BTreeMap<Str
     for mut record in records {
         let store = context.invocation.store().await?;
         let tasks = record.copy_outcomes(&store, refs.git(), None).await?;
-        let entries = record.entries.into_iter().filter(|entry| entry.part.key != CATCH_UP);
+        let entries = record
+            .entries
+            .into_iter()
+            .filter(|entry| entry.part.key.as_str() != CATCH_UP);
         let parts = entries.map(|entry| TrackedPart {
             is_done: entry.is_done(),
             is_in_queue: tasks.contains_key(&entry.mark),

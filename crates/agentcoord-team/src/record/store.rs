@@ -4,6 +4,7 @@ use agentcoord_git::{CommitId, RepoPath};
 
 use super::RunRecord;
 use crate::error::{Result, TeamError};
+use crate::marks::Mark;
 use crate::refs::Refs;
 
 const PREFIX: &str = "refs/agentcoord/runs/";
@@ -60,7 +61,7 @@ impl Records<'_> {
         // Marks end up in the names of files, and the record may come from another machine.
         let is_valid = |record: &RunRecord| {
             let mut marks = record.entries.iter().chain(&record.retired).map(|entry| &entry.mark);
-            marks.all(|mark| mark.len() >= 8 && mark.bytes().all(|digit| digit.is_ascii_hexdigit()))
+            marks.all(Mark::is_well_formed)
         };
         let json = git.read_file(&version, &RepoPath::new(FILE))?.unwrap_or_default();
         let record = serde_json::from_slice(&json).ok().filter(is_valid);

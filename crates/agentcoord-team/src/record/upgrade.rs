@@ -10,18 +10,18 @@ use agentcoord::core::op::sha256;
 use agentcoord::core::store::Backend;
 use agentcoord::state_file::{self, DurableFile};
 use agentcoord_git::{CommitId, Git};
-use agentcoord_plan::{Part, PlanFile};
+use agentcoord_plan::{Part, PartKey, PlanFile};
 use serde::Deserialize;
 
 use super::{Entry, Outcome, RunRecord};
 use crate::error::Result;
-use crate::marks::{Trailers, mark_of};
+use crate::marks::{Mark, Trailers};
 use crate::tasks::list_tasks;
 
 /// The part of a job's file that has its old mark.
 #[derive(Deserialize)]
 struct OldJob {
-    origin: Option<(String, u64)>,
+    origin: Option<(Mark, u64)>,
 }
 
 impl RunRecord {
@@ -36,17 +36,17 @@ impl RunRecord {
         [base, target]: [Option<&CommitId>; 2],
     ) -> Result<bool> {
         // The short ID and the title for each old mark, where they're known.
-        let mut known: Vec<(String, Option<String>, String)> = Vec::new();
+        let mut known: Vec<(Mark, Option<String>, String)> = Vec::new();
         for path in state_file::list(job_dir) {
             let id = path.file_stem().and_then(|stem| stem.to_str()).map(str::to_owned);
             let origin = DurableFile::<OldJob>::new(path).read()?.and_then(|job| job.origin);
             known.extend(origin.map(|(mark, _)| (mark, id, String::new())));
         }
         for task in list_tasks(store, &self.tags()[..1], &[]).await? {
-            if mark_of(&task) == task.key && known.iter().all(|(_, id, _)| id.as_ref() != Some(&task.key)) {
+            if Mark::of_task(&task).is_id_of(&task) && known.iter().all(|(_, id, _)| id.as_ref() != Some(&task.key)) {
                 let description = store.tasks().show(&IdPrefix::from(&task.id)).await?.description;
                 let mark = format!("{} {}", task.id, digest_text(&task.title, description.as_deref()));
-                known.push((mark, Some(task.key), task.record.title));
+                known.push((Mark::new(&mark), Some(task.key), task.record.title));
             }
         }
 
@@ -56,10 +56,10 @@ impl RunRecord {
         let merged = scan(base.or(target.filter(|_| known.is_empty())))?;
         for mark in landed
             .marks()
-            .filter(|mark| mark.contains(' ') && merged.find(mark).is_none())
+            .filter(|mark| mark.as_str().contains(' ') && merged.find(mark).is_none())
         {
             if known.iter().all(|(other, ..)| other != mark) {
-                known.push((mark.to_owned(), None, String::new()));
+                known.push((mark.clone(), None, String::new()));
             }
         }
 
@@ -77,13 +77,14 @@ impl RunRecord {
         }
 
         for (mark, id, title) in known {
-            let digest = mark.rsplit(' ').next().unwrap_or_default();
+            let digest = mark.as_str().rsplit(' ').next().unwrap_or_default();
             let item = items.get_mut(digest).and_then(Vec::pop);
             let mut entry = Entry::new(
-                item.cloned().unwrap_or_else(|| Part::named(&mark, &title)),
+                item.cloned()
+                    .unwrap_or_else(|| Part::named(PartKey::new(mark.as_str()), &title)),
                 git.find_head()?,
             );
-            entry.mark = id.unwrap_or(entry.mark);
+            entry.mark = id.as_deref().map_or(entry.mark, Mark::new);
             entry.outcome = landed
                 .find(&mark)
                 .cloned()

@@ -3,7 +3,7 @@
 use agentcoord::core::task::NewTask;
 use agentcoord_check::{Contents, PreparedWorktree, Purpose, ScratchSettings, Verdict, find_shell};
 use agentcoord_git::{Attributes, CommitId};
-use agentcoord_plan::Part;
+use agentcoord_plan::{Part, PartKey};
 
 use super::survey::{Base, Merge, Survey};
 use crate::error::{Result, TeamError};
@@ -112,7 +112,7 @@ impl Team {
             let title = format!("Merge {} into {target}", base.branch);
             let mut entry = earlier
                 .cloned()
-                .unwrap_or_else(|| Entry::new(Part::named(CATCH_UP, &title), None));
+                .unwrap_or_else(|| Entry::new(Part::named(PartKey::new(CATCH_UP), &title), None));
             entry.outcome.take_if(|_| self.options.retries);
             entry.part.task = Some(NewTask {
                 tags: vec![CATCH_UP.to_owned()],

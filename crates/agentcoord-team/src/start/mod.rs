@@ -140,7 +140,7 @@ impl Team {
             .record
             .entries
             .iter()
-            .partition(|entry| entry.part.key == CATCH_UP);
+            .partition(|entry| entry.part.key.as_str() == CATCH_UP);
         if tasks
             .iter()
             .any(|old| !old.is_earlier && record.entries.iter().all(|new| new.mark != old.mark))

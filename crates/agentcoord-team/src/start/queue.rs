@@ -11,10 +11,11 @@ use agentcoord::core::task::{
 use agentcoord::{Connection, Store};
 use agentcoord_caller::IfUnknown;
 use agentcoord_land::{LandContext, is_target_tag};
+use agentcoord_plan::PartKey;
 
 use super::revision::Revision;
 use crate::error::Result;
-use crate::marks::{is_mark_tag, mark_tag};
+use crate::marks::{Mark, is_mark_tag};
 use crate::record::Entry;
 use crate::team::Team;
 use crate::threads::Threads;
@@ -38,7 +39,7 @@ impl Team {
         &self,
         context: LandContext<'_>,
         revision: &mut Revision,
-    ) -> Result<BTreeSet<String>> {
+    ) -> Result<BTreeSet<Mark>> {
         let Revision { record, tasks, .. } = revision;
         let mut writer = Writer {
             connection: context.invocation.connection().await?,
@@ -71,7 +72,7 @@ impl Team {
         }
 
         // For each entry that others have to wait for, the ID of its task if it has one.
-        let mut awaited: HashMap<&String, Option<String>> = HashMap::new();
+        let mut awaited: HashMap<&PartKey, Option<String>> = HashMap::new();
         let mut open = Vec::new();
         for entry in &record.entries {
             let task = tasks.get(&entry.mark);
@@ -88,7 +89,7 @@ impl Team {
             }
         }
 
-        let mut unplaced: BTreeSet<&String> = open.iter().map(|entry| &entry.part.key).collect();
+        let mut unplaced: BTreeSet<&PartKey> = open.iter().map(|entry| &entry.part.key).collect();
         let mut unqueued = BTreeSet::new();
         loop {
             let count = unplaced.len();
@@ -162,12 +163,9 @@ impl Writer<'_> {
             return Ok(None);
         };
 
-        let random = Id::random();
         let id = match task {
-            Some(_) => random,
-            None => format!("{}{}", &entry.mark[..8], &random.as_str()[8..])
-                .parse()
-                .unwrap_or(random),
+            Some(_) => Id::random(),
+            None => entry.mark.generate_task_id(),
         };
         self.new.push_back(NewTask {
             id: id.clone(),
@@ -207,6 +205,6 @@ impl Writer<'_> {
     }
 
     fn list_tags(&self, entry: &Entry) -> Vec<String> {
-        [&self.tags[..], &[mark_tag(&entry.mark)]].concat()
+        [&self.tags[..], &[entry.mark.to_tag()]].concat()
     }
 }

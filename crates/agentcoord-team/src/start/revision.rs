@@ -6,12 +6,12 @@ use agentcoord::Store;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskStatus};
-use agentcoord_plan::Part;
+use agentcoord_plan::{Part, PartKey};
 use agentcoord_util::digest::short_digest;
 
 use super::survey::{Merge, Survey};
 use crate::error::{Result, TeamError};
-use crate::marks::{Trailers, is_part_of_run, mark_of};
+use crate::marks::{Mark, Trailers, is_part_of_run};
 use crate::record::{CATCH_UP, Entry, Outcome, RunRecord};
 use crate::tasks::list_open_tasks;
 use crate::team::{Team, Work};
@@ -23,7 +23,7 @@ const MAX_RETIRED: usize = 500;
 pub(super) struct Revision {
     pub(super) record: RunRecord,
     /// The tasks that the queue already has for it, by mark.
-    pub(super) tasks: HashMap<String, Task>,
+    pub(super) tasks: HashMap<Mark, Task>,
     /// The open entries whose work has landed, but is neither on the target nor merged.
     pub(super) missing: Vec<Entry>,
     /// Whether an agent has yet to split some of the plan.
@@ -52,7 +52,7 @@ impl Team {
         };
 
         let (left_out, parts): (Vec<Part>, Vec<Part>) = parts.into_iter().partition(|part| part.left_out.is_some());
-        let open: BTreeSet<&String> = parts
+        let open: BTreeSet<&PartKey> = parts
             .iter()
             .filter(|part| !part.is_ticked)
             .map(|part| &part.key)
@@ -78,7 +78,7 @@ impl Team {
                 .retain(|entry| !(entry.is_earlier && entry.part.is_ticked));
         }
 
-        let marks: BTreeSet<&String> = record.entries.iter().map(|entry| &entry.mark).collect();
+        let marks: BTreeSet<&Mark> = record.entries.iter().map(|entry| &entry.mark).collect();
         record
             .retired
             .extend(old.entries.iter().filter(|entry| !marks.contains(&entry.mark)).cloned());
@@ -148,27 +148,29 @@ impl Team {
         let entries = old
             .entries
             .iter()
-            .filter(|entry| stays && !is_lost(entry) && entry.part.key != CATCH_UP);
+            .filter(|entry| stays && !is_lost(entry) && entry.part.key.as_str() != CATCH_UP);
         let mut parts: Vec<Part> = entries.map(|entry| entry.part.clone()).collect();
 
-        let marks: BTreeSet<&str> = old.entries.iter().map(|entry| entry.mark.as_str()).collect();
-        let new = tasks.iter().filter(|task| !(stays && marks.contains(mark_of(task))));
-        parts.extend(new.map(|task| Part::named(&self.derive_key(task), &task.title)));
+        let marks: BTreeSet<&Mark> = old.entries.iter().map(|entry| &entry.mark).collect();
+        let new = tasks
+            .iter()
+            .filter(|task| !(stays && marks.contains(&Mark::of_task(task))));
+        parts.extend(new.map(|task| Part::named(self.derive_key(task), &task.title)));
         Ok((parts, self.options.plan.is_some() && tasks.is_empty()))
     }
 
     /// An issue or a JSON line is the same each time it's imported. Any other task exists only once.
-    fn derive_key(&self, task: &Task) -> String {
+    fn derive_key(&self, task: &Task) -> PartKey {
         let id = task.id.as_str();
         let line_key = task
             .record
             .key
             .as_deref()
             .filter(|key| task.issue.is_none() && !key.contains(id));
-        match self.options.plan {
+        PartKey::new(match self.options.plan {
             Some(_) => short_digest([line_key.unwrap_or(id), &task.title]),
             None => short_digest([id, &task.created_at.to_string()]),
-        }
+        })
     }
 
     fn revise_entries(
@@ -181,7 +183,7 @@ impl Team {
         let head = self.refs.git().find_head()?;
         let copy = self.refs.name_copy()?;
         let unticked = self.find_unticked(old, &parts, &copy)?;
-        let known: HashMap<&String, &Entry> = old.entries.iter().map(|entry| (&entry.part.key, entry)).collect();
+        let known: HashMap<&PartKey, &Entry> = old.entries.iter().map(|entry| (&entry.part.key, entry)).collect();
 
         // Unfinished work may be on top of what's missing, and would bring that back.
         let stays = |entry: &&Entry| match entry.is_finished() {
@@ -210,9 +212,9 @@ impl Team {
     }
 
     /// Lists the keys of the open parts that were finished, and then ticked in the person's own copy.
-    fn find_unticked(&self, old: &RunRecord, parts: &[Part], copy: &str) -> Result<BTreeSet<String>> {
+    fn find_unticked(&self, old: &RunRecord, parts: &[Part], copy: &str) -> Result<BTreeSet<PartKey>> {
         let head = self.refs.git().resolve_head()?;
-        let open: BTreeSet<&String> = parts
+        let open: BTreeSet<&PartKey> = parts
             .iter()
             .filter(|part| !part.is_ticked)
             .map(|part| &part.key)
@@ -246,8 +248,8 @@ impl Team {
                 continue;
             };
             // A task that an earlier release has worked on is marked with its own ID.
-            if !is_part_of_run(&task) && self.job_path(&task.key).exists() {
-                entry.mark.clone_from(&task.key);
+            if !is_part_of_run(&task) && self.job_path(&Mark::of_task(&task)).exists() {
+                entry.mark = Mark::of_task(&task);
             }
             if entry.outcome.is_none() && task.status == TaskStatus::Completed {
                 if self.options.starts_over || self.options.repeats_missing {
@@ -256,14 +258,14 @@ impl Team {
                 entry.is_earlier = true;
             }
             entry.copy_outcome(store, &task).await?;
-            tasks.remove(mark_of(&task));
+            tasks.remove(&Mark::of_task(&task));
             tasks.insert(entry.mark.clone(), task);
         }
         Ok(())
     }
 
     /// Finds the open tasks that `tasks import` has made from the plan's items, by the items' keys.
-    async fn find_imported_tasks(&self, store: &Store, own: &HashMap<String, Task>) -> Result<HashMap<String, Task>> {
+    async fn find_imported_tasks(&self, store: &Store, own: &HashMap<Mark, Task>) -> Result<HashMap<PartKey, Task>> {
         let mut by_title: HashMap<&String, Vec<&Part>> = HashMap::new();
         for item in self
             .work
@@ -277,7 +279,8 @@ impl Team {
 
         let mut imported = HashMap::new();
         for task in list_open_tasks(store).await? {
-            let is_free = mark_of(&task) == task.key && !own.contains_key(&task.key);
+            let mark = Mark::of_task(&task);
+            let is_free = mark.is_id_of(&task) && !own.contains_key(&mark);
             let Some(items) = by_title.get_mut(&task.title).filter(|_| is_free) else {
                 continue;
             };
@@ -297,14 +300,14 @@ impl Team {
 ///
 /// Before a run has ended, people also reword and remove items. So then most of the plan has to be different.
 fn is_new_plan(old: &RunRecord, parts: &[Part], has_ended: bool) -> bool {
-    let keys: BTreeSet<&String> = parts.iter().map(|part| &part.key).collect();
-    let entries = old.entries.iter().filter(|entry| entry.part.key != CATCH_UP);
+    let keys: BTreeSet<&PartKey> = parts.iter().map(|part| &part.key).collect();
+    let entries = old.entries.iter().filter(|entry| entry.part.key.as_str() != CATCH_UP);
     let (kept, gone): (Vec<&Entry>, Vec<&Entry>) = entries.partition(|entry| keys.contains(&entry.part.key));
     if has_ended {
         return !gone.is_empty();
     }
 
-    let kept: BTreeSet<&String> = kept.iter().map(|entry| &entry.part.key).collect();
+    let kept: BTreeSet<&PartKey> = kept.iter().map(|entry| &entry.part.key).collect();
     let gone = gone.iter().filter(|entry| entry.is_finished()).count();
     let new = parts
         .iter()

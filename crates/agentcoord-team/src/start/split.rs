@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use agentcoord::state_file::{self, DurableFile};
 use agentcoord_land::LandContext;
-use agentcoord_plan::{LeftOut, MAX_SPLIT_BYTES, Part, PlanFile};
+use agentcoord_plan::{LeftOut, MAX_SPLIT_BYTES, Part, PartKey, PlanFile};
 use agentcoord_util::digest::short_digest;
 use agentcoord_util::duration::{millis, now_millis};
 
@@ -59,7 +59,7 @@ impl Team {
             let mut parts = file.split_literally(kept.clone()).map_err(TeamError::Plan)?;
             // In a plan that needed an agent, the importer's silence doesn't show that there's no work.
             if kept.iter().any(Part::is_from_agent) && file.has_new_text(&[&parts[..], &kept].concat(), &old.rest) {
-                let mut part = Part::named("", "new text without checkboxes");
+                let mut part = Part::named(PartKey::default(), "new text without checkboxes");
                 part.left_out = Some(LeftOut {
                     reason: "it takes --split agent".to_owned(),
                     is_required: true,

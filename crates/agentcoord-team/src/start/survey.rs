@@ -7,7 +7,7 @@ use agentcoord_git::CommitId;
 use agentcoord_land::LandContext;
 
 use crate::error::{Result, TeamError};
-use crate::marks::Trailers;
+use crate::marks::{Mark, Trailers};
 use crate::record::{Entry, Records, RunRecord};
 use crate::refs::Position;
 use crate::team::Team;
@@ -17,13 +17,13 @@ pub(super) struct Survey {
     /// With the latest outcomes.
     pub(super) record: RunRecord,
     /// Its tasks in the queue, by mark.
-    pub(super) tasks: HashMap<String, Task>,
+    pub(super) tasks: HashMap<Mark, Task>,
     pub(super) base: Option<Base>,
     pub(super) target: Position,
     pub(super) merge: Merge,
     /// The marks of the landed entries that the target lacks, and which of those aren't known to be merged either.
-    pub(super) absent: BTreeSet<String>,
-    pub(super) missing: BTreeSet<String>,
+    pub(super) absent: BTreeSet<Mark>,
+    pub(super) missing: BTreeSet<Mark>,
 }
 
 #[derive(Clone, Debug)]
