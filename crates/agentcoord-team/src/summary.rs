@@ -18,7 +18,7 @@ use crate::error::Result;
 use crate::event::{Stop, TaskName};
 use crate::marks::Mark;
 use crate::questions::is_waiting_for_answer;
-use crate::record::{CATCH_UP, Effort, Entry, Outcome, RunRecord};
+use crate::record::{Effort, Entry, Outcome, RunRecord};
 use crate::team::Team;
 use crate::threads::Threads;
 use crate::waits::is_waiting_for_others;
@@ -205,11 +205,7 @@ impl Team {
             changes: changes.whole.clone(),
             finished_at: now_millis(),
         };
-        for entry in record
-            .entries
-            .iter()
-            .filter(|entry| entry.part.key.as_str() != CATCH_UP || !entry.is_done())
-        {
+        for entry in record.entries.iter().filter(|entry| entry.is_reported()) {
             let state = match absent.iter().find(|(other, _)| other.mark == entry.mark) {
                 Some(&(_, commit)) => TaskState::Missing { commit: commit.clone() },
                 None => self.find_state(store, &threads, entry, &tasks).await?,

@@ -13,7 +13,7 @@ use agentcoord_plan::TaskLabel;
 use crate::error::Result;
 use crate::marks::Mark;
 use crate::questions::MAX_WAIT;
-use crate::record::CATCH_UP;
+use crate::record::EntryKind;
 use crate::run::{Release, Run};
 
 const TAG_PREFIX: &str = "waits-for:";
@@ -91,7 +91,7 @@ impl Run {
     pub(crate) async fn start_waiting(&self, task: &Task, others: &[Task]) -> Result<bool> {
         // Tagging it first shows the cycle to at least one of two agents that ask at once.
         self.tag_awaited(task, others).await?;
-        let has_cycle = task.tags.iter().any(|tag| tag == CATCH_UP) || self.leads_to(task, others).await?;
+        let has_cycle = EntryKind::of_task(task) == EntryKind::CatchUp || self.leads_to(task, others).await?;
         if has_cycle {
             self.tag_awaited(task, &[]).await?;
         }

@@ -6,25 +6,29 @@ use agentcoord_land::LandError;
 
 use super::{Job, State, WORKTREE_NUMBER};
 use crate::error::{Result, TeamError};
+use crate::record::EntryKind;
 
 impl Job<'_> {
-    pub(super) async fn fill(&mut self, target: &CommitId, is_catch_up: bool) -> Result<()> {
+    pub(super) async fn fill(&mut self, target: &CommitId, kind: EntryKind) -> Result<()> {
         let team = &self.run.team;
         let name = branch_ref(&self.branch);
         let git = team.refs.git();
 
         let has_branch = git.find_commit(&name)?.is_some();
-        if !has_branch && is_catch_up {
-            git.update_refs([(name.clone(), Some(&self.begin_catch_up(target)?))])?;
-            self.record.progress.state = State::Ready;
-        } else if !has_branch {
-            git.update_refs([(name.clone(), Some(target))])?;
+        if !has_branch {
+            match kind {
+                EntryKind::Item => git.update_refs([(name.clone(), Some(target))])?,
+                EntryKind::CatchUp => {
+                    git.update_refs([(name.clone(), Some(&self.begin_catch_up(target)?))])?;
+                    self.record.progress.state = State::Ready;
+                }
+            }
         }
-        let is_new = !has_branch && !is_catch_up;
+        let is_new = !has_branch && kind != EntryKind::CatchUp;
 
         // What has landed in the meantime may have other dependencies.
         let mut prepared = self.prepare_worktree()?;
-        if has_branch && !is_catch_up && self.state() != State::Ready {
+        if has_branch && kind != EntryKind::CatchUp && self.state() != State::Ready {
             self.record_foreign_files(&prepared)?;
             if self.bring_up_to_date(target)? {
                 drop(prepared);

@@ -128,12 +128,7 @@ impl Job<'_> {
                 unique_trailer: Some((self.mark.to_trailer(), target)),
                 leaves_untracked: true,
                 // What the base has is wanted, even if the target has had it before.
-                keeps_removed: self
-                    .run
-                    .team
-                    .record
-                    .find_catch_up()
-                    .is_some_and(|entry| entry.mark == self.mark),
+                keeps_removed: self.is_merging_base(),
                 ..Options::default()
             },
             may_revert: false,

@@ -34,7 +34,7 @@ pub(crate) use self::turn::Turn;
 use crate::error::{Result, TeamError};
 use crate::event::{Event, TaskName};
 use crate::marks::Mark;
-use crate::record::CATCH_UP;
+use crate::record::EntryKind;
 use crate::run::{Release, Run};
 
 /// How many tries a task gets, unless it has asked for more attempts.
@@ -93,13 +93,18 @@ impl<'a> Job<'a> {
         let mut job = Self::new(run, (&detail.task).into(), mark, record, (number, worktree));
         job.room = room;
         job.assign(detail);
-        let is_catch_up = detail.task.tags.iter().any(|tag| tag == CATCH_UP);
-        if let Err(error) = job.fill(target, is_catch_up).await {
+        if let Err(error) = job.fill(target, EntryKind::of_task(&detail.task)).await {
             run.pool.give_back(number, false);
             return Err(error);
         }
         job.branch(target).unpark()?;
         Ok(job)
+    }
+
+    /// Returns whether this is the catch-up that the run is waiting for.
+    fn is_merging_base(&self) -> bool {
+        let catch_up = self.run.team.record.find_catch_up();
+        catch_up.is_some_and(|entry| entry.mark == self.mark)
     }
 
     /// If the task has been edited, an agent has to read it again, even if the work was ready to land.

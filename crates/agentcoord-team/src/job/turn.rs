@@ -125,8 +125,8 @@ impl Turn<'_, '_> {
 
         // The ticks that a merge brings from the base aren't the agent's.
         let record = &run.team.record;
-        let is_catch_up = record.find_catch_up().is_some_and(|entry| entry.mark == job.mark);
-        if let Some(plan) = run.team.tracked_plan().filter(|_| !is_catch_up)
+        if !job.is_merging_base()
+            && let Some(plan) = run.team.tracked_plan()
             && plan.undo_edits(&job.worktree, &job.branch(&run.find_target()?).fork()?, record)?
         {
             let text = format!("the agent on {} has edited {}, which is undone", job.task.id, plan.path);

@@ -2,6 +2,7 @@
 //!
 //! The record outlives the task queue, which can be rebuilt from it, and it reaches other machines through the remote.
 
+mod kind;
 mod outcomes;
 mod store;
 mod upgrade;
@@ -13,13 +14,11 @@ use agentcoord_land::target_tag;
 use agentcoord_plan::Part;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::kind::EntryKind;
 pub use self::outcomes::{list_tracked_parts, save_outcomes};
 pub(crate) use self::store::Records;
 use crate::marks::Mark;
 use crate::threads::Question;
-
-/// The key of the task that merges the base into the target, if git can't. It's also that task's tag.
-pub(crate) const CATCH_UP: &str = "catch-up";
 
 /// The latest run of a plan.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -117,11 +116,16 @@ impl RunRecord {
         tasks.chain(&self.left_out).cloned().collect()
     }
 
+    /// Lists the entries that stand for parts of the plan, as opposed to those that the run has added.
+    pub(crate) fn list_items(&self) -> impl Iterator<Item = &Entry> {
+        self.entries.iter().filter(|entry| entry.kind() == EntryKind::Item)
+    }
+
     /// Finds the task that has to merge the base before any other can start.
     pub(crate) fn find_catch_up(&self) -> Option<&Entry> {
         self.entries
             .iter()
-            .find(|entry| entry.part.key.as_str() == CATCH_UP && !entry.is_finished())
+            .find(|entry| entry.kind() == EntryKind::CatchUp && !entry.is_finished())
     }
 
     /// Lists the entries that have landed in this run, with their commits.

@@ -12,7 +12,7 @@ use agentcoord_land::LandContext;
 use agentcoord_plan::{Phases, PlanFile, TrackedPart};
 use serde_json::Value;
 
-use super::{CATCH_UP, Entry, Outcome, Records, RunRecord};
+use super::{Entry, Outcome, Records, RunRecord};
 use crate::error::{Result, TeamError};
 use crate::marks::{Mark, Trailers};
 use crate::refs::{MAX_RACES, Refs};
@@ -206,17 +206,15 @@ pub async fn list_tracked_parts(context: LandContext<'_>) -> Result<BTreeMap<Str
     for mut record in records {
         let store = context.invocation.store().await?;
         let tasks = record.copy_outcomes(&store, refs.git(), None).await?;
-        let entries = record
-            .entries
-            .into_iter()
-            .filter(|entry| entry.part.key.as_str() != CATCH_UP);
-        let parts = entries.map(|entry| TrackedPart {
+        let parts = record.list_items().map(|entry| TrackedPart {
             is_done: entry.is_done(),
             is_in_queue: tasks.contains_key(&entry.mark),
-            id: entry.id,
-            part: entry.part,
+            id: entry.id.clone(),
+            part: entry.part.clone(),
         });
-        plans.extend(record.plan.map(|path| (path, parts.collect())));
+        if let Some(path) = &record.plan {
+            plans.insert(path.clone(), parts.collect());
+        }
     }
     Ok(plans)
 }

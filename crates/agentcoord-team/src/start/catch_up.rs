@@ -1,13 +1,11 @@
 //! Brings the base into the target, and makes sure that the agents start from something that passes the check.
 
-use agentcoord::core::task::NewTask;
 use agentcoord_check::{Contents, PreparedWorktree, Purpose, ScratchSettings, Verdict, find_shell};
 use agentcoord_git::{Attributes, CommitId};
-use agentcoord_plan::{Part, PartKey};
 
 use super::survey::{Base, Merge, Survey};
 use crate::error::{Result, TeamError};
-use crate::record::{CATCH_UP, Entry, RunRecord};
+use crate::record::{Entry, RunRecord};
 use crate::refs::Position;
 use crate::team::Team;
 
@@ -107,18 +105,13 @@ impl Team {
         }
         record.tip = Some(catch_up.commit);
 
-        let earlier = survey.record.find_catch_up().filter(|_| !self.options.starts_over);
-        if let Some(base) = survey.base.as_ref().filter(|_| catch_up.needs_agent) {
-            let title = format!("Merge {} into {target}", base.branch);
-            let mut entry = earlier
-                .cloned()
-                .unwrap_or_else(|| Entry::new(Part::named(PartKey::new(CATCH_UP), &title), None));
-            entry.outcome.take_if(|_| self.options.retries);
-            entry.part.task = Some(NewTask {
-                tags: vec![CATCH_UP.to_owned()],
-                description: Some("Keep what both branches intended, and make the check pass.".to_owned()),
-                ..NewTask::titled(title)
-            });
+        if catch_up.needs_agent
+            && let Some(base) = &survey.base
+        {
+            let mut entry = Entry::catch_up(&base.branch, target, survey.record.find_catch_up());
+            if self.options.retries {
+                entry.outcome = None;
+            }
 
             record.retired.retain(|retired| retired.mark != entry.mark);
             record.entries.insert(0, entry);

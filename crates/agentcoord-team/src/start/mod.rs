@@ -21,7 +21,7 @@ use self::survey::Survey;
 use crate::error::{Result, TeamError};
 use crate::event::Event;
 use crate::handover::remove_worktree;
-use crate::record::{CATCH_UP, Entry, Records, RunRecord};
+use crate::record::{EntryKind, Records, RunRecord};
 use crate::refs::MAX_RACES;
 use crate::team::{Team, lock_runner};
 
@@ -136,20 +136,21 @@ impl Team {
 
     /// Leaves the target and the tasks as the machines that are running have them. New tasks may be added.
     fn join(&self, survey: &Survey, record: &mut RunRecord) -> Result<()> {
-        let (catch_up, tasks): (Vec<&Entry>, Vec<&Entry>) = survey
+        if survey
             .record
-            .entries
-            .iter()
-            .partition(|entry| entry.part.key.as_str() == CATCH_UP);
-        if tasks
-            .iter()
+            .list_items()
             .any(|old| !old.is_earlier && record.entries.iter().all(|new| new.mark != old.mark))
         {
             return Err(TeamError::RunningElsewhere);
         }
 
         record.retired.clone_from(&survey.record.retired);
-        record.entries.splice(..0, catch_up.into_iter().cloned());
+        let added = survey
+            .record
+            .entries
+            .iter()
+            .filter(|entry| entry.kind() != EntryKind::Item);
+        record.entries.splice(..0, added.cloned());
         self.refs.pull(&survey.target)
     }
 }

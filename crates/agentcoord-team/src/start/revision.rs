@@ -12,7 +12,7 @@ use agentcoord_util::digest::short_digest;
 use super::survey::{Merge, Survey};
 use crate::error::{Result, TeamError};
 use crate::marks::{Mark, Trailers, is_part_of_run};
-use crate::record::{CATCH_UP, Entry, Outcome, RunRecord};
+use crate::record::{Entry, Outcome, RunRecord};
 use crate::tasks::list_open_tasks;
 use crate::team::{Team, Work};
 
@@ -145,10 +145,7 @@ impl Team {
         // Without a plan, or before it's imported, nothing says that an entry is no longer wanted.
         let stays = (self.options.plan.is_none() || tasks.is_empty()) && !self.options.starts_over;
         let is_lost = |entry: &Entry| old.plan.is_none() && !entry.is_done() && !survey.tasks.contains_key(&entry.mark);
-        let entries = old
-            .entries
-            .iter()
-            .filter(|entry| stays && !is_lost(entry) && entry.part.key.as_str() != CATCH_UP);
+        let entries = old.list_items().filter(|entry| stays && !is_lost(entry));
         let mut parts: Vec<Part> = entries.map(|entry| entry.part.clone()).collect();
 
         let marks: BTreeSet<&Mark> = old.entries.iter().map(|entry| &entry.mark).collect();
@@ -301,7 +298,7 @@ impl Team {
 /// Before a run has ended, people also reword and remove items. So then most of the plan has to be different.
 fn is_new_plan(old: &RunRecord, parts: &[Part], has_ended: bool) -> bool {
     let keys: BTreeSet<&PartKey> = parts.iter().map(|part| &part.key).collect();
-    let entries = old.entries.iter().filter(|entry| entry.part.key.as_str() != CATCH_UP);
+    let entries = old.list_items();
     let (kept, gone): (Vec<&Entry>, Vec<&Entry>) = entries.partition(|entry| keys.contains(&entry.part.key));
     if has_ended {
         return !gone.is_empty();

@@ -1,0 +1,62 @@
+//! The kinds of entry that a run has, and how they're told apart in its record and in the queue.
+
+use agentcoord::core::task::{NewTask, Task};
+use agentcoord_plan::{Part, PartKey};
+
+use super::Entry;
+
+/// The key of a catch-up's part, and the tag of its task.
+const CATCH_UP: &str = "catch-up";
+
+/// Why a run has an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EntryKind {
+    /// The plan asks for it, or the queue does if there's no plan.
+    Item,
+    /// It merges the base into the target, because git can't. Every other task waits for it.
+    CatchUp,
+}
+
+impl EntryKind {
+    pub(crate) fn of_task(task: &Task) -> Self {
+        if task.tags.iter().any(|tag| tag == CATCH_UP) {
+            Self::CatchUp
+        } else {
+            Self::Item
+        }
+    }
+}
+
+impl Entry {
+    /// Creates the entry that merges `base` into `target`, or continues an unfinished one.
+    pub(crate) fn catch_up(base: &str, target: &str, unfinished: Option<&Self>) -> Self {
+        let title = format!("Merge {base} into {target}");
+        let mut entry = match unfinished {
+            Some(entry) => entry.clone(),
+            None => Self::new(Part::named(PartKey::new(CATCH_UP), &title), None),
+        };
+        entry.part.task = Some(NewTask {
+            tags: vec![CATCH_UP.to_owned()],
+            description: Some("Keep what both branches intended, and make the check pass.".to_owned()),
+            ..NewTask::titled(title)
+        });
+        entry
+    }
+
+    /// The kind is stored in the key. An older release that shares the record would drop a field of its own.
+    pub(crate) fn kind(&self) -> EntryKind {
+        match self.part.key.as_str() {
+            CATCH_UP => EntryKind::CatchUp,
+            _ => EntryKind::Item,
+        }
+    }
+
+    /// Returns whether the run's report lists it.
+    pub(crate) fn is_reported(&self) -> bool {
+        match self.kind() {
+            EntryKind::Item => true,
+            // Nobody has asked for it, so it only matters while it holds up the rest.
+            EntryKind::CatchUp => !self.is_done(),
+        }
+    }
+}
