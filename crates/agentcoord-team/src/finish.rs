@@ -18,26 +18,27 @@ const MAX_REMARKS: usize = 50;
 
 impl Run {
     pub(crate) async fn finish(&self) -> Result<Summary> {
-        let team = &self.team;
         let store = self.connection.store().await?;
 
-        let mut record = team.record.clone();
-        record.tip = self.find_target().ok().filter(|_| !team.is_over).or(record.tip);
+        let mut record = self.baseline.record.clone();
+        if !self.baseline.is_over
+            && let Ok(tip) = self.find_target()
+        {
+            record.tip = Some(tip);
+        }
 
         // The work is safe in any case, and the next start does this again.
         if let Err(error) = self.publish(&mut record).await {
             let text = format!("the run's branch and its record may not be up to date: {error}");
             self.report(Event::Note { text });
         }
-        if let Some((_, session)) = &team.presence {
-            drop(session.close().await);
-        }
+        self.locks.release_presence().await;
 
         let summary = Summary {
             stopped: self.stop.borrow().clone().flatten(),
-            ..team.summarize(&store, &self.pool, record.clone()).await?
+            ..self.summarize(&store, record.clone()).await?
         };
-        if !team.is_over
+        if !self.baseline.is_over
             && let Err(error) = self.ask_for_review(&summary, &record).await
         {
             let text = format!("the report on the run may not have been saved, or put in your inbox: {error}");
@@ -81,7 +82,7 @@ impl Run {
     /// Ticks the plan on the target, and replaces `record` with the latest version.
     async fn publish(&self, record: &mut RunRecord) -> Result<()> {
         let team = &self.team;
-        if team.is_over {
+        if self.baseline.is_over {
             return Ok(());
         }
 

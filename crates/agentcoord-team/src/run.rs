@@ -23,6 +23,7 @@ use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop, TaskName};
 use crate::marks::{Mark, Trailers};
 use crate::record::Effort;
+use crate::started::{Baseline, RunLocks, StartedRun};
 use crate::tasks::{list_tasks, to_note};
 use crate::team::Team;
 use crate::worktrees::Pool;
@@ -48,6 +49,8 @@ pub(crate) enum Release {
 #[derive(Debug)]
 pub(crate) struct Run {
     pub(crate) team: Team,
+    pub(crate) baseline: Baseline,
+    pub(crate) locks: RunLocks,
     pub(crate) invocation: Invocation,
     pub(crate) connection: Connection,
     pub(crate) pool: Pool,
@@ -73,9 +76,14 @@ pub(crate) struct Run {
 }
 
 impl Run {
-    pub(crate) async fn open(team: Team, invocation: Invocation, events: mpsc::UnboundedSender<Event>) -> Result<Self> {
+    pub(crate) async fn open(
+        started: StartedRun,
+        invocation: Invocation,
+        events: mpsc::UnboundedSender<Event>,
+    ) -> Result<Self> {
+        let StartedRun { team, baseline, locks } = started;
         let seats = team.options.agents.iter().map(|agent| agent.seats);
-        let catch_up = team.record.find_catch_up().map(|entry| entry.mark.to_tag());
+        let catch_up = baseline.record.find_catch_up().map(|entry| entry.mark.to_tag());
 
         Ok(Self {
             connection: invocation.long_lived_connection().await?.clone(),
@@ -85,12 +93,14 @@ impl Run {
             changed: Notify::new(),
             efforts: Mutex::default(),
             landed: Mutex::default(),
-            tag: watch::Sender::new(catch_up.unwrap_or_else(|| team.record.tags().swap_remove(0))),
+            tag: watch::Sender::new(catch_up.unwrap_or_else(|| baseline.record.tags().swap_remove(0))),
             recording: tokio::sync::Mutex::default(),
             landing_errors: AtomicU32::default(),
             sessions: Mutex::default(),
             jobs: Mutex::default(),
             team,
+            baseline,
+            locks,
             invocation,
             events,
         })
@@ -216,7 +226,12 @@ impl Run {
 
     /// Lists the run's tasks that have one of these statuses, or else all of them.
     pub(crate) async fn list_tasks(&self, statuses: &[TaskStatus]) -> Result<Vec<Task>> {
-        list_tasks(&self.connection.store().await?, &self.team.record.tags()[..1], statuses).await
+        list_tasks(
+            &self.connection.store().await?,
+            &self.baseline.record.tags()[..1],
+            statuses,
+        )
+        .await
     }
 
     /// Reads a task, if one of our seats has it. It can be cancelled, reassigned or deleted at any time.

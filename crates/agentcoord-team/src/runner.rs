@@ -24,8 +24,8 @@ use crate::questions::{is_waiting_for_answer, wake_answered};
 use crate::review::close_review;
 use crate::run::{Release, Run, pause_after};
 use crate::seat::occupy_seat;
+use crate::started::StartedRun;
 use crate::summary::Summary;
-use crate::team::Team;
 use crate::waits::is_waiting_for_others;
 use crate::workload::Workload;
 
@@ -34,28 +34,28 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A list isn't a snapshot, and a task is unblocked a moment after its dependency ends. So one look proves nothing.
 const MIN_IDLE_LOOKS: u32 = 2;
 
-/// Works on the tasks of a team that has been [started](Team::start), and any others that get its tag, until nothing
-/// more can be done or `interrupted` resolves.
+/// Works on the tasks of a run, and any others that get its tag, until nothing more can be done or
+/// `interrupted` resolves.
 ///
 /// This blocks, so `runtime` needs threads of its own.
 pub fn run(
-    team: Team,
+    started: StartedRun,
     runtime: &Handle,
     events: mpsc::UnboundedSender<Event>,
     interrupted: impl Future<Output = ()>,
 ) -> Result<Summary> {
-    let invocation = Invocation::new(team.settings.clone(), Arc::new(NoticeLog::default()));
-    let run = &runtime.block_on(Run::open(team, invocation, events))?;
+    let invocation = Invocation::new(started.team.settings.clone(), Arc::new(NoticeLog::default()));
+    let run = &runtime.block_on(Run::open(started, invocation, events))?;
     run.reserve_used_worktrees();
     run.pool.remove_free();
-    if run.team.is_over {
+    if run.baseline.is_over {
         return runtime.block_on(run.finish());
     }
 
     let agents = run.team.options.agents.iter().cloned();
     let workloads: &Vec<_> = &agents.map(|agent| Workload::new(Crew::new(run, agent))).collect();
 
-    let started = std::thread::scope(|scope| {
+    let outcome = std::thread::scope(|scope| {
         let stop = runtime.block_on(lead(run, workloads, scope, interrupted));
         run.stop(stop.as_ref().map_or(None, Clone::clone));
         stop
@@ -68,7 +68,7 @@ pub fn run(
         run.close_sessions().await;
 
         run.pool.remove_free();
-        started?;
+        outcome?;
         run.finish().await
     })
 }
@@ -130,7 +130,7 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
             drop(client.run(WakeTask { key: task.key.clone() }).await);
         }
 
-        let retired = run.team.record.retired.iter().find(|entry| entry.mark == mark);
+        let retired = run.baseline.record.retired.iter().find(|entry| entry.mark == mark);
         let unnamed = || TaskName {
             id: mark.to_string(),
             title: retired.map(|entry| entry.part.title.clone()).unwrap_or_default(),
@@ -214,7 +214,7 @@ impl Watch<'_, '_> {
         // The other tasks can only make progress once the base has been merged.
         let tag = run.tag.borrow().clone();
         if let Some(catch_up) = run
-            .team
+            .baseline
             .record
             .find_catch_up()
             .filter(|entry| tag == entry.mark.to_tag())
@@ -223,7 +223,7 @@ impl Watch<'_, '_> {
                 .iter()
                 .any(|task| Mark::of_task(task) == catch_up.mark && is_done(task))
             {
-                run.tag.send_replace(run.team.record.tags().swap_remove(0));
+                run.tag.send_replace(run.baseline.record.tags().swap_remove(0));
             } else {
                 tasks.retain(|task| Mark::of_task(task) == catch_up.mark);
             }

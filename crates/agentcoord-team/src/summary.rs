@@ -19,10 +19,9 @@ use crate::event::{Stop, TaskName};
 use crate::marks::Mark;
 use crate::questions::is_waiting_for_answer;
 use crate::record::{Effort, Entry, Outcome, RunRecord};
-use crate::team::Team;
+use crate::run::Run;
 use crate::threads::Threads;
 use crate::waits::is_waiting_for_others;
-use crate::worktrees::Pool;
 
 /// How a run has ended.
 #[derive(Debug, Serialize, Deserialize)]
@@ -148,41 +147,48 @@ pub(crate) fn list_left_out(record: &RunRecord) -> Vec<LeftOutItem> {
         .collect()
 }
 
-impl Team {
+impl Run {
     /// Accounts for the entries of a record, and for any other task that was part of the run.
-    pub(crate) async fn summarize(&self, store: &Store, pool: &Pool, mut record: RunRecord) -> Result<Summary> {
+    pub(crate) async fn summarize(&self, store: &Store, mut record: RunRecord) -> Result<Summary> {
+        let team = &self.team;
+
         // A clone that hasn't joined the workspace may have run another version of the plan in the meantime.
         let marks: BTreeSet<Mark> = record.entries.iter().map(|entry| entry.mark.clone()).collect();
-        let removed = self.record.entries.iter().filter(|entry| !marks.contains(&entry.mark));
+        let removed = self
+            .baseline
+            .record
+            .entries
+            .iter()
+            .filter(|entry| !marks.contains(&entry.mark));
         record.entries.extend(removed.cloned());
 
-        let tip = record.tip.clone().filter(|_| !self.is_over);
-        let tasks = record.copy_outcomes(store, self.refs.git(), tip.as_ref()).await?;
-        let branches = self.refs.git().list_refs(&branch_ref("team/"))?;
+        let tip = record.tip.clone().filter(|_| !self.baseline.is_over);
+        let tasks = record.copy_outcomes(store, team.refs.git(), tip.as_ref()).await?;
+        let branches = team.refs.git().list_refs(&branch_ref("team/"))?;
         let threads = Threads::list(store).await?;
         self.add_loose_tasks(store, &mut record, &tasks).await?;
         let absent = match &tip {
-            Some(tip) => self.refs.list_absent(record.list_landed().collect(), tip)?,
+            Some(tip) => team.refs.list_absent(record.list_landed().collect(), tip)?,
             None => Vec::new(),
         };
 
         // A remote that has just gone away is no reason to withhold the rest.
-        let changes = self.measure_run(&record, tip.as_ref()).unwrap_or_default();
+        let changes = team.measure_run(&record, tip.as_ref()).unwrap_or_default();
         let describe = |entry: &Entry, state: TaskState| -> Result<TaskSummary> {
-            let own = self.branch_of(&entry.mark);
+            let own = team.branch_of(&entry.mark);
             let names = branches.iter().map(|name| name.trim_start_matches("refs/heads/"));
             let branches: Vec<String> = names.filter(|name| name.starts_with(&own)).map(str::to_owned).collect();
-            let job = self.read_job(&entry.mark)?;
+            let job = team.read_job(&entry.mark)?;
 
             let check_log = job.log.filter(|log| entry.has_failed() && log.exists());
             let output = check_log.as_deref().map(last_lines).unwrap_or_default().join("\n");
-            let agent_log = Some(self.log_dir().join(format!("{}.log", entry.id)));
+            let agent_log = Some(team.log_dir().join(format!("{}.log", entry.id)));
             Ok(TaskSummary {
                 task: entry.into(),
                 state,
-                unlanded: self.measure_branch(branches.first(), tip.as_ref())?,
+                unlanded: team.measure_branch(branches.first(), tip.as_ref())?,
                 branches,
-                worktree: job.worktree.map(|number| pool.root_of(number)),
+                worktree: job.worktree.map(|number| self.pool.root_of(number)),
                 remarks: entry.remarks.clone(),
                 summary: entry.summary().map(str::to_owned),
                 effort: entry.effort,
@@ -193,15 +199,15 @@ impl Team {
         };
 
         let mut summary = Summary {
-            target: self.target.clone(),
+            target: team.target.clone(),
             base: record.base.clone(),
-            had_ended: self.is_over,
+            had_ended: self.baseline.is_over,
             tasks: Vec::new(),
-            left_out: list_left_out(&self.record),
+            left_out: list_left_out(&self.baseline.record),
             earlier: Vec::new(),
             abandoned: Vec::new(),
             stopped: None,
-            cost: self.cost.lock().clone(),
+            cost: team.cost.lock().clone(),
             changes: changes.whole.clone(),
             finished_at: now_millis(),
         };
@@ -228,7 +234,7 @@ impl Team {
 
     /// Adds the tasks that someone has given the run's tag, unless they were finished before it started.
     async fn add_loose_tasks(&self, store: &Store, record: &mut RunRecord, tasks: &HashMap<Mark, Task>) -> Result<()> {
-        let is_recent = |task: &&Task| task.completed_at.is_none_or(|at| at >= self.started_at);
+        let is_recent = |task: &&Task| task.completed_at.is_none_or(|at| at >= self.team.started_at);
         let mut loose: Vec<&Task> = tasks.values().filter(is_recent).collect();
         let marks: Vec<&Mark> = record
             .entries
@@ -263,7 +269,7 @@ impl Team {
             (Some(Outcome::Unchanged { reason }), _) => TaskState::Unchanged { reason },
             (Some(Outcome::Failed { reason }), _) => TaskState::Failed { reason },
             (Some(Outcome::Cancelled), _) => TaskState::Cancelled,
-            (None, None) if self.unqueued.contains(&entry.mark) => TaskState::Blocked,
+            (None, None) if self.baseline.unqueued.contains(&entry.mark) => TaskState::Blocked,
             (None, None) => TaskState::Lost,
             (None, Some(task)) if task.status == TaskStatus::Blocked || is_waiting_for_others(task, tasks.values()) => {
                 TaskState::Blocked

@@ -1,16 +1,15 @@
 //! What a run is asked to do, and everything that's verified before an agent starts.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use agentcoord::BackendChoice;
 use agentcoord::core::task::Task;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT, NAMESPACE, REDIS_URL, RETENTION, TEAM_PROMPT};
-use agentcoord::{BackendChoice, CoordinationClient, FileLock};
 use agentcoord_check::{CheckOutput, CheckRunner, Recipe, Verdict};
-use agentcoord_git::{TreeId, branch_ref};
+use agentcoord_git::branch_ref;
 use agentcoord_land::{LandContext, LandError, Queue, TeamRunner, target_of};
 use agentcoord_plan::PlanFile;
 use agentcoord_system::files;
@@ -23,7 +22,7 @@ use crate::agent::{Agent, Cost, Grant};
 use crate::error::{Result, TeamError};
 use crate::marks::Mark;
 use crate::naming::{name_plan, name_queue};
-use crate::record::{Records, RunRecord};
+use crate::record::Records;
 use crate::refs::Refs;
 
 /// Where each run has a directory, inside the shared git directory.
@@ -102,7 +101,7 @@ pub struct Limits {
     pub cost: Option<f64>,
 }
 
-/// A run that hasn't started.
+/// The agents, their work and the repository: what's known before a run starts.
 #[derive(Debug)]
 pub struct Team {
     /// What the caller wants.
@@ -124,19 +123,6 @@ pub struct Team {
     /// A Unix time in milliseconds.
     pub(crate) started_at: u64,
     pub(crate) cost: Mutex<Cost>,
-
-    /// What the start has found out, from here on. These trees have passed the check.
-    pub(crate) passed: BTreeSet<TreeId>,
-    pub(crate) record: RunRecord,
-    /// The marks of the entries that have no task, because what they wait for won't be done.
-    pub(crate) unqueued: BTreeSet<Mark>,
-    /// Whether the last run has ended, and there's nothing new to do.
-    pub(crate) is_over: bool,
-    /// Whether another machine is running the plan already.
-    pub(crate) is_joining: bool,
-    pub(crate) lock: Option<LockFile>,
-    /// The shared lock that shows other machines that this one is running the plan, and its session.
-    pub(crate) presence: Option<(FileLock, CoordinationClient)>,
 }
 
 impl Team {
@@ -209,13 +195,6 @@ impl Team {
             queue: context.queue.clone(),
             started_at: now_millis(),
             cost: Mutex::default(),
-            passed: BTreeSet::new(),
-            record: RunRecord::default(),
-            unqueued: BTreeSet::new(),
-            is_over: false,
-            is_joining: false,
-            lock: None,
-            presence: None,
             options,
             work,
             target,

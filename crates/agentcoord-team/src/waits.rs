@@ -71,7 +71,7 @@ impl Run {
 
     /// Returns whether all that a task has waited for is done, rather than cancelled or edited out of the plan.
     pub(crate) async fn is_wait_fulfilled(&self, task: &Task) -> Result<bool> {
-        let record = &self.team.record;
+        let record = &self.baseline.record;
         let tasks = self.list_awaited(task).await?;
 
         let completed = tasks.iter().filter(|other| other.status == TaskStatus::Completed);

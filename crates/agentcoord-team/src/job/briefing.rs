@@ -25,11 +25,11 @@ impl Job<'_> {
     pub(super) async fn brief(&self, detail: &TaskDetail, target: &CommitId, is_resumed: bool) -> Result<Briefing> {
         let run = self.run;
         let record = &self.record;
-        let entry = run.team.record.entries.iter().find(|entry| entry.mark == self.mark);
+        let entry = run.baseline.record.entries.iter().find(|entry| entry.mark == self.mark);
         let mut entry = entry.cloned().unwrap_or_default();
         entry.add_answers(list_questions(run, &self.mark).await?);
 
-        let retired = run.team.record.retired.iter().rev();
+        let retired = run.baseline.record.retired.iter().rev();
         let mut twins = retired.filter(|other| other.part.key == entry.part.key);
         let mut briefing = Briefing {
             is_resumed,
@@ -87,7 +87,7 @@ impl Job<'_> {
         let mut dependencies: Vec<(String, String)> = results.into_iter().map(summarize).collect();
 
         // A task doesn't depend on those that were done before it was queued.
-        let entries = self.run.team.record.entries.iter();
+        let entries = self.run.baseline.record.entries.iter();
         for other in entries.filter(|other| other.is_done() && entry.part.after.contains(&other.part.key)) {
             if dependencies.iter().all(|(title, _)| *title != other.part.title) {
                 dependencies.push((other.part.title.clone(), other.summary().unwrap_or("done").to_owned()));

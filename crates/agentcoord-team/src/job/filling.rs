@@ -102,7 +102,7 @@ impl Job<'_> {
     /// target into it instead of rebasing the base's commits, and any conflict comes back as usual.
     fn begin_catch_up(&self, target: &CommitId) -> Result<CommitId> {
         let refs = &self.run.team.refs;
-        let branch = self.run.team.record.base.as_deref();
+        let branch = self.run.baseline.record.base.as_deref();
         let base = refs
             .fetch_branch(branch.ok_or(TeamError::NoBase)?)?
             .ok_or(TeamError::NoBase)?;

@@ -103,7 +103,7 @@ impl<'a> Job<'a> {
 
     /// Returns whether this is the catch-up that the run is waiting for.
     fn is_merging_base(&self) -> bool {
-        let catch_up = self.run.team.record.find_catch_up();
+        let catch_up = self.run.baseline.record.find_catch_up();
         catch_up.is_some_and(|entry| entry.mark == self.mark)
     }
 

@@ -124,7 +124,7 @@ impl Turn<'_, '_> {
         taken_back?;
 
         // The ticks that a merge brings from the base aren't the agent's.
-        let record = &run.team.record;
+        let record = &run.baseline.record;
         if !job.is_merging_base()
             && let Some(plan) = run.team.tracked_plan()
             && plan.undo_edits(&job.worktree, &job.branch(&run.find_target()?).fork()?, record)?
@@ -156,7 +156,7 @@ impl Turn<'_, '_> {
         let agent = &self.crew.agent;
         let detail = run.show_task(&job.task.id).await?;
         let briefing = job.brief(&detail, target, resumed.is_some()).await?;
-        let prompt = Prompt::write(&run.team, &run.team.record, agent, &briefing);
+        let prompt = Prompt::write(&run.team, &run.baseline.record, agent, &briefing);
         for (path, content) in &prompt.attachments {
             let written = std::fs::create_dir_all(&briefing.dir).and_then(|()| std::fs::write(path, content));
             written.map_err(TeamError::io("write", path))?;

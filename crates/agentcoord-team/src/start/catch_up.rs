@@ -3,6 +3,7 @@
 use agentcoord_check::{Contents, PreparedWorktree, Purpose, ScratchSettings, Verdict, find_shell};
 use agentcoord_git::{Attributes, CommitId};
 
+use super::LockedTeam;
 use super::survey::{Base, Merge, Survey};
 use crate::error::{Result, TeamError};
 use crate::record::{Entry, RunRecord};
@@ -17,17 +18,18 @@ pub(super) struct CatchUp {
     needs_agent: bool,
 }
 
-impl Team {
+impl LockedTeam {
     /// Creates any commits that it takes, and runs the check, but moves no branch.
     pub(super) async fn plan_catch_up(&mut self, survey: &Survey) -> Result<CatchUp> {
-        let continues = survey.merge == Merge::Unmerged && !self.options.starts_over;
+        let continues = survey.merge == Merge::Unmerged && !self.team.options.starts_over;
         if let (Some(base), Some(tip), true) = (&survey.base, &survey.target.tip, continues) {
-            self.refs
-                .ensure_base_is_intact(&self.target, tip, &base.branch, &base.commit)?;
+            self.team
+                .refs
+                .ensure_base_is_intact(&self.team.target, tip, &base.branch, &base.commit)?;
         }
 
         let (branch, commit) = match (&survey.base, &survey.target.tip) {
-            (Some(base), Some(tip)) if continues && !self.refs.git().is_ancestor(&base.commit, tip)? => {
+            (Some(base), Some(tip)) if continues && !self.team.refs.git().is_ancestor(&base.commit, tip)? => {
                 return self.plan_merge(base, tip).await;
             }
             (Some(base), Some(tip)) if continues && base.commit != *tip => (&survey.target.branch, tip),
@@ -43,32 +45,33 @@ impl Team {
     }
 
     async fn plan_merge(&mut self, base: &Base, tip: &CommitId) -> Result<CatchUp> {
-        let Some(fork) = self.refs.git().merge_base(tip, &base.commit)? else {
+        let Some(fork) = self.team.refs.git().merge_base(tip, &base.commit)? else {
             return Err(TeamError::UnrelatedBase {
-                branch: self.target.clone(),
+                branch: self.team.target.clone(),
                 base: base.branch.clone(),
             });
         };
-        let attributes = Attributes::load(&self.refs.checkout, &base.commit)?;
+        let attributes = Attributes::load(&self.team.refs.checkout, &base.commit)?;
         let mut merged = attributes.merge(tip, &base.commit)?;
         let mut tip = tip.clone();
 
         // Our ticks conflict with edits beside them. They're made again when the run stops.
-        if let Some(plan) = self.tracked_plan()
+        if let Some(plan) = self.team.tracked_plan()
             && merged.conflicts.iter().any(|file| file.path == plan.path)
             && let Some(file) = self
+                .team
                 .refs
                 .find_file(&base.commit, &plan.path)?
-                .or(self.refs.find_file(&fork, &plan.path)?)
+                .or(self.team.refs.find_file(&fork, &plan.path)?)
         {
             let message = format!("Take {} from {}", plan.path, base.branch);
-            tip = self.refs.commit_file(&tip, file, &message)?;
+            tip = self.team.refs.commit_file(&tip, file, &message)?;
             merged = attributes.merge(&tip, &base.commit)?;
         }
 
         if merged.conflicts.is_empty() && !merged.has_structural_conflict {
-            let message = format!("Merge branch '{}' into {}", base.branch, self.target);
-            let commit = self.refs.commit(&merged.tree, &[&tip, &base.commit], &message)?;
+            let message = format!("Merge branch '{}' into {}", base.branch, self.team.target);
+            let commit = self.team.refs.commit(&merged.tree, &[&tip, &base.commit], &message)?;
             if matches!(self.check(&commit).await?, Verdict::Passed) {
                 let needs_agent = false;
                 return Ok(CatchUp { commit, needs_agent });
@@ -82,6 +85,35 @@ impl Team {
         })
     }
 
+    async fn require_pass_on(&mut self, branch: &str, commit: &CommitId) -> Result<()> {
+        let verdict = self.check(commit).await?;
+        self.team
+            .require_pass(verdict, branch, self.team.log_dir().join("check.log"))
+    }
+
+    async fn check(&mut self, commit: &CommitId) -> Result<Verdict> {
+        let tree = self.team.refs.git().tree_of(commit)?;
+        if self.passed.contains(&tree) {
+            return Ok(Verdict::Passed);
+        }
+
+        let mut worktree = self.team.open_scratch_worktree(commit)?;
+        let shell = find_shell(self.team.settings.environment());
+        let log = self.team.log_dir().join("check.log");
+        let runner = self.team.check_runner(&shell, &log);
+        let verdict = runner
+            .run(&mut worktree, &self.team.recipe, std::future::pending())
+            .await?;
+        worktree.release();
+
+        if matches!(verdict, Verdict::Passed) {
+            self.passed.insert(tree);
+        }
+        Ok(verdict)
+    }
+}
+
+impl Team {
     /// Moves the target, and adds the task that merges the base if that's needed. Returns what the person should know.
     pub(super) fn apply_catch_up(
         &self,
@@ -139,30 +171,6 @@ impl Team {
             tips.push(last);
         }
         Ok(tips)
-    }
-
-    async fn require_pass_on(&mut self, branch: &str, commit: &CommitId) -> Result<()> {
-        let verdict = self.check(commit).await?;
-        self.require_pass(verdict, branch, self.log_dir().join("check.log"))
-    }
-
-    async fn check(&mut self, commit: &CommitId) -> Result<Verdict> {
-        let tree = self.refs.git().tree_of(commit)?;
-        if self.passed.contains(&tree) {
-            return Ok(Verdict::Passed);
-        }
-
-        let mut worktree = self.open_scratch_worktree(commit)?;
-        let shell = find_shell(self.settings.environment());
-        let log = self.log_dir().join("check.log");
-        let runner = self.check_runner(&shell, &log);
-        let verdict = runner.run(&mut worktree, &self.recipe, std::future::pending()).await?;
-        worktree.release();
-
-        if matches!(verdict, Verdict::Passed) {
-            self.passed.insert(tree);
-        }
-        Ok(verdict)
     }
 
     pub(crate) fn open_scratch_worktree(&self, commit: &CommitId) -> Result<PreparedWorktree> {

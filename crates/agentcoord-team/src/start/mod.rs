@@ -11,57 +11,79 @@ mod revision;
 mod split;
 mod survey;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use agentcoord::{CoordinationClient, FileLock};
+use agentcoord_git::TreeId;
 use agentcoord_land::LandContext;
+use agentcoord_system::locks::LockFile;
 
 pub use self::outlook::{Outlook, PlannedTask};
-use self::survey::Survey;
+use self::survey::{Role, Survey};
 use crate::error::{Result, TeamError};
 use crate::event::Event;
 use crate::handover::remove_worktree;
 use crate::record::{EntryKind, Records, RunRecord};
 use crate::refs::MAX_RACES;
+use crate::started::{Baseline, RunLocks, StartedRun};
 use crate::team::{Team, lock_runner};
 
 /// Another machine may be running the check and splitting the plan.
 const MAX_START_WAIT: Duration = Duration::from_secs(24 * 3_600);
 
+/// A team that's the plan's only runner in this clone, and so may start it.
+#[derive(Debug)]
+pub struct LockedTeam {
+    /// The team, whose work can still be imported.
+    pub team: Team,
+    lock: LockFile,
+    /// The trees that have passed the check, so that none is checked twice.
+    passed: BTreeSet<TreeId>,
+}
+
 impl Team {
     /// Becomes the plan's only runner in this clone.
-    pub fn lock_run(&mut self) -> Result<()> {
+    pub fn lock_run(self) -> Result<LockedTeam> {
         self.create_dirs()?;
-        self.lock = Some(lock_runner(&self.dir())?);
+        let lock = lock_runner(&self.dir())?;
         remove_worktree(self.refs.git(), &self.dir());
         self.prune_logs();
-        Ok(())
-    }
 
+        Ok(LockedTeam {
+            team: self,
+            lock,
+            passed: BTreeSet::new(),
+        })
+    }
+}
+
+impl LockedTeam {
     /// Makes sure that what the agents would start from passes the check, before anything is spent or written.
     pub async fn check_start(&mut self, context: LandContext<'_>) -> Result<()> {
-        let survey = self.survey(context).await?;
+        let survey = self.team.survey(context, Role::First).await?;
         self.plan_catch_up(&survey).await.map(drop)
     }
 
-    /// Splits the plan, updates the target and the record, and queues the tasks. Returns what's about to be done.
-    pub async fn start(&mut self, context: LandContext<'_>, report: &mut dyn FnMut(Event)) -> Result<Outlook> {
-        if self.refs.remote.is_none() {
-            return self.start_alone(context, report).await;
+    /// Splits the plan, updates the target and the record, and queues the tasks. Also returns what's about to be done.
+    pub async fn start(
+        mut self,
+        context: LandContext<'_>,
+        report: &mut dyn FnMut(Event),
+    ) -> Result<(StartedRun, Outlook)> {
+        if self.team.refs.remote.is_none() {
+            let (baseline, outlook) = self.start_as(context, Role::First, report).await?;
+            return Ok((self.into_run(baseline, None), outlook));
         }
 
-        // Machines take turns, so that the later ones find the split in the record.
         let connection = context.invocation.long_lived_connection().await?.clone();
         let session = CoordinationClient::session("team")
             .role("command")
-            .dir(&self.settings.cwd);
+            .dir(&self.team.settings.cwd);
         let client = session.on(connection).await?;
 
         match self.start_in_turn(context, &client, report).await {
-            Ok((outlook, presence)) => {
-                self.presence = Some((presence, client));
-                Ok(outlook)
-            }
+            Ok((baseline, outlook, presence)) => Ok((self.into_run(baseline, Some((presence, client))), outlook)),
             Err(error) => {
                 // The session ends with this process in any case.
                 drop(client.close().await);
@@ -70,36 +92,51 @@ impl Team {
         }
     }
 
+    fn into_run(self, baseline: Baseline, presence: Option<(FileLock, CoordinationClient)>) -> StartedRun {
+        StartedRun {
+            team: self.team,
+            baseline,
+            locks: RunLocks::new(self.lock, presence),
+        }
+    }
+
+    /// Machines take turns, so that the later ones find the split in the record. Each then keeps a shared lock.
     async fn start_in_turn(
         &mut self,
         context: LandContext<'_>,
         client: &CoordinationClient,
         report: &mut dyn FnMut(Event),
-    ) -> Result<(Outlook, FileLock)> {
-        let turn = client
-            .lock_file(format!("@team-start/{}", self.name))
-            .intent("starting a run");
+    ) -> Result<(Baseline, Outlook, FileLock)> {
+        let name = &self.team.name;
+        let turn = client.lock_file(format!("@team-start/{name}")).intent("starting a run");
         let turn = turn.wait(MAX_START_WAIT).await?;
 
-        let presence = client
-            .lock_file(format!("@team/{}", self.name))
-            .intent("running the plan");
-        self.is_joining = match presence.clone().wait(Duration::ZERO).await {
-            Err(agentcoord::Error::Held { .. }) => true,
-            lock => lock?.release().await.map(|()| false)?,
+        let presence = client.lock_file(format!("@team/{name}")).intent("running the plan");
+        let role = match presence.clone().wait(Duration::ZERO).await {
+            Err(agentcoord::Error::Held { .. }) => Role::Joining,
+            lock => {
+                lock?.release().await?;
+                Role::First
+            }
         };
 
-        let outlook = self.start_alone(context, report).await?;
+        let (baseline, outlook) = self.start_as(context, role, report).await?;
         let presence = presence.shared().wait(MAX_START_WAIT).await?;
         turn.release().await?;
-        Ok((outlook, presence))
+        Ok((baseline, outlook, presence))
     }
 
-    async fn start_alone(&mut self, context: LandContext<'_>, report: &mut dyn FnMut(Event)) -> Result<Outlook> {
+    /// Begins again whenever someone else has changed the record or the target in the meantime.
+    async fn start_as(
+        &mut self,
+        context: LandContext<'_>,
+        role: Role,
+        report: &mut dyn FnMut(Event),
+    ) -> Result<(Baseline, Outlook)> {
         for _ in 0..MAX_RACES {
-            Records(&self.refs).fetch()?;
-            self.split(context, report).await?;
-            match self.try_start(context, report).await {
+            Records(&self.team.refs).fetch()?;
+            self.team.split_as(context, role, report).await?;
+            match self.try_start(context, role, report).await {
                 Err(TeamError::Overtaken) => {}
                 started => return started,
             }
@@ -107,31 +144,40 @@ impl Team {
         Err(TeamError::Overtaken)
     }
 
-    async fn try_start(&mut self, context: LandContext<'_>, report: &mut dyn FnMut(Event)) -> Result<Outlook> {
+    async fn try_start(
+        &mut self,
+        context: LandContext<'_>,
+        role: Role,
+        report: &mut dyn FnMut(Event),
+    ) -> Result<(Baseline, Outlook)> {
         let store = context.invocation.store().await?;
-        let survey = self.survey(context).await?;
-        let mut revision = self.revise(&store, &survey).await?;
+        let survey = self.team.survey(context, role).await?;
+        let mut revision = self.team.revise(&store, &survey).await?;
+        // The plan has just been split, so that must have been for an older record.
         if revision.is_provisional {
             return Err(TeamError::Overtaken);
         }
-        self.ensure_runnable(&survey, &revision)?;
+        self.team.ensure_runnable(&survey, &revision)?;
+        let outlook = self.team.describe(&survey, &revision)?;
 
-        let outlook = self.describe(&survey, &revision)?;
-        if self.is_joining && survey.target.tip.is_some() {
+        if role == Role::Joining && survey.target.tip.is_some() {
             self.join(&survey, &mut revision.record)?;
         } else if !revision.is_over {
             let catch_up = self.plan_catch_up(&survey).await?;
-            for text in self.apply_catch_up(&survey, catch_up, &mut revision.record)? {
+            for text in self.team.apply_catch_up(&survey, catch_up, &mut revision.record)? {
                 report(Event::Note { text });
             }
         }
-        Records(&self.refs).write(&mut revision.record)?;
-        self.forget_split()?;
+        Records(&self.team.refs).write(&mut revision.record)?;
+        self.team.forget_split()?;
+        let unqueued = queue::queue_tasks(context, &revision).await?;
 
-        self.is_over = revision.is_over;
-        self.unqueued = self.queue_tasks(context, &mut revision).await?;
-        self.record = revision.record;
-        Ok(outlook)
+        let baseline = Baseline {
+            record: revision.record,
+            unqueued,
+            is_over: revision.is_over,
+        };
+        Ok((baseline, outlook))
     }
 
     /// Leaves the target and the tasks as the machines that are running have them. New tasks may be added.
@@ -151,6 +197,6 @@ impl Team {
             .iter()
             .filter(|entry| entry.kind() != EntryKind::Item);
         record.entries.splice(..0, added.cloned());
-        self.refs.pull(&survey.target)
+        self.team.refs.pull(&survey.target)
     }
 }

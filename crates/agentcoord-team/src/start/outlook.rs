@@ -9,7 +9,7 @@ use agentcoord_util::text::{summarize, summarize_paths};
 use serde::Serialize;
 
 use super::revision::Revision;
-use super::survey::{Merge, Survey};
+use super::survey::{Merge, Role, Survey};
 use crate::error::{Result, TeamError};
 use crate::prompt::{Briefing, Prompt};
 use crate::record::Entry;
@@ -57,7 +57,7 @@ pub struct PlannedTask {
 impl Team {
     /// Works out what a run would do. This changes nothing, and starts no agent.
     pub async fn look_ahead(&self, context: LandContext<'_>) -> Result<Outlook> {
-        let survey = self.survey(context).await?;
+        let survey = self.survey(context, Role::First).await?;
         self.ensure_plan_is_current(&survey)?;
         let revision = self.revise(&context.invocation.store().await?, &survey).await?;
         self.ensure_runnable(&survey, &revision)?;

@@ -17,7 +17,6 @@ use super::revision::Revision;
 use crate::error::Result;
 use crate::marks::{Mark, is_mark_tag};
 use crate::record::Entry;
-use crate::team::Team;
 use crate::threads::Threads;
 
 struct Writer<'a> {
@@ -32,92 +31,86 @@ struct Writer<'a> {
     landed: BTreeSet<String>,
 }
 
-impl Team {
-    /// Returns the marks of the entries that get no task, because they wait for one that has failed or was cancelled and
-    /// is gone from the queue.
-    pub(super) async fn queue_tasks(
-        &self,
-        context: LandContext<'_>,
-        revision: &mut Revision,
-    ) -> Result<BTreeSet<Mark>> {
-        let Revision { record, tasks, .. } = revision;
-        let mut writer = Writer {
-            connection: context.invocation.connection().await?,
-            store: context.invocation.store().await?,
-            actor: context.invocation.principal(IfUnknown::Register).await?.actor,
-            tags: record.tags(),
-            new: VecDeque::new(),
-            landed: BTreeSet::new(),
-        };
+/// Returns the marks of the entries that get no task, because they wait for one that has failed or was cancelled and
+/// is gone from the queue.
+pub(super) async fn queue_tasks(context: LandContext<'_>, revision: &Revision) -> Result<BTreeSet<Mark>> {
+    let Revision { record, tasks, .. } = revision;
+    let mut writer = Writer {
+        connection: context.invocation.connection().await?,
+        store: context.invocation.store().await?,
+        actor: context.invocation.principal(IfUnknown::Register).await?.actor,
+        tags: record.tags(),
+        new: VecDeque::new(),
+        landed: BTreeSet::new(),
+    };
 
-        let threads = Threads::list(&writer.store).await?;
-        for entry in &record.retired {
-            // After a crash, a task may be open although it has landed.
-            let is_unwanted = |task: &&Task| !entry.is_done() || !task.status.is_final();
-            if let Some(task) = tasks.get(&entry.mark).filter(is_unwanted) {
-                writer.remove(task, "it's no longer part of the run").await?;
-            }
+    let threads = Threads::list(&writer.store).await?;
+    for entry in &record.retired {
+        // After a crash, a task may be open although it has landed.
+        let is_unwanted = |task: &&Task| !entry.is_done() || !task.status.is_final();
+        if let Some(task) = tasks.get(&entry.mark).filter(is_unwanted) {
+            writer.remove(task, "it's no longer part of the run").await?;
         }
-        for entry in record
-            .retired
-            .iter()
-            .chain(record.entries.iter().filter(|entry| entry.is_finished()))
-        {
-            for thread in threads.list_open(&entry.mark) {
-                writer
-                    .connection
-                    .run(&Actor::System, UpdateThread::to(thread, ThreadStatus::Resolved))
-                    .await?;
-            }
-        }
-
-        // For each entry that others have to wait for, the ID of its task if it has one.
-        let mut awaited: HashMap<&PartKey, Option<String>> = HashMap::new();
-        let mut open = Vec::new();
-        for entry in &record.entries {
-            let task = tasks.get(&entry.mark);
-            if let Some(task) = task {
-                writer.update(entry, task).await?;
-                if entry.commit().is_some() && task.session.is_some() {
-                    writer.landed.insert(task.key.clone());
-                }
-            }
-            match entry.outcome {
-                None => open.push(entry),
-                Some(_) if entry.is_done() => {}
-                Some(_) => drop(awaited.insert(&entry.part.key, task.map(|task| task.key.clone()))),
-            }
-        }
-
-        let mut unplaced: BTreeSet<&PartKey> = open.iter().map(|entry| &entry.part.key).collect();
-        let mut unqueued = BTreeSet::new();
-        loop {
-            let count = unplaced.len();
-            for entry in &open {
-                let after = &entry.part.after;
-                if after.iter().any(|key| unplaced.contains(key)) || !unplaced.remove(&entry.part.key) {
-                    continue;
-                }
-
-                let depends_on = after.iter().filter_map(|key| awaited.get(key).cloned()).collect();
-                let id = writer.place(entry, tasks.get(&entry.mark), depends_on).await?;
-                if id.is_none() && entry.part.task.is_some() {
-                    unqueued.insert(entry.mark.clone());
-                }
-                awaited.insert(&entry.part.key, id);
-            }
-            if unplaced.len() == count {
-                break;
-            }
-        }
-
-        while !writer.new.is_empty() {
-            let count = CreateTasks::chunk(writer.new.iter());
-            let request = CreateTasks::new(writer.new.drain(..count).collect());
-            writer.connection.run(&writer.actor, request).await?;
-        }
-        Ok(unqueued)
     }
+    for entry in record
+        .retired
+        .iter()
+        .chain(record.entries.iter().filter(|entry| entry.is_finished()))
+    {
+        for thread in threads.list_open(&entry.mark) {
+            writer
+                .connection
+                .run(&Actor::System, UpdateThread::to(thread, ThreadStatus::Resolved))
+                .await?;
+        }
+    }
+
+    // For each entry that others have to wait for, the ID of its task if it has one.
+    let mut awaited: HashMap<&PartKey, Option<String>> = HashMap::new();
+    let mut open = Vec::new();
+    for entry in &record.entries {
+        let task = tasks.get(&entry.mark);
+        if let Some(task) = task {
+            writer.update(entry, task).await?;
+            if entry.commit().is_some() && task.session.is_some() {
+                writer.landed.insert(task.key.clone());
+            }
+        }
+        match entry.outcome {
+            None => open.push(entry),
+            Some(_) if entry.is_done() => {}
+            Some(_) => drop(awaited.insert(&entry.part.key, task.map(|task| task.key.clone()))),
+        }
+    }
+
+    let mut unplaced: BTreeSet<&PartKey> = open.iter().map(|entry| &entry.part.key).collect();
+    let mut unqueued = BTreeSet::new();
+    loop {
+        let count = unplaced.len();
+        for entry in &open {
+            let after = &entry.part.after;
+            if after.iter().any(|key| unplaced.contains(key)) || !unplaced.remove(&entry.part.key) {
+                continue;
+            }
+
+            let depends_on = after.iter().filter_map(|key| awaited.get(key).cloned()).collect();
+            let id = writer.place(entry, tasks.get(&entry.mark), depends_on).await?;
+            if id.is_none() && entry.part.task.is_some() {
+                unqueued.insert(entry.mark.clone());
+            }
+            awaited.insert(&entry.part.key, id);
+        }
+        if unplaced.len() == count {
+            break;
+        }
+    }
+
+    while !writer.new.is_empty() {
+        let count = CreateTasks::chunk(writer.new.iter());
+        let request = CreateTasks::new(writer.new.drain(..count).collect());
+        writer.connection.run(&writer.actor, request).await?;
+    }
+    Ok(unqueued)
 }
 
 impl Writer<'_> {

@@ -8,7 +8,7 @@ use agentcoord_plan::{LeftOut, MAX_SPLIT_BYTES, Part, PartKey, PlanFile};
 use agentcoord_util::digest::short_digest;
 use agentcoord_util::duration::{millis, now_millis};
 
-use super::survey::Survey;
+use super::survey::{Role, Survey};
 use crate::agent::{Ending, Finished, Health, Outage};
 use crate::errand::Errand;
 use crate::error::{Result, TeamError};
@@ -18,11 +18,20 @@ use crate::team::Team;
 
 impl Team {
     /// Asks an agent to split whatever is new in the plan, unless there's an answer already.
-    pub async fn split(&mut self, context: LandContext<'_>, report: &mut dyn FnMut(Event)) -> Result<()> {
+    pub async fn split(&self, context: LandContext<'_>, report: &mut dyn FnMut(Event)) -> Result<()> {
+        self.split_as(context, Role::First, report).await
+    }
+
+    pub(super) async fn split_as(
+        &self,
+        context: LandContext<'_>,
+        role: Role,
+        report: &mut dyn FnMut(Event),
+    ) -> Result<()> {
         let Some(file) = self.work.file().filter(|_| self.splits_with_agent()) else {
             return Ok(());
         };
-        let survey = self.survey(context).await?;
+        let survey = self.survey(context, role).await?;
         if !self.divide(file, &survey.record)?.1 {
             return Ok(());
         }

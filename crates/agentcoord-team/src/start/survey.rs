@@ -42,8 +42,17 @@ pub(super) enum Merge {
     Complete,
 }
 
+/// Whether another machine is running the plan already.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    /// None is known to, so this one may move the target and retire tasks.
+    First,
+    /// One is, so the run can't have ended.
+    Joining,
+}
+
 impl Team {
-    pub(super) async fn survey(&self, context: LandContext<'_>) -> Result<Survey> {
+    pub(super) async fn survey(&self, context: LandContext<'_>, role: Role) -> Result<Survey> {
         let store = context.invocation.store().await?;
         let stored = Records(&self.refs).read(&self.name)?;
         let mut target = self.refs.locate(&self.target)?;
@@ -65,7 +74,7 @@ impl Team {
             .await?;
 
         let mut survey = Survey {
-            merge: self.find_merge(&record, base.as_ref(), &target)?,
+            merge: self.find_merge(&record, base.as_ref(), &target, role)?,
             absent: BTreeSet::new(),
             missing: BTreeSet::new(),
             record,
@@ -131,10 +140,10 @@ impl Team {
         }
     }
 
-    fn find_merge(&self, record: &RunRecord, base: Option<&Base>, target: &Position) -> Result<Merge> {
+    fn find_merge(&self, record: &RunRecord, base: Option<&Base>, target: &Position, role: Role) -> Result<Merge> {
         let git = self.refs.git();
         let (base, tip) = match (base, &target.tip) {
-            (_, Some(_)) if self.is_joining => return Ok(Merge::Unmerged),
+            (_, Some(_)) if role == Role::Joining => return Ok(Merge::Unmerged),
             (Some(base), Some(tip)) if !self.refs.is_merged(tip, &base.commit)? => (&base.commit, tip),
             (Some(_), _) => return Ok(Merge::Complete),
             (None, _) => return Ok(Merge::Unmerged),

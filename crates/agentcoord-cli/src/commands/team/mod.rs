@@ -9,7 +9,7 @@ mod view;
 use std::pin::pin;
 
 use agentcoord_land::{LandContext, LandError};
-use agentcoord_team::{Options, Outlook, Summary, Team, TeamError};
+use agentcoord_team::{Options, Outlook, StartedRun, Summary, Team, TeamError};
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::text::summarize;
 use anyhow::Context as _;
@@ -82,23 +82,23 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
         team.options.allows_commands |= confirm(context, &proposal, args.yes)?;
     }
 
-    team.lock_run()?;
+    let mut locked = team.lock_run()?;
     if !was_over {
         let _row = printer.announce(&format!(
             "running the check before any agent starts: {}",
-            team.recipe.check
+            locked.team.recipe.check
         ));
-        team.check_start(land).await?;
+        locked.check_start(land).await?;
     }
-    import_tasks(context, &args, &mut team).await?;
-    let row = (!was_over && team.splits_with_agent()).then(|| printer.announce("preparing the tasks"));
-    let outlook = team.start(land, &mut |event| printer.print(&event)).await?;
+    import_tasks(context, &args, &mut locked.team).await?;
+    let row = (!was_over && locked.team.splits_with_agent()).then(|| printer.announce("preparing the tasks"));
+    let (started, outlook) = locked.start(land, &mut |event| printer.print(&event)).await?;
     drop(row);
     // Nobody has consented to work that has only just turned up.
     if was_over && !outlook.is_over {
         return Err(TeamError::Overtaken.into());
     }
-    if team.splits_with_agent() && !outlook.is_over && !context.options().quiet {
+    if started.team().splits_with_agent() && !outlook.is_over && !context.options().quiet {
         output::write_stderr(&format!("{}\n", describe_split(&outlook).join("\n")));
     }
 
@@ -108,7 +108,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
         }
         Ok::<_, CliError>(())
     });
-    let mut ending = pin!(follow_to_end(context, &args, team));
+    let mut ending = pin!(follow_to_end(context, &args, started));
     // The server stops at the same signals as the run.
     let ended = tokio::select! {
         ended = &mut ending => ended?,
@@ -133,11 +133,12 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
 }
 
 /// Runs the team, and saves the report.
-async fn follow_to_end(context: &Context, args: &Args, team: Team) -> Result<Ended, CliError> {
+async fn follow_to_end(context: &Context, args: &Args, started: StartedRun) -> Result<Ended, CliError> {
+    let team = started.team();
     let logs = team.log_dir();
     let report = team.dir().join("report.md");
     let digest = team.work.file().map(|file| file.digest.clone());
-    let (summary, signal) = follow(context, team).await?;
+    let (summary, signal) = follow(context, started).await?;
 
     if !summary.had_ended
         && let Err(error) = std::fs::write(&report, RunReport(&summary).to_markdown())
@@ -220,7 +221,7 @@ fn confirm(context: &Context, proposal: &Proposal, is_accepted: bool) -> Result<
 }
 
 /// Runs the team on threads of its own, and prints its events. Returns the signal that ended it, if one did.
-async fn follow(context: &Context, team: Team) -> Result<(Summary, Option<Exit>), CliError> {
+async fn follow(context: &Context, started: StartedRun) -> Result<(Summary, Option<Exit>), CliError> {
     let mut signals = Signals::catch_termination()?;
     let mut printer = Printer::new(context);
     let (sender, mut events) = mpsc::unbounded_channel();
@@ -233,7 +234,7 @@ async fn follow(context: &Context, team: Team) -> Result<(Summary, Option<Exit>)
             .build();
         let runtime = runtime.context("could not start the async runtime")?;
         let interrupted = async { drop(interrupted.await) };
-        Ok::<_, CliError>(agentcoord_team::run(team, runtime.handle(), sender, interrupted)?)
+        Ok::<_, CliError>(agentcoord_team::run(started, runtime.handle(), sender, interrupted)?)
     });
 
     let mut interrupt = Some(interrupt);
