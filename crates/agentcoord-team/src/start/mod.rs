@@ -1,10 +1,18 @@
 //! Gets a run ready to start, whether it's new or continues.
 //!
-//! Every start takes the same steps. A [`survey`] finds out from the record, the queue and git how far the last run got.
-//! The [`catch_up`] brings the base into the target, and checks the result. The plan is [`split`], and compared with the
-//! record in a [`revision`]. Only then is anything written: the target, the record, and last the [`queue`].
+//! A [`Team`] becomes a [`LockedTeam`], and then a [`StartedRun`]. Every start takes the same steps:
+//!
+//! 1. **Gather.** A [`survey`] finds out from the record, the queue and git how far the last run got. The plan is
+//!    [`split`] into parts. Together, those make up the [`facts`].
+//! 2. **Decide.** The [`decision`] gives each part a verdict. A [`revision`] turns those into the next record, with
+//!    the [`adoption`] of any tasks that are queued already. A preview stops here, and shows the [`outlook`].
+//! 3. **Write.** The [`catch_up`] brings the base into the target, once it has checked the result. Then the record is
+//!    stored, and last the [`queue`] is made to match it.
 
+mod adoption;
 mod catch_up;
+mod decision;
+mod facts;
 mod outlook;
 mod queue;
 mod revision;

@@ -14,7 +14,24 @@ use crate::errand::Errand;
 use crate::error::{Result, TeamError};
 use crate::event::Event;
 use crate::record::RunRecord;
-use crate::team::Team;
+use crate::team::{Split, Team, Work};
+
+/// The parts of today's plan.
+#[derive(Debug)]
+pub(super) struct Division {
+    pub(super) parts: Vec<Part>,
+    /// Whether they're only a preview, because the plan has yet to be split by an agent, or imported.
+    pub(super) is_provisional: bool,
+}
+
+impl Division {
+    fn settled(parts: Vec<Part>) -> Self {
+        Self {
+            parts,
+            is_provisional: false,
+        }
+    }
+}
 
 impl Team {
     /// Asks an agent to split whatever is new in the plan, unless there's an answer already.
@@ -28,11 +45,15 @@ impl Team {
         role: Role,
         report: &mut dyn FnMut(Event),
     ) -> Result<()> {
-        let Some(file) = self.work.file().filter(|_| self.splits_with_agent()) else {
+        let Work::Plan {
+            file,
+            split: Split::Agent,
+        } = &self.work
+        else {
             return Ok(());
         };
         let survey = self.survey(context, role).await?;
-        if !self.divide(file, &survey.record)?.1 {
+        if !self.divide(file, &survey.record)?.is_provisional {
             return Ok(());
         }
 
@@ -61,8 +82,8 @@ impl Team {
         Ok(state_file::remove(self.split_file().path())?)
     }
 
-    /// Returns the parts of the plan, and whether some are only the importer's until an agent has been asked.
-    pub(super) fn divide(&self, file: &PlanFile, old: &RunRecord) -> Result<(Vec<Part>, bool)> {
+    /// Divides the plan as far as that's possible without asking an agent.
+    pub(super) fn divide(&self, file: &PlanFile, old: &RunRecord) -> Result<Division> {
         let kept = self.list_kept(file, old);
         if !self.splits_with_agent() {
             let mut parts = file.split_literally(kept.clone()).map_err(TeamError::Plan)?;
@@ -75,29 +96,32 @@ impl Team {
                 });
                 parts.push(part);
             }
-            return Ok((parts, false));
+            return Ok(Division::settled(parts));
         }
         let nothing = Default::default();
         if !file.has_new_text(&kept, if self.options.starts_over { &nothing } else { &old.rest }) {
-            return Ok((kept, false));
+            return Ok(Division::settled(kept));
         }
 
         let digest = short_digest([self.write_split_prompt(file, &kept)?]);
         let answer = self.split_file().read()?.filter(|(asked, _)| *asked == digest);
         Ok(match answer.map(|(_, answer)| file.read_split(kept.clone(), &answer)) {
-            Some(Ok(parts)) => (parts, false),
+            Some(Ok(parts)) => Division::settled(parts),
             // The agent may make sense of what the importer can't.
-            _ => (file.split_literally(kept.clone()).unwrap_or(kept), true),
+            _ => Division {
+                parts: file.split_literally(kept.clone()).unwrap_or(kept),
+                is_provisional: true,
+            },
         })
     }
 
     fn list_kept(&self, file: &PlanFile, old: &RunRecord) -> Vec<Part> {
+        if self.options.starts_over {
+            return Vec::new();
+        }
         let left_out = old.left_out.iter().filter(|part| part.is_from_agent());
         let known = old.entries.iter().map(|entry| &entry.part).chain(left_out);
-        known
-            .filter(|_| !self.options.starts_over)
-            .filter_map(|part| file.find(part))
-            .collect()
+        known.filter_map(|part| file.find(part)).collect()
     }
 
     fn write_split_prompt(&self, file: &PlanFile, kept: &[Part]) -> Result<String> {
