@@ -18,18 +18,26 @@ pub(super) struct CatchUp {
     needs_agent: bool,
 }
 
+/// How far git gets with merging the base into the target.
+struct TrialMerge {
+    /// The target, with the base's version of the plan if its own was in the way.
+    tip: CommitId,
+    /// The merge commit, unless there are conflicts.
+    merged: Option<CommitId>,
+}
+
 impl LockedTeam {
     /// Creates any commits that it takes, and runs the check, but moves no branch.
     pub(super) async fn plan_catch_up(&mut self, survey: &Survey) -> Result<CatchUp> {
-        let continues = survey.merge == Merge::Unmerged && !self.team.options.starts_over;
-        if let (Some(base), Some(tip), true) = (&survey.base, &survey.target.tip, continues) {
-            self.team
-                .refs
-                .ensure_base_is_intact(&self.team.target, tip, &base.branch, &base.commit)?;
+        let team = &self.team;
+        let continues = survey.merge == Merge::Unmerged && !team.options.starts_over;
+        if continues && let (Some(base), Some(tip)) = (&survey.base, &survey.target.tip) {
+            team.refs
+                .ensure_base_is_intact(&team.target, tip, &base.branch, &base.commit)?;
         }
 
         let (branch, commit) = match (&survey.base, &survey.target.tip) {
-            (Some(base), Some(tip)) if continues && !self.team.refs.git().is_ancestor(&base.commit, tip)? => {
+            (Some(base), Some(tip)) if continues && !team.refs.git().is_ancestor(&base.commit, tip)? => {
                 return self.plan_merge(base, tip).await;
             }
             (Some(base), Some(tip)) if continues && base.commit != *tip => (&survey.target.branch, tip),
@@ -45,37 +53,14 @@ impl LockedTeam {
     }
 
     async fn plan_merge(&mut self, base: &Base, tip: &CommitId) -> Result<CatchUp> {
-        let Some(fork) = self.team.refs.git().merge_base(tip, &base.commit)? else {
-            return Err(TeamError::UnrelatedBase {
-                branch: self.team.target.clone(),
-                base: base.branch.clone(),
-            });
-        };
-        let attributes = Attributes::load(&self.team.refs.checkout, &base.commit)?;
-        let mut merged = attributes.merge(tip, &base.commit)?;
-        let mut tip = tip.clone();
-
-        // Our ticks conflict with edits beside them. They're made again when the run stops.
-        if let Some(plan) = self.team.tracked_plan()
-            && merged.conflicts.iter().any(|file| file.path == plan.path)
-            && let Some(file) = self
-                .team
-                .refs
-                .find_file(&base.commit, &plan.path)?
-                .or(self.team.refs.find_file(&fork, &plan.path)?)
+        let TrialMerge { tip, merged } = self.team.try_merge(base, tip)?;
+        if let Some(commit) = merged
+            && matches!(self.check(&commit).await?, Verdict::Passed)
         {
-            let message = format!("Take {} from {}", plan.path, base.branch);
-            tip = self.team.refs.commit_file(&tip, file, &message)?;
-            merged = attributes.merge(&tip, &base.commit)?;
-        }
-
-        if merged.conflicts.is_empty() && !merged.has_structural_conflict {
-            let message = format!("Merge branch '{}' into {}", base.branch, self.team.target);
-            let commit = self.team.refs.commit(&merged.tree, &[&tip, &base.commit], &message)?;
-            if matches!(self.check(&commit).await?, Verdict::Passed) {
-                let needs_agent = false;
-                return Ok(CatchUp { commit, needs_agent });
-            }
+            return Ok(CatchUp {
+                commit,
+                needs_agent: false,
+            });
         }
 
         self.require_pass_on(&base.branch, &base.commit).await?;
@@ -92,18 +77,17 @@ impl LockedTeam {
     }
 
     async fn check(&mut self, commit: &CommitId) -> Result<Verdict> {
-        let tree = self.team.refs.git().tree_of(commit)?;
+        let team = &self.team;
+        let tree = team.refs.git().tree_of(commit)?;
         if self.passed.contains(&tree) {
             return Ok(Verdict::Passed);
         }
 
-        let mut worktree = self.team.open_scratch_worktree(commit)?;
-        let shell = find_shell(self.team.settings.environment());
-        let log = self.team.log_dir().join("check.log");
-        let runner = self.team.check_runner(&shell, &log);
-        let verdict = runner
-            .run(&mut worktree, &self.team.recipe, std::future::pending())
-            .await?;
+        let mut worktree = team.open_scratch_worktree(commit)?;
+        let shell = find_shell(team.settings.environment());
+        let log = team.log_dir().join("check.log");
+        let runner = team.check_runner(&shell, &log);
+        let verdict = runner.run(&mut worktree, &team.recipe, std::future::pending()).await?;
         worktree.release();
 
         if matches!(verdict, Verdict::Passed) {
@@ -114,6 +98,41 @@ impl LockedTeam {
 }
 
 impl Team {
+    fn try_merge(&self, base: &Base, tip: &CommitId) -> Result<TrialMerge> {
+        let Some(fork) = self.refs.git().merge_base(tip, &base.commit)? else {
+            return Err(TeamError::UnrelatedBase {
+                branch: self.target.clone(),
+                base: base.branch.clone(),
+            });
+        };
+        let attributes = Attributes::load(&self.refs.checkout, &base.commit)?;
+        let mut merged = attributes.merge(tip, &base.commit)?;
+        let mut tip = tip.clone();
+
+        // Our ticks conflict with edits beside them. They're made again when the run stops.
+        if let Some(plan) = self.tracked_plan()
+            && merged.conflicts.iter().any(|file| file.path == plan.path)
+            && let Some(file) = self
+                .refs
+                .find_file(&base.commit, &plan.path)?
+                .or(self.refs.find_file(&fork, &plan.path)?)
+        {
+            let message = format!("Take {} from {}", plan.path, base.branch);
+            tip = self.refs.commit_file(&tip, file, &message)?;
+            merged = attributes.merge(&tip, &base.commit)?;
+        }
+
+        if !merged.conflicts.is_empty() || merged.has_structural_conflict {
+            return Ok(TrialMerge { tip, merged: None });
+        }
+        let message = format!("Merge branch '{}' into {}", base.branch, self.target);
+        let commit = self.refs.commit(&merged.tree, &[&tip, &base.commit], &message)?;
+        Ok(TrialMerge {
+            tip,
+            merged: Some(commit),
+        })
+    }
+
     /// Moves the target, and adds the task that merges the base if that's needed. Returns what the person should know.
     pub(super) fn apply_catch_up(
         &self,
@@ -165,7 +184,8 @@ impl Team {
         {
             tips.push(local);
         }
-        if let Some(last) = survey.record.tip.as_ref().filter(|_| tips.is_empty())
+        if tips.is_empty()
+            && let Some(last) = &survey.record.tip
             && self.refs.is_merged(last, new)?
         {
             tips.push(last);

@@ -88,10 +88,12 @@ impl Team {
             description: first.and_then(|part| part.task.as_ref()?.description.clone()),
             ..Briefing::default()
         };
-        let file = self
-            .work
-            .file()
-            .filter(|_| self.splits_with_agent() && !revision.is_provisional);
+        let unassigned = match self.work.file() {
+            Some(file) if self.splits_with_agent() && !revision.is_provisional => {
+                file.list_unused_headings(&record.list_parts())
+            }
+            _ => Vec::new(),
+        };
         let failed = record
             .entries
             .iter()
@@ -103,9 +105,7 @@ impl Team {
             tasks: open.iter().map(describe).collect(),
             is_provisional: revision.is_provisional && self.splits_with_agent(),
             left_out: list_left_out(record),
-            unassigned: file
-                .map(|file| file.list_unused_headings(&record.list_parts()))
-                .unwrap_or_default(),
+            unassigned,
             notes: if revision.is_over {
                 Vec::new()
             } else {

@@ -73,17 +73,25 @@ impl Team {
             .copy_outcomes(&store, self.refs.git(), target.tip.as_ref())
             .await?;
 
-        let mut survey = Survey {
-            merge: self.find_merge(&record, base.as_ref(), &target, role)?,
-            absent: BTreeSet::new(),
-            missing: BTreeSet::new(),
+        let merge = self.find_merge(&record, base.as_ref(), &target, role)?;
+        let mut absent: Vec<(&Entry, &CommitId)> = record.list_landed().collect();
+        if let Some(tip) = &target.tip {
+            absent = self.refs.list_absent(absent, tip)?;
+        }
+        let missing = match base.as_ref().map(|base| &base.commit).or(target.tip.as_ref()) {
+            Some(home) if !absent.is_empty() => self.find_missing(&record, &absent, home)?,
+            _ => BTreeSet::new(),
+        };
+
+        Ok(Survey {
+            absent: absent.iter().map(|(entry, _)| entry.mark.clone()).collect(),
+            missing,
+            merge,
             record,
             tasks,
             base,
             target,
-        };
-        self.find_missing(&mut survey)?;
-        Ok(survey)
+        })
     }
 
     async fn begin_record(&self, context: LandContext<'_>, target: &Position) -> Result<RunRecord> {
@@ -98,8 +106,10 @@ impl Team {
         };
 
         // A run without a record has started from the usual target, if there is one.
-        let usual = context.target(false).ok().filter(|_| self.options.onto.is_none());
-        let usual = usual.map(|usual| usual.branch);
+        let usual = match self.options.onto {
+            Some(_) => None,
+            None => context.target(false).ok().map(|usual| usual.branch),
+        };
         let base = usual
             .as_ref()
             .map(|branch| self.refs.fetch_branch(branch))
@@ -118,7 +128,8 @@ impl Team {
 
     fn find_base(&self, context: LandContext<'_>, record: &RunRecord, target: &Position) -> Result<Option<Base>> {
         let continues = record.target == self.target && !self.options.starts_over;
-        if let Some(branch) = record.base.clone().filter(|_| continues)
+        if continues
+            && let Some(branch) = record.base.clone()
             && let Some(commit) = self.refs.fetch_branch(&branch)?
         {
             return Ok(Some(Base { branch, commit }));
@@ -168,34 +179,31 @@ impl Team {
         Ok(if has_ticks { Merge::Edited } else { Merge::Unmerged })
     }
 
-    fn find_missing(&self, survey: &mut Survey) -> Result<()> {
+    /// Finds which of the entries that are `absent` from the target haven't been merged into `home` either.
+    fn find_missing(
+        &self,
+        record: &RunRecord,
+        absent: &[(&Entry, &CommitId)],
+        home: &CommitId,
+    ) -> Result<BTreeSet<Mark>> {
         let refs = &self.refs;
-        let mut absent: Vec<(&Entry, &CommitId)> = survey.record.list_landed().collect();
-        if let Some(tip) = &survey.target.tip {
-            absent = self.refs.list_absent(absent, tip)?;
-        }
-        survey.absent = absent.iter().map(|(entry, _)| entry.mark.clone()).collect();
-
-        let base = survey.base.as_ref().map(|base| &base.commit);
-        let Some(home) = base.or(survey.target.tip.as_ref()).filter(|_| !absent.is_empty()) else {
-            return Ok(());
-        };
 
         // The target may have been squashed as a whole, or up to any of its commits.
-        let absent = self.refs.list_absent(absent, home)?;
+        let absent = refs.list_absent(absent.to_vec(), home)?;
         let mut merged = Vec::new();
-        for tip in survey.record.tip.iter().chain(absent.iter().map(|(_, commit)| *commit)) {
+        for tip in record.tip.iter().chain(absent.iter().map(|(_, commit)| *commit)) {
             if !refs.contains(home, tip)? && refs.is_merged(tip, home)? {
                 merged.push(tip);
             }
         }
 
+        let mut missing = BTreeSet::new();
         for (entry, commit) in absent {
             let covers: Result<Vec<bool>> = merged.iter().map(|tip| refs.contains(tip, commit)).collect();
             if !covers?.contains(&true) {
-                survey.missing.insert(entry.mark.clone());
+                missing.insert(entry.mark.clone());
             }
         }
-        Ok(())
+        Ok(missing)
     }
 }
