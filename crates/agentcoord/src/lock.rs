@@ -456,8 +456,9 @@ impl FileLock {
             number: self.grant.number,
             paths: Vec::new(),
         };
-        self.remember_release();
         let outcome = self.client.run(request).await;
+        // Any earlier, a failover could make the heartbeat release it first, and this call would report it as lost.
+        self.remember_release();
 
         // If there was no reply, leave it to `Drop` to release the lock in the background.
         self.is_released = !matches!(outcome, Err(Error::Unavailable { .. } | Error::OutcomeUnknown { .. }));
