@@ -13,16 +13,24 @@ impl Connection {
     /// # Errors
     /// The same as [`Connection::open`].
     #[doc(hidden)]
-    #[boxed]
     pub async fn begin_writing(&self) -> Result<()> {
+        let _turn = self.inner.link.first_write.lock().await;
+        if self.host().is_writer() {
+            return Ok(());
+        }
+        self.prepare_first_write().await
+    }
+
+    #[boxed]
+    async fn prepare_first_write(&self) -> Result<()> {
         let opened = self.opened().await?;
         if !self.host().become_writer() {
             return Ok(());
         }
 
         if opened.serving.degraded {
-            // A move to Redis may have been waiting for a writer.
-            self.housekeeping().await;
+            // A move to Redis may have been waiting for a writer. It writes to the audit log, so it needs its own link.
+            self.with_new_client().housekeeping().await;
         }
 
         if opened.serving.is_redis_only()

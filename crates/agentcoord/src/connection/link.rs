@@ -27,6 +27,8 @@ pub(super) struct Link {
     pub(super) last_outage: Mutex<Option<(Instant, String)>>,
     /// Shared with its siblings, which send its cancellations.
     pub(super) progress: Progress,
+    /// Held while the first write is being prepared. It's fair, so concurrent writes keep their order.
+    pub(super) first_write: AsyncMutex<()>,
     pub(super) task_follower: SharedFollower,
     /// The clients that are gone, but whose tickets are still subscribed.
     pub(super) departed: Mutex<Vec<Id>>,
@@ -52,6 +54,7 @@ impl Link {
             opened: AsyncMutex::default(),
             last_outage: Mutex::default(),
             progress,
+            first_write: AsyncMutex::default(),
             task_follower: SharedFollower::default(),
             departed: Mutex::default(),
             upkeep: Mutex::default(),

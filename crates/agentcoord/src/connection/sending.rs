@@ -113,7 +113,7 @@ impl Connection {
     }
 
     pub(super) async fn send_once(&self, call: &Call) -> Result<Vec<u8>> {
-        if !self.host().is_writer() && !is_tidying(call.verb) {
+        if !is_tidying(call.verb) {
             self.begin_writing().await?;
         }
 

@@ -90,8 +90,9 @@ async fn read_that_a_trim_overtakes_still_succeeds() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
     let env = TestEnv::with_redis_at(&proxy.url());
-    let reader = connect(&env).await.opened().await.unwrap();
     let operator = connect(&env).await;
+    operator.begin_writing().await.unwrap();
+    let reader = connect(&env).await.opened().await.unwrap();
 
     proxy.hold_requests(Requests::containing("slow-blob").times(1));
     let read = tokio::spawn(async move { reader.store.engine().blobs(&["slow-blob".to_owned()]).await });
