@@ -224,7 +224,7 @@ mod tests {
 
         // Serde doesn't list the fields of a struct that flattens another.
         for (_, fields) in verbs.iter_mut().filter(|(name, _)| *name == Register::NAME) {
-            *fields = [field_names::<Register>(), vec!["is_generated"]].concat();
+            *fields = [field_names::<Register>(), vec!["is_generated", "former_name"]].concat();
         }
         verbs
     }

@@ -75,7 +75,12 @@ impl Writer {
 
         loop {
             if !client.is_lost() {
-                self.check_holds(&client)?;
+                if self.handler_claim.is_none()
+                    && let Some(lost) = self.open.holds.find_lost(&client)
+                {
+                    return Err(CallError::fenced(&client, lost));
+                }
+
                 let attempt = request.clone()(client.clone(), time_left);
                 match attempt.await {
                     Err(error) if error.is_end_of(&client) => {}
@@ -97,15 +102,6 @@ impl Writer {
             Some(claim) => claim.client().clone(),
             None => self.open.sessions.current(),
         }
-    }
-
-    fn check_holds(&self, client: &CoordinationClient) -> Result<(), CallError> {
-        if self.handler_claim.is_none()
-            && let Some(lost) = self.open.holds.find_lost(client)
-        {
-            return Err(CallError::fenced(client, lost));
-        }
-        Ok(())
     }
 
     async fn next_session(&self, ended: &CoordinationClient, wait: Duration) -> Result<CoordinationClient, CallError> {

@@ -132,7 +132,7 @@ const LIMITS: &str = "
 /// Maximum failed tasks listed in the inbox. Older ones are shown only as a count, unless they block other tasks.
 /src/attention/tasks.rs MAX_FAILED_TASKS;
 /// How often old records are deleted in the background.
-/src/leader/history.rs PRUNE_INTERVAL; // ms
+/src/leader/history.rs MAX_PRUNE_INTERVAL; // ms
 /// How often hooks and servers seal new audit entries, if no other process is doing so.
 /src/leader/history.rs UPKEEP_INTERVAL; // ms
 

@@ -91,6 +91,8 @@ pub(super) struct Known {
     pub(super) tasks: Recent<String>,
     /// Tasks with many dependents.
     pub(super) hubs: Recent<String>,
+    /// Tasks that may have been snoozed.
+    pub(super) snoozed: Recent<String>,
     /// Full task IDs, used for results and for IDs longer than the key.
     pub(super) task_ids: Recent<Id>,
     pub(super) claims: Recent<Claimed>,

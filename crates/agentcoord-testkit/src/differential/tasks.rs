@@ -350,6 +350,7 @@ impl Generator {
                 let key = self.pick_task();
                 let note = self.maybe(2, "done elsewhere".to_owned());
                 if self.random.one_in(3) {
+                    let key = self.known.snoozed.pick(&mut self.random).unwrap_or(key);
                     return self.encode(actor, WakeTask { key });
                 }
                 self.encode(actor, SettleTask { key, note })
@@ -379,7 +380,10 @@ impl Generator {
             }
             _ if self.random.one_in(2) => {
                 let (key, token, actor) = self.pick_claim();
-                let delay = self.random.number() % 3 * 1_500;
+                self.known.snoozed.push(key.clone());
+                self.known.snoozed.keep_newest(2);
+
+                let delay = [0, 1_500, 3_000, 600_000][self.random.below(4)];
                 let reason = self.maybe(2, "rate limited".to_owned());
                 let body = SnoozeTask {
                     key,
