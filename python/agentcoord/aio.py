@@ -413,7 +413,7 @@ class CoordinationClient:
 
     async def mark_read(self, message: Message) -> None:
         """Marks a message and all earlier ones as read."""
-        await run(self._session.mark_read(parse.instance(Message, "message", message).number))
+        await run(self._session.mark_read(parse.instance(Message, "message", message)))
 
     async def request_approval(
         self,

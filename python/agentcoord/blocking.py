@@ -412,7 +412,7 @@ class CoordinationClient:
 
     def mark_read(self, message: Message) -> None:
         """Marks a message and all earlier ones as read."""
-        run(self._session.mark_read(parse.instance(Message, "message", message).number))
+        run(self._session.mark_read(parse.instance(Message, "message", message)))
 
     def request_approval(
         self,

@@ -163,3 +163,17 @@ def test_an_evicted_worker_stays_out_even_if_it_learns_that_late(lose_sessions, 
         assert "SessionEnded" in worker.communicate(timeout=PATIENCE)[1]
     finally:
         worker.kill()
+
+
+def test_marking_a_lost_message_as_read_swallows_no_new_one(lose_sessions):
+    with CoordinationClient.session("api") as api, CoordinationClient.session("reviewer") as reviewer:
+        for _ in range(5):
+            api.post_thread("Review", "old", to="reviewer")
+        lost = reviewer.inbox()[-1]
+
+        lose_sessions()
+        reviewer.working_on("reviewing")
+        api.post_thread("Review", "new", to="reviewer")
+        reviewer.mark_read(lost)
+
+        assert [message.text for message in reviewer.inbox()] == ["new"]

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use agentcoord::core::board::{Mail, ReadInbox, ThreadPriority};
+use agentcoord::core::board::{Mail, ThreadPriority};
 use agentcoord::core::limits;
 use agentcoord::settings::{AdoptedRedis, GENERIC_REDIS_VARIABLE, keys};
 use agentcoord::{BackendChoice, CoordinationClient, Error, SessionBuilder};
@@ -379,9 +379,10 @@ impl Session {
         }))
     }
 
-    fn mark_read(&self, py: Python<'_>, up_to: u64) -> PyResult<Call> {
+    fn mark_read(&self, py: Python<'_>, message: &Message) -> PyResult<Call> {
+        let mail = message.mail.clone();
         let writer = self.writer(py)?;
-        Ok(writer.call(move |client| async move { Ok(client.run(ReadInbox { up_to }).await.map(drop)?) }))
+        Ok(writer.call(move |client| async move { Ok(client.mark_read_up_to(&mail, mail.message.seq).await?) }))
     }
 
     #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
@@ -438,21 +439,29 @@ async fn create_tasks(writer: Writer, tasks: Vec<TaskOptions>) -> Result<Vec<Str
 }
 
 /// A message in the agent's inbox.
-#[pyclass(frozen, get_all, module = "agentcoord")]
+#[pyclass(frozen, module = "agentcoord")]
 pub(crate) struct Message {
     /// The thread's ID.
+    #[pyo3(get)]
     thread: String,
     /// The thread's title.
+    #[pyo3(get)]
     title: String,
+    #[pyo3(get)]
     author: String,
+    #[pyo3(get)]
     text: String,
+    #[pyo3(get)]
     posted_at: SystemTime,
     /// Its sequence number among all messages.
+    #[pyo3(get)]
     number: u64,
+    mail: Mail,
 }
 
 impl From<Mail> for Message {
-    fn from(Mail { thread, message }: Mail) -> Self {
+    fn from(mail: Mail) -> Self {
+        let Mail { thread, message } = mail.clone();
         Self {
             thread: thread.key,
             title: thread.record.title,
@@ -460,6 +469,7 @@ impl From<Mail> for Message {
             text: message.content,
             posted_at: moment(message.posted_at),
             number: message.seq,
+            mail,
         }
     }
 }

@@ -8,7 +8,7 @@ use agentcoord_core::board::{
 };
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::principal::Principal;
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, boxed};
 use tokio::time::Instant;
 
 use crate::connection::Connection;
@@ -51,7 +51,21 @@ impl CoordinationClient {
     /// # Errors
     /// `Stale` if the session has ended.
     pub async fn mark_read(&self, page: &Inbox) -> Result<()> {
-        self.run(ReadInbox { up_to: page.up_to }).await.map(drop)
+        match page.items.last() {
+            Some(last) => self.mark_read_up_to(last, page.up_to).await,
+            None => self.run(ReadInbox { up_to: page.up_to }).await.map(drop),
+        }
+    }
+
+    /// Moves the read mark to a position at or after `last`. Does nothing if that message is gone, because a server that
+    /// has lost it gives its position to a new message.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn mark_read_up_to(&self, last: &Mail, up_to: u64) -> Result<()> {
+        if self.store().await?.has_message(&last.thread.key, &last.message).await? {
+            self.run(ReadInbox { up_to }).await?;
+        }
+        Ok(())
     }
 
     /// Returns a stream of this agent's messages, starting with the oldest unread one.
@@ -188,15 +202,15 @@ struct Mailbox {
     client: CoordinationClient,
     reader: String,
     ready: VecDeque<Mail>,
-    /// The sequence number of the last message delivered, until it's marked as read.
-    last_delivered: Option<u64>,
+    /// The last message delivered, until it's marked as read.
+    last_delivered: Option<Mail>,
 }
 
 impl Mailbox {
     async fn next(&mut self) -> Result<Mail> {
         // We only know that the caller received a message once it asks for the next one.
-        if let Some(up_to) = self.last_delivered {
-            self.client.run(ReadInbox { up_to }).await?;
+        if let Some(last) = &self.last_delivered {
+            self.client.mark_read_up_to(last, last.message.seq).await?;
             self.last_delivered = None;
         }
 
@@ -216,7 +230,7 @@ impl Mailbox {
             .ready
             .pop_front()
             .ok_or_else(|| Error::unavailable("the inbox was read by another process"))?;
-        self.last_delivered = Some(mail.message.seq);
+        self.last_delivered = Some(mail.clone());
         Ok(mail)
     }
 

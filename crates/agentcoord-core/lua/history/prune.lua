@@ -121,7 +121,10 @@ end
 
 -- Returns whether an agent has messages that may still be read, by a resumed conversation or a process's successor.
 local function is_kept_for_mail(record)
-    return has_mail(record.name) and (record.key ~= '' or #succession.list_candidates('agent:' .. record.name) > 0)
+    -- A successor that starts later can only find a numbered name through its agent.
+    local is_numbered = record.name ~= record.base
+    return has_mail(record.name)
+        and (record.key ~= '' or is_numbered or #succession.list_candidates('agent:' .. record.name) > 0)
 end
 
 -- Deletes a session, and also its agent if this was the agent's last session.

@@ -34,6 +34,14 @@ impl ThreadFilter {
 }
 
 impl Store {
+    /// Returns whether a message that was read from this thread is still there.
+    #[doc(hidden)]
+    pub async fn has_message(&self, thread: &str, message: &Message) -> Result<bool> {
+        let keys = [MessageRecord::key(thread, message.number)];
+        let records = self.get_all::<MessageRecord>(&keys).await?;
+        Ok(records.into_iter().flatten().any(|record| record.id == message.id))
+    }
+
     /// Reads messages by key, in the order given, skipping any that are missing.
     #[boxed]
     pub(super) async fn read_messages(&self, keys: &[(String, u64)]) -> Result<Vec<(String, Message)>> {

@@ -112,4 +112,10 @@ pub async fn a_pruned_name_still_reaches_its_successor(scene: Scene) {
     assert!(send_message(&scene, "reviewer").await.away.is_empty());
     assert_eq!(inherit(&third, 0).await, [REVIEWER, "agent:reviewer-2"]);
     assert_eq!(count_unread(&scene).await, 1);
+
+    // That also holds if no process is running during the prune.
+    third.deregister().await;
+    scene.system().await.run(prune).await.expect("accepted");
+    let fourth = scene.agent("reviewer").await;
+    assert_eq!(inherit(&fourth, 0).await, ["agent:reviewer-2"]);
 }

@@ -169,6 +169,8 @@ fn is_kept_for_mail(step: &mut Step<'_>, agent: &AgentRecord) -> StepResult<bool
         return Ok(false);
     }
 
+    // A successor that starts later can only find a numbered name through its agent.
+    let is_numbered = agent.name != agent.base;
     let address = Principal::Agent(&agent.name).to_string();
-    Ok(!agent.key.is_empty() || !succession::list_candidates(step, &address)?.is_empty())
+    Ok(!agent.key.is_empty() || is_numbered || !succession::list_candidates(step, &address)?.is_empty())
 }
