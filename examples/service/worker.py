@@ -5,6 +5,7 @@ Set AGENTCOORD_REDIS_URL, and run as many copies as you like. See docs/guides/de
 
 import logging
 import time
+from datetime import timedelta
 
 from agentcoord import CoordinationClient, Denied, Fatal, Task
 
@@ -18,7 +19,7 @@ def publish(task: Task) -> str:
     if "review" in task.tags:
         try:
             # With a key, a task that runs again after a deploy finds its request instead of asking twice.
-            coord.request_approval("publish", f"Publish {page}", key=task.id).wait()
+            coord.request_approval("publish", f"Publish {page}", key=task.id, expires_in=timedelta(days=3)).wait()
         except Denied as denied:
             # An earlier attempt may have used the approval, and then been interrupted.
             if denied.status != "used":

@@ -53,7 +53,7 @@ pub enum OutcomeKind {
         /// Its current status.
         status: TaskStatus,
     },
-    /// The task has been deleted from the history, along with its result.
+    /// The task has been deleted from the history, along with its result, or a shared server has lost it.
     Pruned,
 }
 
@@ -82,7 +82,7 @@ impl fmt::Display for OutcomeKind {
                 write!(f, "blocked by task {dependency}, which failed or was cancelled")
             }
             Self::Unfinished { status } => write!(f, "not finished yet ({})", status.word()),
-            Self::Pruned => f.write_str("pruned from the history"),
+            Self::Pruned => f.write_str("pruned from the history, or lost by the server"),
         }
     }
 }

@@ -27,6 +27,14 @@ pub(super) async fn read_metrics(
     let state = runner.context().store().await?.state().await?;
     let meta = runner.context().meta().await;
 
+    let connection = runner.context().connection().await?;
+    let is_full = connection.opened().await?.serving.redis.is_some() && connection.is_redis_full().await;
+    let redis_full = Metric::gauge(
+        "redis_full",
+        "1 while Redis refuses writes because it's out of memory, otherwise 0.",
+        [Sample::unlabelled(is_full.into())],
+    );
+
     let status: Value = status
         .json()
         .and_then(|json| serde_json::from_str(&json))
@@ -41,6 +49,7 @@ pub(super) async fn read_metrics(
     Ok(status_metrics
         .iter()
         .chain(&queue_metrics)
+        .chain([&redis_full])
         .map(Metric::to_string)
         .collect())
 }

@@ -163,3 +163,17 @@ fn monitoring_reports_an_outage_and_the_events_that_it_missed() {
     assert!(read_metric(&server, "events_missed_total") > 0.0);
     assert_eq!(read_metric(&server, AGE), 0.0);
 }
+
+#[test]
+fn full_redis_shows_in_the_metrics() {
+    let repository = Repository::new();
+    let redis = RedisServer::start();
+    let terminal = repository.on_redis(&redis.url());
+    add_task(&terminal, &[]);
+    let server = Server::start(&terminal, &[]);
+    assert_eq!(read_metric(&server, "redis_full"), 0.0);
+
+    redis.command(&["CONFIG", "SET", "maxmemory", "1"]);
+
+    assert_eq!(read_metric(&server, "redis_full"), 1.0);
+}
