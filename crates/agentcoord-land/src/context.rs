@@ -89,8 +89,14 @@ impl<'a> LandContext<'a> {
 
     /// Returns where the target is, after fetching it if it has a remote.
     pub fn fetch_target(self) -> Result<CommitId> {
-        self.target(false)?.fetch(&self.checkout.git, &self.time_limit())?;
-        self.resolve_target()
+        self.fetch_target_for(false)
+    }
+
+    /// Like [`Self::fetch_target`], but a pull request has a remote even if the settings name none.
+    pub fn fetch_target_for(self, uses_pull_request: bool) -> Result<CommitId> {
+        let target = self.target(uses_pull_request)?;
+        target.fetch(&self.checkout.git, &self.time_limit())?;
+        Ok(target.state(&self.checkout.git)?.base)
     }
 
     pub(crate) fn settings(self) -> &'a Settings {

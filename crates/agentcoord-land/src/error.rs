@@ -161,6 +161,12 @@ pub enum LandError {
         editors: Vec<String>,
     },
 
+    #[error("landing would overwrite your uncommitted changes to {}", summarize_paths(.0))]
+    HomeInTheWay(Vec<RepoPath>),
+
+    #[error("{branch} is also checked out in {}, and only one checkout can follow it", root.display())]
+    TargetCheckedOutTwice { branch: String, root: PathBuf },
+
     #[error("changing this checkout would affect other agents, which are editing these files here: {}", summarize_paths(.0))]
     SharedCheckout(Vec<String>),
 

@@ -276,6 +276,11 @@ impl From<LandError> for CliError {
             LandError::TargetBusy { .. } | LandError::EditsInTheWay { .. } => refused
                 .retryable()
                 .next("try again once its owner has finished", "agentcoord land"),
+            LandError::HomeInTheWay(_) => refused.next("commit, stash or move them, and then", "agentcoord land"),
+            LandError::TargetCheckedOutTwice { root, .. } => refused.next(
+                "leave that branch there",
+                format!("git -C {} switch --detach", shell_quote(&root.to_string_lossy())),
+            ),
             LandError::TargetKeepsMoving(_) => refused.retryable().next("try again", "agentcoord land"),
             LandError::NoDependenciesForBatch | LandError::QueueStalled(_) => {
                 refused.retryable().next("show who holds the lock", "agentcoord locks")

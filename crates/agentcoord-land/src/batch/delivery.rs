@@ -10,7 +10,7 @@ use super::stack::Stacked;
 use crate::context::LandContext;
 use crate::custody::Custody;
 use crate::deliver::{Detached, FastForward, INQUIRY_LIMIT, PullRequest, ensure_movable, push};
-use crate::error::Result;
+use crate::error::{LandError, Result};
 use crate::history::{LandedCommits, Lineage, sign};
 use crate::queue::Notice;
 use crate::reinstall::record_dependency_changes;
@@ -186,8 +186,9 @@ impl Deliverer<'_> {
         if self.own.target.delivery != Delivery::Local {
             // A push can't be taken back, so make sure that the local branch will be able to follow.
             ensure_movable(checkout, &self.own.target.branch)?;
+            self.own.ensure_home_can_follow(checkout, [&self.state.local, top])?;
             if let Some(shared) = SharedCheckout::find(self.environment.context, self.own).await? {
-                shared.ensure_can_follow(&git.changed_paths(&self.state.local, top)?)?;
+                shared.ensure_can_follow(&self.own.list_written(checkout, [&self.state.local, top])?)?;
             }
             if self.own.target.state(git)? != *self.state {
                 return Ok(false);
@@ -236,6 +237,7 @@ impl Deliverer<'_> {
             branch,
             tip,
             commit,
+            title: one.submission.options.title.as_deref(),
             description: one.submission.options.description.as_deref(),
             interrupt,
         };
@@ -273,11 +275,19 @@ impl Deliverer<'_> {
             branch,
             from: &self.state.local,
             to,
+            kept: self.own.options.plan_path(),
             reason,
             interrupt: self.environment.interrupt,
         };
         let shared = SharedCheckout::find(self.environment.context, self.own).await?;
         let moved = fast_forward.run(|detached| {
+            if let Some(home) = &self.own.options.home {
+                self.own.ensure_home_can_follow(checkout, [&self.state.local, to])?;
+                // Git has the last word on what's in the way.
+                if home.root == detached.root {
+                    return Err(LandError::HomeInTheWay(detached.in_the_way));
+                }
+            }
             if let Some(shared) = shared.as_ref().filter(|shared| shared.checkout.root == detached.root) {
                 shared.ensure_none_of(detached.in_the_way.clone())?;
             }

@@ -78,6 +78,8 @@ impl Head<'_> {
             Err(event) => return Ok(Some(event)),
         };
 
+        own.ensure_home_can_follow(checkout, [&state.local, &stack[0].replayed.commit])?;
+
         // Results are shared, so a tree is checked once, whichever worker needs it.
         let known = queue.read()?;
         let failure_of = |one: &Stacked| -> Option<FailedCheck> {

@@ -123,13 +123,7 @@ pub(crate) fn replay_on(
     }
 
     Ok(
-        match replay(
-            checkout,
-            &series,
-            &submission.branch,
-            submission.options.is_squashed,
-            submission.options.auto_merge,
-        )? {
+        match replay(checkout, &series, &submission.branch, &submission.options)? {
             Replay::Conflict(paths) => Err(Event::Fail(LandingFailure::Conflict(paths))),
             Replay::Done(replayed) if replayed.commit == *onto => Err(Event::Withdraw(Withdrawal::NothingToLand)),
             Replay::Done(replayed) => Ok((series, replayed)),

@@ -93,6 +93,8 @@ pub(crate) struct FastForward<'a> {
     pub(crate) branch: &'a str,
     pub(crate) from: &'a CommitId,
     pub(crate) to: &'a CommitId,
+    /// A file whose uncommitted changes stay as they are, instead of being in the way.
+    pub(crate) kept: Option<&'a RepoPath>,
     /// The entry for the reflog.
     pub(crate) reason: &'a str,
     pub(crate) interrupt: &'a Interrupt,
@@ -144,7 +146,7 @@ impl FastForward<'_> {
 
     fn update_checkout(&self, holder: &Checkout) -> Result<Update> {
         let Self { branch, from, to, .. } = *self;
-        let changed = holder.git.changed_paths(from, to)?;
+        let mut changed = holder.git.changed_paths(from, to)?;
 
         let submodules = find_replaced_submodules(holder, &changed, to)?;
         if !submodules.is_empty() {
@@ -158,7 +160,14 @@ impl FastForward<'_> {
         }
 
         let _update = CheckoutUpdate::begin(&holder.root);
-        let merged = self.merge(holder);
+        let merged = match self.kept {
+            Some(kept) if in_the_way.contains(kept) => {
+                in_the_way.retain(|path| path != kept);
+                changed.retain(|path| path != kept);
+                self.merge_around(holder, kept)
+            }
+            _ => self.merge(holder),
+        };
         let now = holder.git.resolve(&branch_ref(branch))?;
         if holder.git.is_ancestor(to, &now)? {
             return Ok(Update::Done);
@@ -187,6 +196,22 @@ impl FastForward<'_> {
             GitError::Failed { .. } if !in_the_way.is_empty() => Ok(Update::Blocked(in_the_way)),
             error => Err(error.into()),
         }
+    }
+
+    /// Git doesn't touch a file whose index entry is up to date already. So the person's edit never leaves the disk,
+    /// and a kill at any point can't lose it.
+    fn merge_around(&self, holder: &Checkout, kept: &RepoPath) -> agentcoord_git::Result<()> {
+        let git = holder.git.in_own_process_group().without_hooks();
+        let paths = std::slice::from_ref(kept);
+        let index = git.write_tree()?;
+        let is_staged = git.find_object(&index, kept)? != git.find_object(self.from, kept)?;
+
+        git.reset_index(self.to, paths)?;
+        let merged = self.merge(holder);
+        if is_staged || merged.is_err() {
+            git.reset_index(&index, paths)?;
+        }
+        merged
     }
 
     fn merge(&self, holder: &Checkout) -> agentcoord_git::Result<()> {

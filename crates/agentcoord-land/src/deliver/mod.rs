@@ -3,6 +3,7 @@
 mod fast_forward;
 mod follow;
 mod github;
+mod home;
 mod obstacles;
 mod pull_request;
 mod push;
@@ -10,6 +11,7 @@ mod push;
 pub(crate) use fast_forward::{Detached, FastForward, ensure_movable, ensure_not_busy};
 pub use follow::follow;
 pub(crate) use github::GitHub;
+pub use home::Home;
 pub(crate) use obstacles::{find_uncommitted_in_the_way, find_unversioned_in_the_way};
 pub(crate) use pull_request::{PullRequest, pushed_ref};
 pub use push::push_branch;

@@ -23,6 +23,7 @@ pub(crate) struct PullRequest<'a> {
     pub(crate) tip: &'a CommitId,
     /// The commit that has passed the check.
     pub(crate) commit: &'a CommitId,
+    pub(crate) title: Option<&'a str>,
     pub(crate) description: Option<&'a str>,
     pub(crate) interrupt: &'a Interrupt,
 }
@@ -42,8 +43,9 @@ impl PullRequest<'_> {
         let mut listing = github.list(self.branch, self.interrupt)?;
         if listing.find_open(&self.target.branch).is_none() {
             let (title, body) = self.describe(&state.base)?;
+            let title = self.title.unwrap_or(&title);
             let body = self.description.unwrap_or(&body);
-            github.create([self.branch, &self.target.branch], &title, body, self.interrupt)?;
+            github.create([self.branch, &self.target.branch], title, body, self.interrupt)?;
             listing = github.list(self.branch, self.interrupt)?;
         }
         let not_found = || LandError::PullRequest("gh opened a pull request, but GitHub doesn't list it".to_owned());

@@ -110,6 +110,11 @@ pub fn record_merge(git: &Git, tip: &CommitId, merged: &CommitId) -> Result<()> 
     LandedCommits::record(git, commits.iter().map(|commit| &commit.id), merged)
 }
 
+/// Returns whether `commit` is in the history of `target`, as it is or as what it has landed as.
+pub fn has_landed(git: &Git, commit: &CommitId, target: &CommitId) -> Result<bool> {
+    Ok(LandedCommits::load(git)?.find_landed(git, commit, target)?.is_some())
+}
+
 fn ref_name(old: &CommitId, new: &CommitId) -> String {
     format!("{PREFIX}{old}-{new}")
 }

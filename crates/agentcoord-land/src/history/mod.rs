@@ -3,6 +3,7 @@
 mod landed;
 mod lineage;
 mod origins;
+mod plan;
 mod removed;
 mod replay;
 mod series;
@@ -11,9 +12,10 @@ mod squash;
 mod undone;
 
 pub(crate) use landed::LandedCommits;
-pub use landed::record_merge;
+pub use landed::{has_landed, record_merge};
 pub(crate) use lineage::Lineage;
 pub(crate) use origins::share_commits;
+pub use plan::{PlanUpdate, TICK_SUBJECT};
 pub(crate) use removed::RemovedCommits;
 pub use removed::ensure_nothing_is_restored;
 pub(crate) use replay::{Replay, Replayed, replay};

@@ -5,9 +5,11 @@
 
 use agentcoord_git::{Attributes, Checkout, CommitId, MergedTree, RepoPath, TreeId};
 
+use super::plan::{PlanUpdate, TICK_SUBJECT};
 use super::series::Series;
-use crate::auto_merge::{self, AutoMerge, AutoMergeScope};
+use crate::auto_merge::{self, AutoMerge};
 use crate::error::{LandError, Result};
+use crate::submission::Options;
 
 #[derive(Debug)]
 pub(crate) enum Replay {
@@ -24,13 +26,7 @@ pub(crate) struct Replayed {
     pub(crate) auto_merged: Vec<AutoMerge>,
 }
 
-pub(crate) fn replay(
-    checkout: &Checkout,
-    series: &Series,
-    branch: &str,
-    is_squashed: bool,
-    scope: AutoMergeScope,
-) -> Result<Replay> {
+pub(crate) fn replay(checkout: &Checkout, series: &Series, branch: &str, options: &Options) -> Result<Replay> {
     let git = &checkout.git;
     let unchanged = |commit: &CommitId| -> Result<Replay> {
         Ok(Replay::Done(Replayed {
@@ -46,20 +42,27 @@ pub(crate) fn replay(
     ensure_nothing_returns(checkout, series)?;
 
     // The commits keep their ids and signatures.
-    if !is_squashed && git.is_ancestor(&series.onto, &series.tip)? {
+    let is_fast_forward = !options.is_squashed && git.is_ancestor(&series.onto, &series.tip)?;
+    if is_fast_forward && options.plan.is_none() {
         return unchanged(&series.tip);
     }
 
-    let attributes = Attributes::load(checkout, &series.onto)?;
+    let edited_plan = match &options.plan {
+        Some(plan) if plan.is_edited(git, series)? => Some(plan),
+        _ => None,
+    };
     let replayer = Replayer {
         checkout,
         series,
-        scope,
-        attributes,
+        options,
+        edited_plan,
+        attributes: Attributes::load(checkout, &series.onto)?,
         auto_merged: Vec::new(),
     };
-    if is_squashed || !series.is_linear() {
-        replayer.merge_whole(branch, is_squashed)
+    if is_fast_forward {
+        replayer.finish_on(series.tip.clone(), git.tree_of(&series.tip)?)
+    } else if options.is_squashed || !series.is_linear() {
+        replayer.merge_whole(branch)
     } else {
         replayer.pick_each()
     }
@@ -96,7 +99,9 @@ fn ensure_nothing_returns(checkout: &Checkout, series: &Series) -> Result<()> {
 struct Replayer<'a> {
     checkout: &'a Checkout,
     series: &'a Series,
-    scope: AutoMergeScope,
+    options: &'a Options,
+    /// The run's plan, if the target has changed it.
+    edited_plan: Option<&'a PlanUpdate>,
     attributes: Attributes,
     auto_merged: Vec<AutoMerge>,
 }
@@ -115,7 +120,8 @@ impl Replayer<'_> {
             .filter(|revision| !cherry_picked.contains(&revision.id))
         {
             let parent = &revision.parents[0];
-            let merged = self.attributes.merge_from(parent, &head_tree, &revision.id)?;
+            let picked = self.hold_back_plan(&revision.id, parent, &head_tree)?;
+            let merged = self.attributes.merge_from(parent, &head_tree, &picked)?;
             let tree = match self.resolve(merged, &head)? {
                 Ok(tree) => tree,
                 Err(conflicts) => return Ok(Replay::Conflict(conflicts)),
@@ -132,14 +138,44 @@ impl Replayer<'_> {
             head = git.write_commit(&commit)?;
             head_tree = tree;
         }
+        self.finish_on(head, head_tree)
+    }
+
+    /// Ends the replay at `head`, or with one more commit if the plan has to be ticked.
+    fn finish_on(self, mut head: CommitId, head_tree: TreeId) -> Result<Replay> {
+        let git = &self.checkout.git;
+        let tree = self.update_plan(&head_tree)?;
+        if tree != head_tree {
+            let mut commit = git.read_commit(&self.series.tip)?;
+            commit.tree = tree.clone();
+            commit.parents = vec![head];
+            commit.set_message(TICK_SUBJECT);
+            head = git.write_commit(&commit)?;
+        }
+
         Ok(Replay::Done(Replayed {
             commit: head,
-            tree: head_tree,
+            tree,
             auto_merged: self.auto_merged,
         }))
     }
 
-    fn merge_whole(mut self, branch: &str, is_squashed: bool) -> Result<Replay> {
+    fn hold_back_plan(&self, commit: &CommitId, ancestor: &CommitId, ours: &TreeId) -> Result<CommitId> {
+        match self.edited_plan {
+            Some(plan) => plan.hold_back(&self.attributes, commit, ancestor, ours),
+            None => Ok(commit.clone()),
+        }
+    }
+
+    fn update_plan(&self, tree: &TreeId) -> Result<TreeId> {
+        match &self.options.plan {
+            Some(plan) => plan.apply(&self.attributes, &self.series.onto, tree),
+            None => Ok(tree.clone()),
+        }
+    }
+
+    fn merge_whole(mut self, branch: &str) -> Result<Replay> {
+        let is_squashed = self.options.is_squashed;
         let git = &self.checkout.git;
         let Series {
             tip,
@@ -149,9 +185,17 @@ impl Replayer<'_> {
             ..
         } = self.series;
 
-        let merged = self.attributes.merge(&self.series.merge_partner(git)?, tip)?;
+        let partner = self.series.merge_partner(git)?;
+        let theirs = match self.edited_plan {
+            Some(_) => {
+                let ancestor = git.merge_base(&partner, tip)?.ok_or(LandError::UnrelatedHistory)?;
+                self.hold_back_plan(tip, &ancestor, &git.tree_of(onto)?)?
+            }
+            None => tip.clone(),
+        };
+        let merged = self.attributes.merge(&partner, &theirs)?;
         let tree = match self.resolve(merged, onto)? {
-            Ok(tree) => tree,
+            Ok(tree) => self.update_plan(&tree)?,
             Err(conflicts) => return Ok(Replay::Conflict(conflicts)),
         };
         if tree == git.tree_of(onto)? {
@@ -176,7 +220,11 @@ impl Replayer<'_> {
             Some(tip.clone())
         });
         if is_squashed && !own.is_empty() {
-            commit.set_message(&git.messages(own)?);
+            let messages = git.messages(own)?;
+            commit.set_message(&match &self.options.title {
+                Some(title) => format!("{title}\n\n{messages}"),
+                None => messages,
+            });
         } else {
             commit.set_message(&format!("Merge branch '{branch}'"));
         }
@@ -205,7 +253,7 @@ impl Replayer<'_> {
         let mut entries = Vec::new();
         let mut unresolved = Vec::new();
         for file in &merged.conflicts {
-            match auto_merge::resolve(self.checkout, self.scope, &attributes, head, file)? {
+            match auto_merge::resolve(self.checkout, self.options.auto_merge, &attributes, head, file)? {
                 Some((entry, auto_merge)) => {
                     entries.push(entry);
                     auto_merge.add_to(&mut self.auto_merged);

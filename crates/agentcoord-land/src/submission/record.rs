@@ -11,8 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use super::state::{Event, FailedCheck, LandingFailure, ReviewFailure, State};
 use crate::auto_merge::{AutoMerge, AutoMergeScope};
+use crate::deliver::Home;
 use crate::error::{LandError, Result};
-use crate::history::{LandedCommits, Lineage};
+use crate::history::{LandedCommits, Lineage, PlanUpdate};
 use crate::target::{Delivery, Target};
 
 /// How long other branches leave the conflicted files alone, so that a resolution is still valid when it's submitted.
@@ -44,12 +45,21 @@ pub struct Options {
     /// someone else has landed the same work, and the submission is withdrawn.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unique_trailer: Option<(String, CommitId)>,
+    /// The subject of its commit if it's squashed, and the title of its pull request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub title: Option<String>,
     /// The description of its pull request, instead of one that's made from its commits.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     /// Whether untracked files, and changes inside submodules, have been left out on purpose.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub leaves_untracked: bool,
+    /// The plan of the run that it lands, if that's inside the repository.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub plan: Option<PlanUpdate>,
+    /// The checkout that must not be left behind.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home: Option<Home>,
 }
 
 impl Options {
@@ -64,6 +74,11 @@ impl Options {
     /// Returns whether a change has to be committed before the branch can land.
     pub(crate) fn must_commit(&self, change: &StatusEntry) -> bool {
         !(self.leaves_untracked && change.is_untracked())
+    }
+
+    /// Returns where the target has the plan.
+    pub(crate) fn plan_path(&self) -> Option<&RepoPath> {
+        self.plan.as_ref().map(|plan| &plan.path)
     }
 
     /// Adds the flags of an earlier attempt to land the same work.

@@ -291,7 +291,7 @@ impl LandContext<'_> {
             draft.submission.tip = series.tip.clone();
             draft.submission.start = series.start(&checkout.git)?;
 
-            let paths = match replay(checkout, &series, &branch, options.is_squashed, options.auto_merge)? {
+            let paths = match replay(checkout, &series, &branch, &options)? {
                 Replay::Done(replayed) if replayed.commit == base && !is_stacked => {
                     return self.conclude_empty(&branch).await;
                 }
@@ -299,6 +299,13 @@ impl LandContext<'_> {
                 Replay::Conflict(_) if is_stacked => return self.finish(draft, &checkout.git.tree_of(&series.tip)?),
                 Replay::Conflict(paths) => paths,
             };
+
+            // A rebase could stop at a run's ticks instead of the real conflict, so the worker reports that.
+            if let Some(plan) = &options.plan
+                && plan.is_edited(&checkout.git, &series)?
+            {
+                return self.finish(draft, &checkout.git.tree_of(&series.tip)?);
+            }
 
             if self.team.is_none() {
                 ensure_not_shared(self).await?;
