@@ -17,7 +17,7 @@ pub(crate) const FULL_SIZE: (&str, &str) = ("AGENTCOORD_TEST_SIZE", "full");
 const MODELS: &str = "_model::";
 
 /// The slowest tests, which the README's command leaves to the check tier. It still runs others of each kind.
-const SLOW: [&str; 34] = [
+const SLOW: [&str; 35] = [
     "commits::authorship::",
     "crashes::matrix::",
     "crashes::stopped::",
@@ -42,6 +42,7 @@ const SLOW: [&str; 34] = [
     "released::scripts::",
     "team::agents::",
     "team::closing::",
+    "team::editing::",
     "team::machines::",
     "team::outages::",
     "team::records::",

@@ -50,8 +50,11 @@ pub use self::order::Phases;
 pub use self::report::{Action, PlannedChange, Preview, Report};
 pub use self::reporter::{ProgressBar, Reporter, Stage};
 pub use self::source::Source;
-pub use self::split::{LeftOut, MAX_SPLIT_BYTES, Part, PartKey, PlanFile, TrackedPart};
+pub use self::split::{
+    AgentSplit, EarlierRun, EarlierTask, LeftOut, MAX_SPLIT_BYTES, Part, PartKey, PlanFile, Progress, Ruling, Standing,
+    TrackedPart,
+};
 pub use self::stream::{JsonLines, TaskIds, ValidLines};
-pub use self::tick::{CompletedTask, Obstacle, PlanOrigin, TickError, Ticks, find_plan_origins};
+pub use self::tick::{CompletedTask, Obstacle, PlanOrigin, TickError, Ticks, find_plan_origins, replace_content};
 pub use self::title::TaskLabel;
 pub use self::warning::{Guess, Mismatch, SkipReason, Warning};

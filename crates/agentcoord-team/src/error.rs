@@ -131,6 +131,9 @@ pub enum TeamError {
     #[error("the run was changed from elsewhere while it was starting")]
     Overtaken,
 
+    #[error("{0} was saved just as it was being ticked")]
+    PlanBeingEdited(String),
+
     #[error("`{command}` fails on {branch} ({why}), before any agent has changed anything")]
     TargetFails {
         command: String,

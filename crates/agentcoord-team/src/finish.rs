@@ -8,10 +8,10 @@ use agentcoord_plan::Part;
 use crate::error::Result;
 use crate::event::{Event, TaskName};
 use crate::marks::Mark;
+use crate::plan::Ticked;
 use crate::record::{Entry, Records, RunRecord};
 use crate::run::Run;
 use crate::summary::Summary;
-use crate::ticks::Ticked;
 
 /// How many remarks on one task are kept.
 const MAX_REMARKS: usize = 50;
@@ -105,7 +105,7 @@ impl Run {
             Ticked::Nothing => {}
             Ticked::OtherVersion => {
                 let text = format!(
-                    "{} isn't the same on {}, so tick it with `agentcoord tasks tick`",
+                    "{} isn't the same on {}, so `land` will tick it; after any other merge, run `agentcoord tasks tick`",
                     plan.path, team.target
                 );
                 self.report(Event::Note { text });

@@ -6,15 +6,21 @@ use agentcoord::core::op::sha256;
 use agentcoord::core::task::Task;
 use agentcoord_land::target_of;
 
+use crate::plan::to_repo_path;
 use crate::record::RunRecord;
 
 const MAX_NAME_BYTES: usize = 50;
 
-/// Returns the name of a plan's run. `PLAN.md` is `plan`, and `specs/a/tasks.md` is `specs-a-tasks`.
+/// Returns the name of a plan's run. `PLAN.md` is `plan`, and `specs/a/tasks.md` is `specs-a-tasks`. Outside the
+/// repository, only the file's name counts.
 ///
 /// A different plan with the same path is another run if it's on another `branch`, which then ends its name.
 pub(crate) fn name_plan(records: &[RunRecord], path: &str, digest: &str, branch: &str, onto: Option<&str>) -> String {
-    let stem = path.strip_suffix(".md").unwrap_or(path);
+    let file = match to_repo_path(path) {
+        Some(_) => path,
+        None => path.rsplit(std::path::is_separator).next().unwrap_or(path),
+    };
+    let stem = file.strip_suffix(".md").unwrap_or(file);
     let has_same_path = |record: &&RunRecord| record.plan.as_deref() == Some(path);
     let rank = |record: &RunRecord| {
         let is_on_branch = record.target == branch || record.base.as_deref() == Some(branch);

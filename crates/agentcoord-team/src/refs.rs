@@ -3,8 +3,8 @@
 use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord_git::{Attributes, Checkout, CommitId, Git, Interrupt, RepoPath, TreeEntry, TreeId, branch_ref};
 use agentcoord_land::{
-    Delivery, LandContext, LandError, Target, ensure_nothing_is_restored, find_free_name, follow, push_branch,
-    record_merge,
+    Delivery, LandContext, LandError, Target, ensure_nothing_is_restored, find_free_name, follow, has_landed,
+    push_branch, record_merge,
 };
 use agentcoord_system::files;
 use agentcoord_util::digest::short_digest;
@@ -217,6 +217,9 @@ impl Refs {
         }
         if git.find_commit(tip.as_str())?.is_none() || git.merge_base(tip, base)?.is_none() {
             return Ok(false);
+        }
+        if has_landed(git, tip, base)? {
+            return Ok(true);
         }
 
         // Later edits may hide a squash or a rebase. Its last commit changes the same files as the branch's last one.

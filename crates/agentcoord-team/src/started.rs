@@ -32,6 +32,8 @@ pub(crate) struct Baseline {
     pub(crate) unqueued: BTreeSet<Mark>,
     /// Whether the last run had ended, and there was nothing new to do.
     pub(crate) is_over: bool,
+    /// The titles of the open items that count as done, because they were before the plan was edited.
+    pub(crate) carried_over: Vec<String>,
 }
 
 /// The locks that show others that the plan is being run.

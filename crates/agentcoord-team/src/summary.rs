@@ -39,6 +39,12 @@ pub struct Summary {
     pub left_out: Vec<LeftOutItem>,
     /// The tasks that aren't ticked, but were finished in an earlier run.
     pub earlier: Vec<TaskSummary>,
+    /// The titles of the open items that count as done, because they were before this start, or in an earlier run.
+    #[serde(default)]
+    pub done_earlier: Vec<String>,
+    /// The titles of the tasks that do finished work again.
+    #[serde(default)]
+    pub done_again: Vec<String>,
     /// The tasks that have left the plan with unfinished work.
     pub abandoned: Vec<TaskSummary>,
     /// Why it ended early, if it did.
@@ -62,6 +68,12 @@ pub struct LeftOutItem {
     /// Whether the plan is unfinished until a person ticks or removes it.
     #[serde(rename = "required")]
     pub is_required: bool,
+    /// Whether the plan puts it off, rather than that it needs a person.
+    #[serde(default, rename = "deferred")]
+    pub is_deferred: bool,
+    /// The titles of its open checkboxes, if an agent has left it out.
+    #[serde(default)]
+    pub open_boxes: Vec<String>,
 }
 
 /// What has become of one task.
@@ -137,6 +149,8 @@ pub(crate) fn list_left_out(record: &RunRecord) -> Vec<LeftOutItem> {
             title: part.title.clone(),
             reason: left_out.reason,
             is_required: left_out.is_required,
+            is_deferred: left_out.is_deferred,
+            open_boxes: part.open_boxes.clone(),
         })
     };
     record
@@ -198,6 +212,9 @@ impl Run {
             })
         };
 
+        let repeats = record
+            .list_items()
+            .filter(|entry| entry.repeats.is_some() && !entry.is_earlier);
         let mut summary = Summary {
             target: team.target.clone(),
             base: record.base.clone(),
@@ -205,6 +222,8 @@ impl Run {
             tasks: Vec::new(),
             left_out: list_left_out(&self.baseline.record),
             earlier: Vec::new(),
+            done_earlier: self.baseline.carried_over.clone(),
+            done_again: repeats.map(|entry| entry.part.title.clone()).collect(),
             abandoned: Vec::new(),
             stopped: None,
             cost: team.cost.lock().clone(),

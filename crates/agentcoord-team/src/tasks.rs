@@ -7,6 +7,7 @@ use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 use agentcoord_util::escape::{escape_block, excerpt};
 
 use crate::error::Result;
+use crate::marks::is_part_of_run;
 
 /// Lists the tasks that have one of these tags and one of these statuses. An empty list matches anything.
 pub(crate) async fn list_tasks(store: &Store, tags: &[String], statuses: &[TaskStatus]) -> Result<Vec<Task>> {
@@ -36,6 +37,25 @@ pub async fn list_open_tasks(store: &Store) -> Result<Vec<Task>> {
     let mut tasks = list_tasks(store, &[], &open).await?;
     tasks.sort_by_key(|task| task.seq);
     Ok(tasks)
+}
+
+/// Narrows down the tasks that have the same label. Each plan counts from `T1` again, so the label passes from a task
+/// that's over to the one that a later run has.
+pub fn drop_superseded(tasks: &mut Vec<Task>) {
+    let Some(latest) = tasks
+        .iter()
+        .filter(|task| is_part_of_run(task))
+        .map(|task| task.seq)
+        .max()
+    else {
+        return;
+    };
+    let is_over = |task: &Task| match task.status {
+        TaskStatus::Completed | TaskStatus::Cancelled => true,
+        // A failed task can be retried for as long as its run has it.
+        status => status.is_final() && !is_part_of_run(task),
+    };
+    tasks.retain(|task| task.seq >= latest || !is_over(task));
 }
 
 /// Makes any text fit into a task's one-line fields.

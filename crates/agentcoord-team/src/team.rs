@@ -1,5 +1,6 @@
 //! What a run is asked to do, and everything that's verified before an agent starts.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -11,7 +12,7 @@ use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT, NAMESPACE, REDIS_URL
 use agentcoord_check::{CheckOutput, CheckRunner, Recipe, Verdict};
 use agentcoord_git::branch_ref;
 use agentcoord_land::{LandContext, LandError, Queue, TeamRunner, target_of};
-use agentcoord_plan::PlanFile;
+use agentcoord_plan::{PartKey, PlanFile, Ruling};
 use agentcoord_system::files;
 use agentcoord_system::locks::{self, LockFile};
 use agentcoord_util::digest::short_digest;
@@ -22,6 +23,7 @@ use crate::agent::{Agent, Cost, Grant};
 use crate::error::{Result, TeamError};
 use crate::marks::Mark;
 use crate::naming::{name_plan, name_queue};
+use crate::plan::{Sibling, read_siblings, to_repo_path};
 use crate::record::Records;
 use crate::refs::Refs;
 
@@ -116,6 +118,10 @@ pub struct Team {
     pub(crate) name: String,
     /// Stands for the text of the plan.
     pub(crate) digest: String,
+    /// The uncommitted files beside the plan, as they were at the start.
+    pub(crate) siblings: Vec<Sibling>,
+    /// What the person has decided about earlier work, by the keys of today's parts.
+    pub(crate) overrulings: BTreeMap<PartKey, Ruling>,
     pub(crate) instructions: String,
     pub(crate) settings: Settings,
     pub(crate) refs: Refs,
@@ -188,7 +194,13 @@ impl Team {
             return Err(TeamError::NoRemote);
         }
 
+        let siblings = match options.plan.as_deref().and_then(to_repo_path) {
+            Some(plan) => read_siblings(context.checkout, &plan)?,
+            None => Vec::new(),
+        };
         Ok(Self {
+            siblings,
+            overrulings: BTreeMap::new(),
             recipe: Recipe::from_settings(settings, None)?.ok_or(LandError::NoCheck)?,
             instructions: settings.approved_command(TEAM_PROMPT, None)?.unwrap_or_default(),
             settings: settings.clone(),

@@ -15,6 +15,7 @@ use crate::marks::Mark;
 use crate::questions::MAX_WAIT;
 use crate::record::EntryKind;
 use crate::run::{Release, Run};
+use crate::tasks::drop_superseded;
 
 const TAG_PREFIX: &str = "waits-for:";
 const NOTE: &str = "its agent is waiting for other tasks";
@@ -53,7 +54,14 @@ pub(crate) fn find_named(line: &str, mut tasks: Vec<Task>) -> Vec<Task> {
         .collect();
     let labels: Vec<TaskLabel> = words.iter().filter_map(|word| TaskLabel::parse(word)).collect();
 
-    tasks.retain(|task| words.contains(&task.key.as_str()) || labels.iter().any(|label| label.starts(&task.title)));
+    let mut labelled = Vec::new();
+    for label in labels {
+        let mut candidates: Vec<Task> = tasks.iter().filter(|task| label.starts(&task.title)).cloned().collect();
+        drop_superseded(&mut candidates);
+        labelled.extend(candidates.into_iter().map(|task| task.key));
+    }
+
+    tasks.retain(|task| words.contains(&task.key.as_str()) || labelled.contains(&task.key));
     tasks.sort_by_key(|task| task.seq);
     tasks
 }

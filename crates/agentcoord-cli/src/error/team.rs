@@ -165,7 +165,7 @@ impl From<TeamError> for CliError {
                 "upgrade AgentCoord, or else forget that run",
                 format!("git update-ref -d {}", shell_quote(&name)),
             ),
-            TeamError::TargetStuck { .. } => refused,
+            TeamError::TargetStuck { .. } | TeamError::PlanBeingEdited(_) => refused,
             TeamError::Overtaken => Self::new(Exit::Failed, "FAILED", message)
                 .retryable()
                 .notes(vec!["run the same command again".to_owned()]),

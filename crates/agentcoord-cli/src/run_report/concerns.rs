@@ -31,8 +31,8 @@ impl<'a> RunReport<'a> {
             .filter(|item| item.is_required)
             .map(|item| Concern {
                 tone: Tone::Warn,
-                points: vec![describe_left_out(item)],
-                next: Some("do it, and tick or remove it in the plan".to_owned()),
+                points: describe_left_out(item),
+                next: Some(advise_on_left_out(item).to_owned()),
                 ..Concern::default()
             });
         let abandoned = self.0.abandoned.iter().map(|task| {
@@ -103,7 +103,30 @@ fn examine(task: &TaskSummary) -> Concern<'_> {
     concern
 }
 
-pub(crate) fn describe_left_out(item: &LeftOutItem) -> String {
-    let what = if item.is_required { "Left for you" } else { "Left out" };
-    format!("{what}: {} ({})", item.title, item.reason)
+/// Returns a line for the item, and then one for each open checkbox that it doesn't name already.
+pub(crate) fn describe_left_out(item: &LeftOutItem) -> Vec<String> {
+    let what = match (item.is_required, item.is_deferred) {
+        (true, false) => "Left for you",
+        (true, true) => "Left for later",
+        (false, _) => "Left out",
+    };
+    let reason = &item.reason;
+
+    let (heading, boxes) = match &item.open_boxes[..] {
+        [only] if *only == item.title => (only.clone(), &[][..]),
+        [first, ..] if *first == item.title => (format!("{} items", item.open_boxes.len()), &item.open_boxes[..]),
+        boxes => (item.title.clone(), boxes),
+    };
+    let boxes = boxes.iter().map(|title| format!("[ ] {title}"));
+    std::iter::once(format!("{what}: {heading} ({reason})"))
+        .chain(boxes)
+        .collect()
+}
+
+fn advise_on_left_out(item: &LeftOutItem) -> &'static str {
+    if item.is_deferred {
+        "to have it done, delete what the plan says about putting it off, and run the team again"
+    } else {
+        "do it, and tick or remove it in the plan"
+    }
 }

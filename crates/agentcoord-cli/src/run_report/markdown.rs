@@ -3,7 +3,7 @@
 use agentcoord_team::TaskSummary;
 use agentcoord_util::text::{shorten_title, truncate};
 
-use super::{Concern, RunReport, TaskFacts, describe_left_out};
+use super::{Concern, RunReport, TaskFacts};
 use crate::output::markdown::{code_block, escape};
 
 /// What each section may take. GitHub refuses a description of more than 65,536 characters.
@@ -11,7 +11,7 @@ const CONCERNS_BYTES: usize = 20_000;
 const TASKS_BYTES: usize = 25_000;
 const SUMMARIES_BYTES: usize = 12_000;
 const FILES_BYTES: usize = 4_000;
-const LEFT_OUT_BYTES: usize = 2_000;
+const REMARKS_BYTES: usize = 2_000;
 /// One text mustn't crowd out the others.
 const MAX_TEXT_CHARS: usize = 2_000;
 const MAX_TITLE_CHARS: usize = 100;
@@ -21,7 +21,6 @@ impl RunReport<'_> {
     pub(crate) fn to_markdown(self) -> String {
         let summary = self.0;
         let concerns = self.list_concerns();
-        let left_out = summary.left_out.iter().filter(|item| !item.is_required);
         let files = summary.changes.iter().flat_map(|changes| &changes.files);
 
         [
@@ -39,10 +38,12 @@ impl RunReport<'_> {
                 TASKS_BYTES,
             ),
             write_section(
-                "Left out of the run",
+                "The rest of the plan",
                 "",
-                left_out.map(|item| format!("- {}\n", escape(&describe_left_out(item)))),
-                LEFT_OUT_BYTES,
+                self.list_remarks()
+                    .iter()
+                    .map(|remark| format!("- {}\n", escape(remark))),
+                REMARKS_BYTES,
             ),
             write_section(
                 "What the agents said",

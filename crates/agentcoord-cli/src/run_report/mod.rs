@@ -15,6 +15,9 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::text::count;
 
+/// How many of the tasks that were done earlier are named.
+const MAX_EARLIER: usize = 20;
+
 /// Puts a run's summary into words.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RunReport<'a>(pub(crate) &'a Summary);
@@ -53,6 +56,38 @@ impl RunReport<'_> {
             uncounted => format!("Cost: at least ${dollars:.2}, not counting {uncounted}."),
         });
         size.into_iter().chain(cost).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Says what the run has made of earlier work, and what the plan leaves out on purpose, with a line for each.
+    pub(crate) fn list_remarks(self) -> Vec<String> {
+        let Summary {
+            earlier,
+            done_earlier,
+            done_again,
+            left_out,
+            ..
+        } = self.0;
+        let (cancelled, done): (Vec<_>, Vec<_>) = earlier
+            .iter()
+            .partition(|one| matches!(one.state, TaskState::Cancelled));
+        let cancelled: Vec<&String> = cancelled.iter().map(|one| &one.task.title).collect();
+        let mut done: Vec<&String> = done.iter().map(|one| &one.task.title).collect();
+        done.retain(|title| !done_earlier.contains(title));
+        done.extend(done_earlier);
+
+        let lists = [
+            ("Done earlier", done),
+            ("Cancelled earlier", cancelled),
+            ("Done again", done_again.iter().collect()),
+        ];
+        let mut remarks = Vec::new();
+        for (heading, titles) in lists.into_iter().filter(|(_, titles)| !titles.is_empty()) {
+            remarks.push(format!("{heading}: {}", summarize(titles, MAX_EARLIER)));
+        }
+        for item in left_out.iter().filter(|item| !item.is_required) {
+            remarks.extend(describe_left_out(item).into_iter().next());
+        }
+        remarks
     }
 
     /// Returns the command that lands the run, if it has anything for its base.

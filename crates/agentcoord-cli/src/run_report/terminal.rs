@@ -3,13 +3,11 @@
 use agentcoord_system::quote::shell_quote;
 use agentcoord_team::TaskState;
 use agentcoord_util::escape::escape_line;
-use agentcoord_util::text::{shorten_title, summarize, truncate};
+use agentcoord_util::text::{shorten_title, truncate};
 
-use super::{Concern, RunReport, TaskFacts, describe_left_out};
+use super::{Concern, RunReport, TaskFacts};
 use crate::output::{Grid, Page, Tone};
 
-/// How many of the tasks that were done earlier are named.
-const MAX_EARLIER: usize = 20;
 /// How much of the end of a log is shown. A question has to be answered, so it gets more.
 const MAX_LOG_LINES: usize = 4;
 const MAX_QUESTION_LINES: usize = 20;
@@ -26,8 +24,8 @@ impl RunReport<'_> {
         for concern in self.list_concerns() {
             render_concern(&concern, page);
         }
-        for item in self.0.left_out.iter().filter(|item| !item.is_required) {
-            page.line(describe_left_out(item));
+        for remark in self.list_remarks() {
+            page.line(remark);
         }
 
         let mut grid = Grid::new(["ID", "TASK", "RESULT", "COMMIT", "LINES", "COST"]).prose(["TASK"]);
@@ -49,11 +47,6 @@ impl RunReport<'_> {
         page.gap();
         let room = page.rows().saturating_sub(page.len()).max(MIN_ROWS);
         page.excerpt(grid, room);
-
-        if !self.0.earlier.is_empty() {
-            let titles = summarize(self.0.earlier.iter().map(|one| &one.task.title), MAX_EARLIER);
-            page.line(format!("Not ticked, but done earlier: {titles}"));
-        }
     }
 
     pub(crate) fn render_next_steps(self, page: &mut Page) {

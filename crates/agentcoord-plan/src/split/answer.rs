@@ -1,15 +1,15 @@
 //! Reads how an agent has split a plan. Nothing in its answer is trusted, and a task's text is cut from the plan here.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use agentcoord_util::text::{summarize, truncate};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::earlier::{AgentSplit, EarlierRun, EarlierTask, Fate, Listed, Ruling, Standing};
 use super::file::PlanFile;
 use super::part::{LeftOut, Part, PartKey};
-use super::prompt::name_kept;
-use crate::formats::prose::{Label, parse_title_label};
+use super::prompt::name_earlier;
 use crate::item::Item;
 use crate::order::find_cycles;
 
@@ -21,9 +21,11 @@ struct Answer {
     tasks: Vec<Entry>,
     #[serde(default)]
     skipped: Vec<Entry>,
+    #[serde(default)]
+    done: Vec<Entry>,
 }
 
-/// A task, or something that's skipped. IDs may be numbers or strings.
+/// A task, something that's skipped, or the text of an earlier task. IDs may be numbers or strings.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Entry {
@@ -35,67 +37,191 @@ struct Entry {
     why: String,
 }
 
+/// The parts of a split while it's being put together.
+#[derive(Default)]
+struct Assembly {
+    parts: Vec<Part>,
+    /// The positions of those that are new work, and so need a label.
+    new: BTreeSet<usize>,
+    /// Where each ID in the answer leads. That's nowhere for a finished task whose text is gone.
+    positions: HashMap<String, Option<usize>>,
+    rulings: BTreeMap<PartKey, Ruling>,
+}
+
 impl PlanFile {
-    /// Returns `kept` and the parts that an answer adds, in the plan's order.
+    /// Returns today's parts: those that an answer lists, and the earlier tasks that stay.
     ///
     /// # Errors
     /// Describes the mistakes in the answer, for the agent to correct.
-    pub fn read_split(&self, kept: Vec<Part>, answer: &str) -> Result<Vec<Part>, Vec<String>> {
+    pub fn read_split(&self, earlier: &EarlierRun<'_>, answer: &str) -> Result<AgentSplit, Vec<String>> {
         let answer = parse_answer(answer).map_err(|error| vec![format!("it isn't JSON of the right form: {error}")])?;
-        let kept_count = kept.len();
-        let mut index_by_id: HashMap<String, usize> = (0..kept_count).map(name_kept).zip(0..).collect();
-        let mut parts = kept;
+        let (listed, ids) = self.cut_listed(earlier, &answer)?;
+        let mut assembly = self.assemble(earlier, listed, ids);
+
+        let mut mistakes = assembly.add_waits(&answer.tasks);
+        mistakes.extend(self.check_coverage(&assembly.parts));
+        mistakes.extend(describe_cycles(&assembly.parts));
+        if !mistakes.is_empty() {
+            return Err(mistakes);
+        }
+
+        let mut kept = Vec::new();
+        let mut new = Vec::new();
+        for (position, part) in assembly.parts.iter_mut().enumerate() {
+            if assembly.new.contains(&position) {
+                new.push(part);
+            } else if part.left_out.is_none() {
+                kept.push(&*part);
+            }
+        }
+        self.label_tasks(&kept, new);
+
+        assembly.parts.sort_by_key(|part| part.start);
+        Ok(AgentSplit {
+            parts: assembly.parts,
+            rulings: assembly.rulings,
+        })
+    }
+
+    /// Cuts each entry's text from the plan. Also returns the IDs of the tasks.
+    fn cut_listed(&self, earlier: &EarlierRun<'_>, answer: &Answer) -> Result<(Listed, Vec<String>), Vec<String>> {
+        let known: HashMap<String, usize> = (0..earlier.tasks.len()).map(name_earlier).zip(0..).collect();
+        let mut listed = Listed::default();
+        let mut ids = Vec::new();
         let mut mistakes = Vec::new();
 
         for task in &answer.tasks {
             let id = to_id(&task.id);
-            match (index_by_id.get(&id), self.cut(task)) {
-                (Some(index), _) if *index < kept_count => {}
-                (Some(_), _) => mistakes.push(format!("several tasks have the ID {id}")),
-                (None, Err(problem)) => mistakes.push(format!("task {id} {problem}")),
-                (None, Ok(part)) if part.is_ticked => mistakes.push(format!("task {id} is already ticked")),
-                (None, Ok(part)) if part.title.is_empty() => mistakes.push(format!("task {id} has no title")),
-                (None, Ok(part)) => {
-                    index_by_id.insert(id, parts.len());
-                    parts.push(part);
+            // Such an entry only says what an earlier task has to wait for.
+            if task.lines.is_empty() && known.contains_key(&id) {
+                continue;
+            }
+            match self.cut(&task.lines, &task.title) {
+                _ if ids.contains(&id) => mistakes.push(format!("several tasks have the ID {id}")),
+                Err(problem) => mistakes.push(format!("task {id} {problem}")),
+                Ok(part) if part.is_ticked => mistakes.push(format!("task {id} is already ticked")),
+                Ok(part) if part.title.is_empty() && !known.contains_key(&id) => {
+                    mistakes.push(format!("task {id} has no title"));
+                }
+                Ok(part) if part.title.is_empty() => {}
+                Ok(part) => {
+                    listed.tasks.push(part);
+                    ids.push(id);
                 }
             }
         }
         for skipped in &answer.skipped {
-            match self.cut(skipped) {
-                Ok(part) => parts.push(self.leave_out(part, skipped)),
+            match self.cut(&skipped.lines, "") {
+                Ok(part) => listed.skipped.push(self.leave_out(part, skipped)),
                 Err(problem) => mistakes.push(format!("an entry in `skipped` {problem}")),
             }
         }
-        // Anything else would only follow from these.
-        if !mistakes.is_empty() {
-            return Err(mistakes);
-        }
 
-        for task in &answer.tasks {
-            let id = to_id(&task.id);
-            for other in task.after.iter().map(to_id) {
-                match index_by_id.get(&other).map(|index| parts[*index].key.clone()) {
-                    Some(key) => parts[index_by_id[&id]].after.push(key),
-                    None => mistakes.push(format!("task {id} waits for {other}, which isn't a task")),
+        let mut claims: BTreeMap<String, Vec<Vec<usize>>> = BTreeMap::new();
+        for entry in &answer.done {
+            claims.entry(to_id(&entry.id)).or_default().extend(entry.lines.clone());
+        }
+        for (id, lines) in claims {
+            let Some(&position) = known.get(&id) else {
+                mistakes.push(format!("`done` has {id}, which isn't an earlier task"));
+                continue;
+            };
+            let task = &earlier.tasks[position];
+            match self.cut(&lines, &task.part.title) {
+                _ if task.standing == Standing::Unfinished => {
+                    mistakes.push(format!("`done` has {id}, which was never finished"));
                 }
+                Ok(part) => drop(listed.done.insert(position, part)),
+                Err(problem) => mistakes.push(format!("{id} in `done` {problem}")),
             }
         }
-        mistakes.extend(self.check_coverage(&parts));
-        mistakes.extend(describe_cycles(&parts));
-        if !mistakes.is_empty() {
-            return Err(mistakes);
-        }
 
-        self.label_tasks(&mut parts, kept_count);
-        parts.sort_by_key(|part| part.start);
-        Ok(parts)
+        // Anything else would only follow from these.
+        if mistakes.is_empty() {
+            Ok((listed, ids))
+        } else {
+            Err(mistakes)
+        }
     }
 
-    fn cut(&self, entry: &Entry) -> Result<Part, String> {
+    fn assemble(&self, earlier: &EarlierRun<'_>, listed: Listed, ids: Vec<String>) -> Assembly {
+        let mut assembly = Assembly {
+            parts: listed.tasks.clone(),
+            new: (0..listed.tasks.len()).collect(),
+            ..Assembly::default()
+        };
+        let mut finished_lines = BTreeSet::new();
+        let mut new_keys = HashMap::new();
+
+        for (number, task) in earlier.tasks.iter().enumerate() {
+            let fate = self.find_fate(earlier, number, &listed);
+            let position = assembly.place(fate, task.part);
+
+            if let Some(position) = position {
+                let part = &assembly.parts[position];
+                new_keys.insert(&task.part.key, part.key.clone());
+                if task.standing != Standing::Unfinished && !assembly.new.contains(&position) {
+                    finished_lines.extend(part.lines.iter().copied());
+                }
+            }
+            if position.is_some() || task.standing != Standing::Unfinished {
+                assembly.positions.insert(name_earlier(number), position);
+            }
+        }
+        assembly.positions.extend(ids.into_iter().zip((0..).map(Some)));
+
+        for key in assembly.parts.iter_mut().flat_map(|part| &mut part.after) {
+            if let Some(new) = new_keys.get(key) {
+                key.clone_from(new);
+            }
+        }
+        // A new task can have the key of a finished one that has moved, if their texts are the same.
+        for part in &listed.tasks {
+            let is_twin = |task: &&EarlierTask<'_>| task.standing == Standing::Done && task.part.key == part.key;
+            if let Some(twin) = earlier.tasks.iter().find(is_twin) {
+                assembly
+                    .rulings
+                    .insert(part.key.clone(), Ruling::Again(twin.part.key.clone()));
+            }
+        }
+
+        // What's finished isn't left for anyone, even if it's in a section that's skipped as a whole.
+        for skipped in listed.skipped {
+            let lines = skipped
+                .lines
+                .iter()
+                .copied()
+                .filter(|index| !finished_lines.contains(index));
+            if let Some(part) = self.cut_lines(lines, "", skipped.left_out) {
+                assembly.parts.push(part);
+            }
+        }
+        assembly.parts.extend(self.list_overlooked(earlier, &assembly.parts));
+        assembly
+    }
+
+    /// Lists the steps that were left for a person, and that an answer with these `parts` passes over. They still are.
+    fn list_overlooked(&self, earlier: &EarlierRun<'_>, parts: &[Part]) -> Vec<Part> {
+        let needs_person = |part: &&Part| {
+            let left_out = part.left_out.as_ref();
+            part.is_from_agent() && left_out.is_some_and(|one| one.is_required && !one.is_deferred)
+        };
+        let rest: BTreeSet<usize> = self.list_rest(parts).collect();
+
+        let unchanged = earlier
+            .left_out
+            .iter()
+            .filter(needs_person)
+            .filter_map(|part| self.find(part));
+        unchanged
+            .filter(|part| self.list_body(part).all(|index| rest.contains(&index)))
+            .collect()
+    }
+
+    fn cut(&self, ranges: &[Vec<usize>], title: &str) -> Result<Part, String> {
         let count = self.lines.len();
         let mut lines = BTreeSet::new();
-        for range in &entry.lines {
+        for range in ranges {
             match range[..] {
                 [first, last] | [first @ last] if 1 <= first && first <= last && last <= count => {
                     lines.extend(first - 1..last);
@@ -107,16 +233,35 @@ impl PlanFile {
                 }
             }
         }
+        Ok(self.cut_lines(lines, title, None).ok_or("has no lines with text")?)
+    }
 
+    fn cut_lines(
+        &self,
+        lines: impl IntoIterator<Item = usize>,
+        title: &str,
+        left_out: Option<LeftOut>,
+    ) -> Option<Part> {
         let ranges = self.group_lines(lines);
         let passages: Vec<_> = ranges.iter().map(|range| self.to_passage(range)).collect();
-        let twins = passages.first().ok_or("has no lines with text")?.twins;
+        let twins = passages.first()?.twins;
         let key = PartKey::derive(passages.iter().map(|passage| &passage.digest), twins);
         let part = Part {
             passages,
-            ..Part::named(key, &to_title(&entry.title))
+            left_out,
+            ..Part::named(key, &to_title(title))
         };
-        Ok(self.fill_in(part, &ranges))
+        Some(self.fill_in(part, &ranges))
+    }
+
+    /// Names a part after one of its lines.
+    pub(super) fn retitle(&self, mut part: Part, index: usize) -> Part {
+        part.rename(self.title_of(index));
+        part
+    }
+
+    pub(super) fn title_of(&self, index: usize) -> String {
+        to_title(self.lines[index].title.as_ref().unwrap_or(&self.text[index]))
     }
 
     /// An open checkbox is only excused if the importer agrees that the plan itself says so.
@@ -126,12 +271,11 @@ impl PlanFile {
         let excused: BTreeSet<usize> = excused.flat_map(|item| self.list_open_boxes(item)).collect();
         let has_open_box = self.list_open_boxes(&part).iter().any(|line| !excused.contains(line));
 
-        let has_words = |index: &&usize| self.lines[**index].words.contains(char::is_alphanumeric);
-        let first = *part.lines.iter().find(has_words).unwrap_or(&part.start);
-        part.title = to_title(self.lines[first].title.as_ref().unwrap_or(&self.text[first]));
+        let is_deferred = entry.kind == "deferred";
         part.left_out = Some(LeftOut {
             reason: to_title(&entry.why),
-            is_required: entry.kind != "deferred" || has_open_box,
+            is_required: !is_deferred || has_open_box,
+            is_deferred,
         });
         part
     }
@@ -159,49 +303,72 @@ impl PlanFile {
         mistakes.extend(twins.map(|part| format!("`{}` has exactly the same lines as another entry", part.title)));
         mistakes
     }
+}
 
-    /// Finds the label that a task starts with. Under a heading without one, it has to be the only one of its kind.
-    fn find_label(&self, task: &Part) -> Option<(Label, &str)> {
-        let lines = task.lines.iter().filter(|index| **index >= task.start);
-        let mut labels = lines.filter_map(|index| Some((*index, split_label(self.lines[*index].title.as_ref()?)?)));
-        let (index, (label, text, _)) = labels.next()?;
-        (index == task.start || labels.all(|(_, (other, ..))| other.kind != label.kind)).then_some((label, text))
+impl Assembly {
+    /// Carries out the fate of an earlier task. Returns the position of the part that stands for it.
+    fn place(&mut self, fate: Fate, old: &Part) -> Option<usize> {
+        let end = self.parts.len();
+        let (position, ruling) = match fate {
+            Fate::Dropped => return None,
+            Fate::Unmentioned(part) => {
+                self.parts.push(part);
+                (end, None)
+            }
+            Fate::Relisted(part, position) => {
+                self.parts[position] = part;
+                self.new.remove(&position);
+                (position, None)
+            }
+            // Another task with the same words has got there first.
+            Fate::Moved(position) if !self.new.contains(&position) => return None,
+            Fate::Moved(position) => {
+                self.parts[position].rename(old.title.clone());
+                self.new.remove(&position);
+                (position, Some(Ruling::Same(old.key.clone())))
+            }
+            // Two finished tasks may have been summed up in the same words, and one part is enough for those.
+            Fate::Same(part) if matches!(self.rulings.get(&part.key), Some(Ruling::Same(_))) => return None,
+            Fate::Same(part) => {
+                self.parts.push(part);
+                (end, Some(Ruling::Same(old.key.clone())))
+            }
+            Fate::Reworded(part) => {
+                self.parts.push(part);
+                self.new.insert(end);
+                (end, Some(Ruling::Again(old.key.clone())))
+            }
+            Fate::Repeated(position) => (position, Some(Ruling::Again(old.key.clone()))),
+        };
+
+        if let Some(ruling) = ruling {
+            self.rulings.insert(self.parts[position].key.clone(), ruling);
+        }
+        Some(position)
     }
 
-    /// Starts the title of each new task with its author's label, or else with a free one such as `T3`.
-    fn label_tasks(&self, parts: &mut [Part], kept_count: usize) {
-        let (kept, new) = parts.split_at_mut(kept_count);
-        let mut used: BTreeSet<Label> = kept
-            .iter()
-            .filter_map(|part| Some(split_label(&part.title)?.0))
-            .collect();
-        let mut tasks: Vec<&mut Part> = new.iter_mut().filter(|part| part.left_out.is_none()).collect();
-
-        tasks.sort_by_key(|task| task.start);
-
-        let mut find_own = |task: &Part| {
-            let (label, text) = self.find_label(task)?;
-            used.insert(label).then_some(text)
-        };
-        let own: Vec<Option<&str>> = tasks.iter().map(|task| find_own(task)).collect();
-
-        // A new label mustn't look like one that the plan uses for something else.
-        used.extend(
-            self.lines
-                .iter()
-                .filter_map(|line| Some(split_label(line.title.as_ref()?)?.0)),
-        );
-        let numbered = (1..).map(|number| format!("T{number}"));
-        let mut free = numbered.filter(|text| split_label(text).is_some_and(|(label, ..)| !used.contains(&label)));
-
-        for (task, own) in tasks.iter_mut().zip(own) {
-            let label = own.map(str::to_owned).or_else(|| free.next()).unwrap_or_default();
-            let title = split_label(&task.title).map_or(&task.title[..], |(.., rest)| rest);
-            task.title = format!("{label}: {title}");
-            if let Some(new_task) = &mut task.task {
-                new_task.title.clone_from(&task.title);
+    /// Has the tasks wait for what the answer says, and returns its mistakes.
+    fn add_waits(&mut self, tasks: &[Entry]) -> Vec<String> {
+        let mut mistakes = Vec::new();
+        for task in tasks {
+            let id = to_id(&task.id);
+            let Some(&Some(position)) = self.positions.get(&id) else {
+                continue;
+            };
+            for other in task.after.iter().map(to_id) {
+                match self.positions.get(&other) {
+                    Some(&Some(awaited)) => {
+                        let key = self.parts[awaited].key.clone();
+                        if !self.parts[position].after.contains(&key) {
+                            self.parts[position].after.push(key);
+                        }
+                    }
+                    Some(None) => {}
+                    None => mistakes.push(format!("task {id} waits for {other}, which isn't a task")),
+                }
             }
         }
+        mistakes
     }
 }
 
@@ -231,14 +398,6 @@ fn describe_cycles(parts: &[Part]) -> Vec<String> {
         format!("these tasks wait for each other in a cycle: {}", titles.join("; "))
     };
     find_cycles(&items).into_iter().map(describe).collect()
-}
-
-/// Returns a title's label, how that's spelled, and the rest of the title. `OAuth2 login` has no label.
-fn split_label(title: &str) -> Option<(Label, &str, &str)> {
-    let (label, rest) = parse_title_label(title)?;
-    let is_label = label.is_explicit() || label.is_bare() || rest.starts_with([':', '.']);
-    let text = title[..title.len() - rest.len()].trim_start_matches(|letter: char| !letter.is_alphanumeric());
-    is_label.then(|| (label, text, rest.trim_start_matches([':', '.', ')', '-', ' '])))
 }
 
 fn to_id(value: &Value) -> String {

@@ -107,9 +107,44 @@ impl PlanFile {
     #[must_use]
     pub fn tick<'a>(&self, parts: impl IntoIterator<Item = &'a Part>) -> Option<Vec<u8>> {
         let found = parts.into_iter().filter_map(|part| self.find(part));
-        let numbers: BTreeSet<usize> = found.flat_map(|part| self.list_open_boxes(&part)).collect();
-        let numbers: Vec<usize> = numbers.into_iter().collect();
-        tick_lines(&self.bytes, &numbers).filter(|_| !numbers.is_empty())
+        self.tick_boxes(found.flat_map(|part| part.lines))
+    }
+
+    pub(super) fn tick_boxes(&self, lines: impl Iterator<Item = usize>) -> Option<Vec<u8>> {
+        let open = lines.filter(|index| self.lines[*index].is_open);
+        let numbers: BTreeSet<usize> = open.map(|index| index + 1).collect();
+        if numbers.is_empty() {
+            return None;
+        }
+        tick_lines(&self.bytes, &Vec::from_iter(numbers))
+    }
+
+    /// Returns the content as it was read.
+    #[must_use]
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// Returns the text, whatever its encoding and line endings were.
+    #[must_use]
+    pub fn to_text(&self) -> String {
+        self.text.join("\n")
+    }
+
+    /// Returns its top-level heading, if it has exactly one.
+    #[must_use]
+    pub fn title(&self) -> Option<String> {
+        let mut headings = (0..self.lines.len()).filter(|index| self.lines[*index].is_top_heading);
+        match (headings.next(), headings.next()) {
+            (Some(index), None) if !self.words_of(index).is_empty() => Some(self.title_of(index)),
+            _ => None,
+        }
+    }
+
+    /// Returns whether a part has any checkbox that's open.
+    #[must_use]
+    pub fn has_open_box(&self, part: &Part) -> bool {
+        !self.list_open_boxes(part).is_empty()
     }
 
     /// Counts the ticked checkboxes.
@@ -199,6 +234,10 @@ impl PlanFile {
         let has_tick = part.lines.iter().any(|index| self.lines[*index].is_ticked);
         part.is_ticked = has_tick && self.list_open_boxes(&part).is_empty();
 
+        if part.left_out.is_some() {
+            self.describe_left_out(&mut part);
+        }
+
         let passages: Vec<String> = ranges.iter().map(|range| self.text[range.clone()].join("\n")).collect();
         let longest = ranges
             .iter()
@@ -215,6 +254,20 @@ impl PlanFile {
         part
     }
 
+    /// Names what's still open in a part that's left out. The person may have ticked some of it since the split.
+    fn describe_left_out(&self, part: &mut Part) {
+        let is_telling = |index: &&usize| {
+            let line = &self.lines[**index];
+            let is_ticked = line.checkbox.is_some_and(|checkbox| self.lines[checkbox].is_ticked);
+            !is_ticked && line.words.contains(char::is_alphanumeric)
+        };
+        if let Some(first) = part.lines.iter().find(is_telling).or(part.lines.first()) {
+            part.title = self.title_of(*first);
+        }
+        let open = self.list_open_boxes(part).into_iter();
+        part.open_boxes = open.map(|number| self.title_of(number - 1)).collect();
+    }
+
     /// Lists the places where whole lines have these words, however they're wrapped.
     fn search(&self, digest: &str, bytes: usize) -> impl Iterator<Item = Range<usize>> {
         let starts = (0..self.lines.len()).filter(|index| !self.words_of(*index).is_empty());
@@ -225,7 +278,7 @@ impl PlanFile {
         })
     }
 
-    fn words_of(&self, index: usize) -> &str {
+    pub(super) fn words_of(&self, index: usize) -> &str {
         &self.lines[index].words
     }
 }

@@ -92,6 +92,7 @@ impl PlanFile {
                         items[*obstacle].state.name()
                     ),
                     is_required: true,
+                    is_deferred: false,
                 }),
                 Ok(_) => self.explain_state(item),
             };
@@ -142,6 +143,10 @@ impl PlanFile {
         };
 
         let reason = reason.to_owned();
-        Some(LeftOut { reason, is_required })
+        Some(LeftOut {
+            reason,
+            is_required,
+            is_deferred: false,
+        })
     }
 }

@@ -26,6 +26,9 @@ pub struct Part {
     /// Whether the plan marks it as done.
     #[serde(skip)]
     pub is_ticked: bool,
+    /// The titles of its open checkboxes, if it's left out.
+    #[serde(skip)]
+    pub open_boxes: Vec<String>,
     /// The indices of its lines.
     #[serde(skip)]
     pub(super) lines: Vec<usize>,
@@ -65,6 +68,9 @@ pub struct LeftOut {
     pub reason: String,
     /// Whether the plan is unfinished without it.
     pub is_required: bool,
+    /// Whether an agent has found that the plan puts it off, rather than that it needs a person.
+    #[serde(default)]
+    pub is_deferred: bool,
 }
 
 /// A part that a team's run has a task for.
@@ -99,6 +105,13 @@ impl Part {
             title: title.to_owned(),
             ..Self::default()
         }
+    }
+
+    pub(super) fn rename(&mut self, title: String) {
+        if let Some(task) = &mut self.task {
+            task.title.clone_from(&title);
+        }
+        self.title = title;
     }
 
     /// Returns whether it has all the text of one of the importer's items.

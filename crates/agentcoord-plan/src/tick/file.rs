@@ -7,7 +7,7 @@ use std::path::Path;
 use agentcoord_system::files;
 
 /// Replaces the file's content with `new`, unless it's no longer `old`. Returns whether it was replaced.
-pub(super) fn replace_content(path: &Path, old: &[u8], new: &[u8]) -> io::Result<bool> {
+pub fn replace_content(path: &Path, old: &[u8], new: &[u8]) -> io::Result<bool> {
     let target = files::real(path)?;
 
     // A rename would succeed even if we aren't allowed to write to the file.

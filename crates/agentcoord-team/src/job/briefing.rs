@@ -7,11 +7,10 @@ use agentcoord_git::CommitId;
 use agentcoord_util::escape::excerpt;
 use serde_json::Value;
 
-use super::leftovers::ATTACHMENTS_DIR;
 use super::{Job, State};
 use crate::error::Result;
 use crate::marks::Mark;
-use crate::prompt::Briefing;
+use crate::prompt::{ATTACHMENTS_DIR, Briefing};
 use crate::questions::list_questions;
 use crate::record::Entry;
 use crate::tasks::quote;
@@ -30,7 +29,8 @@ impl Job<'_> {
         entry.add_answers(list_questions(run, &self.mark).await?);
 
         let retired = run.baseline.record.retired.iter().rev();
-        let mut twins = retired.filter(|other| other.part.key == entry.part.key);
+        let mut twins =
+            retired.filter(|other| other.part.key == entry.part.key || entry.repeats.as_ref() == Some(&other.mark));
         let mut briefing = Briefing {
             is_resumed,
             dir: self.worktree.root.join(ATTACHMENTS_DIR),

@@ -7,9 +7,9 @@ use agentcoord_git::{RepoPath, StatusEntry};
 use agentcoord_util::digest::short_digest;
 
 use super::Job;
-use super::leftovers::ATTACHMENTS_DIR;
 use super::submodule_state::Submodule;
 use crate::error::{Result, TeamError};
+use crate::prompt::ATTACHMENTS_DIR;
 
 impl Job<'_> {
     /// Records what the worktree has besides the branch. That stays out of it, whatever becomes of `.gitignore`.

@@ -12,9 +12,7 @@ use agentcoord_system::signals::{Signal, send, send_to_group};
 use super::Job;
 use super::branch::Branch;
 use crate::error::Result;
-
-/// Has the files that a prompt refers to. It's in the worktree and not ignored, or some agents would refuse to read them.
-pub(super) const ATTACHMENTS_DIR: &str = ".agentcoord-prompt";
+use crate::prompt::ATTACHMENTS_DIR;
 
 const MAX_EXIT_TIME: Duration = Duration::from_secs(10);
 

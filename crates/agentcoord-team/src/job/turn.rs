@@ -158,7 +158,8 @@ impl Turn<'_, '_> {
         let briefing = job.brief(&detail, target, resumed.is_some()).await?;
         let prompt = Prompt::write(&run.team, &run.baseline.record, agent, &briefing);
         for (path, content) in &prompt.attachments {
-            let written = std::fs::create_dir_all(&briefing.dir).and_then(|()| std::fs::write(path, content));
+            let dir = path.parent().unwrap_or(&briefing.dir);
+            let written = std::fs::create_dir_all(dir).and_then(|()| std::fs::write(path, content));
             written.map_err(TeamError::io("write", path))?;
         }
 

@@ -67,6 +67,8 @@ pub(crate) struct Entry {
     pub(crate) landed_on: Option<CommitId>,
     /// Whether it was finished before this run began.
     pub(crate) is_earlier: bool,
+    /// The finished entry whose work it does again.
+    pub(crate) repeats: Option<Mark>,
     /// What the person had checked out when it was added.
     pub(crate) added_at: Option<CommitId>,
     /// The copy of the plan that was seen to have its tick, from [`Refs::name_copy`](crate::refs::Refs::name_copy).

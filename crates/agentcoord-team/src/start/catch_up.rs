@@ -1,11 +1,12 @@
 //! Brings the base into the target, and makes sure that the agents start from something that passes the check.
 
 use agentcoord_check::{Contents, PreparedWorktree, Purpose, ScratchSettings, Verdict, find_shell};
-use agentcoord_git::{Attributes, CommitId};
+use agentcoord_git::{Attributes, CommitId, TreeEntry};
 
 use super::LockedTeam;
 use super::survey::{Base, Merge, Survey};
 use crate::error::{Result, TeamError};
+use crate::plan::{Ticker, Versions};
 use crate::record::{Entry, RunRecord};
 use crate::refs::Position;
 use crate::team::Team;
@@ -20,7 +21,7 @@ pub(super) struct CatchUp {
 
 /// How far git gets with merging the base into the target.
 struct TrialMerge {
-    /// The target, with the base's version of the plan if its own was in the way.
+    /// The target, with the base's version of the plan if both have changed that.
     tip: CommitId,
     /// The merge commit, unless there are conflicts.
     merged: Option<CommitId>,
@@ -38,7 +39,7 @@ impl LockedTeam {
 
         let (branch, commit) = match (&survey.base, &survey.target.tip) {
             (Some(base), Some(tip)) if continues && !team.refs.git().is_ancestor(&base.commit, tip)? => {
-                return self.plan_merge(base, tip).await;
+                return self.plan_merge(survey, base, tip).await;
             }
             (Some(base), Some(tip)) if continues && base.commit != *tip => (&survey.target.branch, tip),
             (Some(base), _) => (&base.branch, &base.commit),
@@ -52,8 +53,8 @@ impl LockedTeam {
         })
     }
 
-    async fn plan_merge(&mut self, base: &Base, tip: &CommitId) -> Result<CatchUp> {
-        let TrialMerge { tip, merged } = self.team.try_merge(base, tip)?;
+    async fn plan_merge(&mut self, survey: &Survey, base: &Base, tip: &CommitId) -> Result<CatchUp> {
+        let TrialMerge { tip, merged } = self.team.try_merge(survey, base, tip)?;
         if let Some(commit) = merged
             && matches!(self.check(&commit).await?, Verdict::Passed)
         {
@@ -98,7 +99,7 @@ impl LockedTeam {
 }
 
 impl Team {
-    fn try_merge(&self, base: &Base, tip: &CommitId) -> Result<TrialMerge> {
+    fn try_merge(&self, survey: &Survey, base: &Base, tip: &CommitId) -> Result<TrialMerge> {
         let Some(fork) = self.refs.git().merge_base(tip, &base.commit)? else {
             return Err(TeamError::UnrelatedBase {
                 branch: self.target.clone(),
@@ -106,31 +107,68 @@ impl Team {
             });
         };
         let attributes = Attributes::load(&self.refs.checkout, &base.commit)?;
-        let mut merged = attributes.merge(tip, &base.commit)?;
-        let mut tip = tip.clone();
+        let plan = self.merge_plan(survey, [&fork, tip, &base.commit])?;
+        let side = match &plan {
+            Some([file, _]) => {
+                let message = format!("chore: take the plan from {}", base.branch);
+                self.refs.commit_file(tip, file.clone(), &message)?
+            }
+            None => tip.clone(),
+        };
 
-        // Our ticks conflict with edits beside them. They're made again when the run stops.
-        if let Some(plan) = self.tracked_plan()
-            && merged.conflicts.iter().any(|file| file.path == plan.path)
-            && let Some(file) = self
-                .refs
-                .find_file(&base.commit, &plan.path)?
-                .or(self.refs.find_file(&fork, &plan.path)?)
-        {
-            let message = format!("Take {} from {}", plan.path, base.branch);
-            tip = self.refs.commit_file(&tip, file, &message)?;
-            merged = attributes.merge(&tip, &base.commit)?;
-        }
-
+        let mut merged = attributes.merge(&side, &base.commit)?;
         if !merged.conflicts.is_empty() || merged.has_structural_conflict {
-            return Ok(TrialMerge { tip, merged: None });
+            return Ok(TrialMerge {
+                tip: side,
+                merged: None,
+            });
         }
+        if let Some([bases, result]) = plan
+            && bases != result
+        {
+            merged.tree = attributes.replace_in_tree(&merged.tree, &[result])?;
+        }
+
         let message = format!("Merge branch '{}' into {}", base.branch, self.target);
-        let commit = self.refs.commit(&merged.tree, &[&tip, &base.commit], &message)?;
+        let commit = self.refs.commit(&merged.tree, &[tip, &base.commit], &message)?;
         Ok(TrialMerge {
-            tip,
+            tip: side,
             merged: Some(commit),
         })
+    }
+
+    /// If both the target and the base have changed the plan, returns a version that merges cleanly with the base, and
+    /// the one to have afterwards. Our ticks aren't in either, and are made again when the run stops.
+    fn merge_plan(&self, survey: &Survey, commits: [&CommitId; 3]) -> Result<Option<[TreeEntry; 2]>> {
+        let Some(plan) = self.tracked_plan() else {
+            return Ok(None);
+        };
+        let [ancestor, runs, persons] = commits.map(|commit| self.refs.find_file(commit, &plan.path));
+        let (ancestor, runs, persons) = (ancestor?, runs?, persons?);
+        if runs == ancestor || persons == ancestor || runs == persons {
+            return Ok(None);
+        }
+
+        let (ancestor, runs, persons) = match (ancestor, runs, persons) {
+            (Some(ancestor), Some(runs), Some(persons)) => (ancestor, runs, persons),
+            (ancestor, _, persons) => return Ok(persons.or(ancestor).map(|file| [file.clone(), file])),
+        };
+        let git = self.refs.git();
+        let done = survey.record.list_items().filter(|entry| entry.is_done());
+        let ticker = Ticker {
+            name: plan.name,
+            record: &survey.record,
+            done: done.map(|entry| &entry.part).collect(),
+            saved: survey.saved_plan(),
+        };
+        let versions = Versions {
+            ancestor: &git.read_blob(&ancestor.id)?,
+            persons: &git.read_blob(&persons.id)?,
+            runs: &git.read_blob(&runs.id)?,
+        };
+
+        let id = git.write_blob(&ticker.merge(&self.refs.checkout, versions)?.content)?;
+        Ok(Some([persons.clone(), TreeEntry { id, ..persons }]))
     }
 
     /// Moves the target, and adds the task that merges the base if that's needed. Returns what the person should know.

@@ -1,38 +1,53 @@
 //! Gathers what the [decision](super::decision) needs from the plan, the queue and git. This changes nothing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord::core::task::Task;
-use agentcoord_plan::{Part, PartKey};
+use agentcoord_plan::{Part, PartKey, PlanFile, Ruling};
 use agentcoord_util::digest::short_digest;
 
-use super::decision::{Delivery, Facts, list_open_keys};
+use super::decision::{Delivery, Facts};
 use super::split::Division;
 use super::survey::{Merge, Survey};
 use crate::error::Result;
 use crate::marks::Mark;
-use crate::record::{Entry, RunRecord};
+use crate::record::Entry;
 use crate::team::{Team, Work};
 
 impl Team {
-    /// `copy` names the person's copy of the plan, which has these `parts`.
-    pub(super) fn gather_facts<'a>(&self, survey: &'a Survey, parts: &'a [Part], copy: &str) -> Result<Facts<'a>> {
-        Ok(Facts {
+    /// `copy` names the person's copy of the plan, which has these `parts`. `rulings` come from the agent's split.
+    pub(super) fn gather_facts<'a>(
+        &self,
+        survey: &'a Survey,
+        parts: &'a [Part],
+        rulings: BTreeMap<PartKey, Ruling>,
+        copy: &str,
+    ) -> Result<Facts<'a>> {
+        let mut facts = Facts {
             record: &survey.record,
             parts,
             delivery: self.find_delivery(survey),
             missing: survey.missing.clone(),
-            unticked: self.find_unticked(&survey.record, parts, copy)?,
+            unticked: BTreeSet::new(),
+            rulings,
+            overrulings: self.overrulings.clone(),
             has_plan: self.options.plan.is_some(),
+            is_split_by_agent: self.splits_with_agent(),
             starts_over: self.options.starts_over,
             retries: self.options.retries,
-        })
+        };
+        if let Some(file) = self.work.file() {
+            let repeats = find_repeats(file, survey, &facts);
+            facts.rulings.extend(repeats);
+            facts.unticked = self.find_unticked(file, survey, &facts, copy)?;
+        }
+        Ok(facts)
     }
 
     /// Lists what there is to do today, whether that comes from a plan or from the queue.
     pub(super) fn divide_work(&self, survey: &Survey) -> Result<Division> {
         match &self.work {
-            Work::Plan { file, .. } => self.divide(file, &survey.record),
+            Work::Plan { file, .. } => self.divide(file, survey),
             Work::Tasks(tasks) => Ok(self.divide_tasks(tasks, survey)),
         }
     }
@@ -58,6 +73,7 @@ impl Team {
         parts.extend(new.map(|task| Part::named(self.derive_key(task), &task.title)));
         Division {
             parts,
+            rulings: BTreeMap::new(),
             is_provisional: awaits_import,
         }
     }
@@ -85,22 +101,63 @@ impl Team {
         }
     }
 
-    /// Lists the open parts that were finished, and then ticked in the person's own copy or its history.
-    fn find_unticked(&self, old: &RunRecord, parts: &[Part], copy: &str) -> Result<BTreeSet<PartKey>> {
-        if self.work.file().is_none() {
-            return Ok(BTreeSet::new());
-        }
-        let open = list_open_keys(parts);
-        let finished = old.entries.iter().filter(|entry| entry.is_finished());
-        let candidates: Vec<&Entry> = finished.filter(|entry| open.contains(&entry.part.key)).collect();
+    /// Lists the finished entries that were ticked in the person's own copy or its history, and are open again.
+    fn find_unticked(
+        &self,
+        file: &PlanFile,
+        survey: &Survey,
+        facts: &Facts<'_>,
+        copy: &str,
+    ) -> Result<BTreeSet<PartKey>> {
+        let saved = survey
+            .saved
+            .as_ref()
+            .filter(|saved| saved.copy.as_deref() == Some(copy));
+        let mut unticked = BTreeSet::new();
+        let mut candidates = Vec::new();
 
-        let ticked_here = candidates
-            .iter()
-            .filter(|entry| entry.ticked_in.as_deref() == Some(copy));
-        let mut unticked: BTreeSet<PartKey> = ticked_here.map(|entry| entry.part.key.clone()).collect();
+        for (part, entry) in facts.match_entries() {
+            // A finished item may have been summed up in a sentence, which has no checkbox to be open.
+            let is_open = !part.is_ticked && (part.key == entry.part.key || file.has_open_box(part));
+            if !is_open || !entry.is_finished() {
+                continue;
+            }
+            let has_reopened_step = saved.is_some_and(|saved| file.reopens(part, &entry.part, &saved.file));
+            if has_reopened_step || entry.ticked_in.as_deref() == Some(copy) {
+                unticked.insert(entry.part.key.clone());
+            } else {
+                candidates.push(entry);
+            }
+        }
+
         if let Some(plan) = self.tracked_plan() {
             unticked.extend(plan.find_ticked(candidates, &self.refs.git().resolve_head()?)?);
         }
         Ok(unticked)
     }
+}
+
+/// Finds the new parts that ask for what a finished entry has done, as after its heading has changed. They run in any
+/// case, but the person should know.
+fn find_repeats(file: &PlanFile, survey: &Survey, facts: &Facts<'_>) -> BTreeMap<PartKey, Ruling> {
+    let (parts, entries): (BTreeSet<&PartKey>, BTreeSet<&Mark>) = facts
+        .match_entries()
+        .into_iter()
+        .map(|(part, entry)| (&part.key, &entry.mark))
+        .unzip();
+    let finished = survey.record.list_items().filter(|entry| entry.is_finished());
+    let mut gone: Vec<&Entry> = finished.filter(|entry| !entries.contains(&entry.mark)).collect();
+
+    let mut repeats = BTreeMap::new();
+    for part in facts
+        .parts
+        .iter()
+        .filter(|part| !part.is_ticked && !parts.contains(&part.key))
+    {
+        let is_repeated = |entry: &&Entry| file.repeats(part, &entry.part, survey.saved_plan());
+        if let Some(position) = gone.iter().position(is_repeated) {
+            repeats.insert(part.key.clone(), Ruling::Again(gone.remove(position).part.key.clone()));
+        }
+    }
+    repeats
 }

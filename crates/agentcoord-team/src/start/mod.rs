@@ -5,13 +5,15 @@
 //! 1. **Gather.** A [`survey`] finds out from the record, the queue and git how far the last run got. The plan is
 //!    [`split`] into parts. Together, those make up the [`facts`].
 //! 2. **Decide.** The [`decision`] gives each part a verdict. A [`revision`] turns those into the next record, with
-//!    the [`adoption`] of any tasks that are queued already. A preview stops here, and shows the [`outlook`].
+//!    the [`adoption`] of any tasks that are queued already. A preview stops here, and shows the [`outlook`],
+//!    in which the person can overrule what becomes of [`earlier`] work.
 //! 3. **Write.** The [`catch_up`] brings the base into the target, once it has checked the result. Then the record is
 //!    stored, and last the [`queue`] is made to match it.
 
 mod adoption;
 mod catch_up;
 mod decision;
+mod earlier;
 mod facts;
 mod outlook;
 mod queue;
@@ -27,11 +29,13 @@ use agentcoord_git::TreeId;
 use agentcoord_land::LandContext;
 use agentcoord_system::locks::LockFile;
 
+pub use self::earlier::{EarlierWork, Treatment};
 pub use self::outlook::{Outlook, PlannedTask};
 use self::survey::{Role, Survey};
 use crate::error::{Result, TeamError};
 use crate::event::Event;
 use crate::handover::remove_worktree;
+use crate::plan::SavedPlan;
 use crate::record::{EntryKind, Records, RunRecord};
 use crate::refs::MAX_RACES;
 use crate::started::{Baseline, RunLocks, StartedRun};
@@ -177,10 +181,18 @@ impl LockedTeam {
             }
         }
         Records(&self.team.refs).write(&mut revision.record)?;
+        if let Some(file) = self.team.work.file() {
+            SavedPlan::save(&self.team.refs, &self.team.dir(), file)?;
+        }
         self.team.forget_split()?;
         let unqueued = queue::queue_tasks(context, &revision).await?;
 
+        let carried_over = revision
+            .earlier
+            .iter()
+            .filter(|work| work.treatment == Treatment::DoneEarlier);
         let baseline = Baseline {
+            carried_over: carried_over.map(|work| work.title.clone()).collect(),
             record: revision.record,
             unqueued,
             is_over: revision.is_over,

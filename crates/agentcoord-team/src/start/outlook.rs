@@ -5,19 +5,16 @@ use std::collections::HashMap;
 use agentcoord_git::branch_ref;
 use agentcoord_land::LandContext;
 use agentcoord_plan::Part;
-use agentcoord_util::text::{summarize, summarize_paths};
+use agentcoord_util::text::summarize_paths;
 use serde::Serialize;
 
+use super::earlier::EarlierWork;
 use super::revision::Revision;
 use super::survey::{Merge, Role, Survey};
 use crate::error::{Result, TeamError};
-use crate::prompt::{Briefing, Prompt};
-use crate::record::Entry;
+use crate::prompt::{ATTACHMENTS_DIR, Briefing, Prompt};
 use crate::summary::{LeftOutItem, list_left_out};
 use crate::team::Team;
-
-/// How many tasks a note names.
-const MAX_TITLES: usize = 10;
 
 /// What a run would do.
 #[derive(Debug, Serialize)]
@@ -29,6 +26,8 @@ pub struct Outlook {
     /// Whether those are only the importer's, because an agent has yet to split the plan.
     #[serde(rename = "provisional")]
     pub is_provisional: bool,
+    /// What becomes of the open items that were finished before, unless the run simply continues.
+    pub earlier: Vec<EarlierWork>,
     /// The parts of the plan that get no task.
     pub left_out: Vec<LeftOutItem>,
     /// The headings of the text that no task has.
@@ -86,6 +85,7 @@ impl Team {
         let briefing = Briefing {
             title: first.map_or("(the task)", |part| &part.title).to_owned(),
             description: first.and_then(|part| part.task.as_ref()?.description.clone()),
+            dir: ATTACHMENTS_DIR.into(),
             ..Briefing::default()
         };
         let unassigned = match self.work.file() {
@@ -104,6 +104,7 @@ impl Team {
             base: record.base.clone(),
             tasks: open.iter().map(describe).collect(),
             is_provisional: revision.is_provisional && self.splits_with_agent(),
+            earlier: revision.earlier.clone(),
             left_out: list_left_out(record),
             unassigned,
             notes: if revision.is_over {
@@ -129,30 +130,11 @@ impl Team {
                 .as_ref()
                 .is_none_or(|plan| path.as_bytes() != plan.as_bytes())
         });
+        uncommitted.retain(|path| self.siblings.iter().all(|sibling| sibling.path != *path));
         if !uncommitted.is_empty() {
             notes.push(format!(
                 "agents won't see your uncommitted changes to {}",
                 summarize_paths(&uncommitted)
-            ));
-        }
-        let was_done = |entry: &&Entry| {
-            survey
-                .record
-                .entries
-                .iter()
-                .any(|old| old.is_done() && old.part.key == entry.part.key)
-        };
-        let repeated = revision
-            .record
-            .entries
-            .iter()
-            .filter(|entry| entry.outcome.is_none())
-            .filter(was_done);
-        let titles: Vec<&String> = repeated.map(|entry| &entry.part.title).collect();
-        if !titles.is_empty() {
-            notes.push(format!(
-                "these were done before, and run again unless you tick or remove them: {}",
-                summarize(titles, MAX_TITLES)
             ));
         }
 

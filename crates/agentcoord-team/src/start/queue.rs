@@ -3,8 +3,9 @@
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
 use agentcoord::core::board::{ThreadStatus, UpdateThread};
-use agentcoord::core::ids::Id;
+use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::op::Actor;
+use agentcoord::core::store::Backend;
 use agentcoord::core::task::{
     CancelTask, CreateTasks, DependencyState, EditTask, NewTask, RedriveTask, SettleTask, Task,
 };
@@ -16,6 +17,7 @@ use agentcoord_plan::PartKey;
 use super::revision::Revision;
 use crate::error::Result;
 use crate::marks::{Mark, is_mark_tag};
+use crate::plan;
 use crate::record::Entry;
 use crate::threads::Threads;
 
@@ -123,12 +125,31 @@ impl Writer<'_> {
             self.connection.run(&self.actor, request).await?;
         }
 
+        if entry.outcome.is_none() {
+            self.copy_ticks(entry, task).await?;
+        }
+
         let key = task.key.clone();
         if entry.outcome.is_none() && task.status.is_final() {
             self.connection.run(&self.actor, RedriveTask { key }).await?;
         } else if entry.is_done() && !task.status.is_final() && task.session.is_none() {
             let note = Some("the run's record has it as done".to_owned());
             self.connection.run(&self.actor, SettleTask { key, note }).await?;
+        }
+        Ok(())
+    }
+
+    /// Shows the agent which steps the person has ticked in the meantime. A description that they've edited stays.
+    async fn copy_ticks(&self, entry: &Entry, task: &Task) -> Result<()> {
+        let Some(new) = entry.part.task.as_ref().and_then(|new| new.description.as_ref()) else {
+            return Ok(());
+        };
+        let old = self.store.tasks().show(&IdPrefix::from(&task.id)).await?.description;
+        let digest = |text: &str| Some(plan::parse(text.into(), "")?.digest);
+
+        if old.is_some_and(|old| old != *new && digest(&old) == digest(new)) {
+            let request = EditTask::new(task.id.clone()).description(Some(new.clone()));
+            self.connection.run(&self.actor, request).await?;
         }
         Ok(())
     }

@@ -8,6 +8,7 @@ use agentcoord_git::CommitId;
 use agentcoord_plan::Part;
 
 use super::decision::{Decision, Verdict, decide};
+use super::earlier::{EarlierWork, Treatment, list_earlier_work};
 use super::split::Division;
 use super::survey::Survey;
 use crate::error::{Result, TeamError};
@@ -25,6 +26,8 @@ pub(super) struct Revision {
     pub(super) tasks: HashMap<Mark, Task>,
     /// The open entries whose work has landed, but is neither on the target nor merged.
     pub(super) missing: Vec<Entry>,
+    /// What becomes of finished work, unless the run simply continues.
+    pub(super) earlier: Vec<EarlierWork>,
     /// Whether an agent has yet to split some of the plan.
     pub(super) is_provisional: bool,
     /// Whether the last run has ended, and there's nothing new to do.
@@ -33,11 +36,15 @@ pub(super) struct Revision {
 
 impl Team {
     pub(super) async fn revise(&self, store: &Store, survey: &Survey) -> Result<Revision> {
-        let Division { parts, is_provisional } = self.divide_work(survey)?;
+        let Division {
+            parts,
+            rulings,
+            is_provisional,
+        } = self.divide_work(survey)?;
         let (left_out, parts): (Vec<Part>, Vec<Part>) = parts.into_iter().partition(|part| part.left_out.is_some());
         let head = self.refs.git().find_head()?;
         let copy = self.refs.name_copy()?;
-        let facts = self.gather_facts(survey, &parts, &copy)?;
+        let facts = self.gather_facts(survey, &parts, rulings, &copy)?;
 
         let decision = decide(&facts);
 
@@ -51,7 +58,19 @@ impl Team {
             set_earlier_work_aside(&mut entries, decision.has_ended, &survey.absent);
         }
 
+        let mut earlier = list_earlier_work(&decision, self.options.starts_over);
+        let continues = !self.is_plan_edited(&survey.record)
+            && self.overrulings.is_empty()
+            && earlier
+                .iter()
+                .all(|work| matches!(work.treatment, Treatment::DoneEarlier | Treatment::Cancelled));
+        // Before the split, it would only be a guess.
+        if continues || is_provisional {
+            earlier.clear();
+        }
+
         Ok(Revision {
+            earlier,
             record: self.build_record(survey, entries, left_out),
             tasks,
             missing: decision.missing.into_iter().cloned().collect(),
@@ -119,7 +138,17 @@ fn build_entries(decision: &Decision<'_>, head: Option<&CommitId>, copy: &str) -
     for &(part, verdict) in &decision.verdicts {
         entries.push(match verdict {
             Verdict::Skip => continue,
-            Verdict::Add | Verdict::Redo => Entry::new(part.clone(), head.cloned()),
+            Verdict::Add => Entry::new(part.clone(), head.cloned()),
+            Verdict::Redo(old) => Entry {
+                repeats: old.is_done().then(|| old.mark.clone()),
+                ..Entry::new(part.clone(), head.cloned())
+            },
+            // Any tick that it has lost so far is forgotten, or the next start would undo the person's choice.
+            Verdict::Accept(old) => Entry {
+                ticked_in: None,
+                added_at: head.cloned(),
+                ..continue_entry(old, part, old.outcome.clone(), copy)
+            },
             Verdict::Keep(old) => continue_entry(old, part, old.outcome.clone(), copy),
             Verdict::Retry(old) => continue_entry(old, part, None, copy),
             Verdict::Close(old) => {
@@ -137,6 +166,8 @@ fn continue_entry(old: &Entry, part: &Part, outcome: Option<Outcome>, copy: &str
         outcome,
         ..old.clone()
     };
+    // A cancelled task of an earlier run may have been retried.
+    entry.is_earlier &= entry.is_finished();
     // If this copy loses the tick later, the person wants the work done again.
     if part.is_ticked && entry.ticked_in.is_none() {
         entry.ticked_in = Some(copy.to_owned());

@@ -1,10 +1,13 @@
 //! Has an agent split the plan, once, and remembers its answer until that's in the record.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use agentcoord::state_file::{self, DurableFile};
 use agentcoord_land::LandContext;
-use agentcoord_plan::{LeftOut, MAX_SPLIT_BYTES, Part, PartKey, PlanFile};
+use agentcoord_plan::{
+    AgentSplit, EarlierRun, EarlierTask, LeftOut, MAX_SPLIT_BYTES, Part, PartKey, PlanFile, Ruling, Standing,
+};
 use agentcoord_util::digest::short_digest;
 use agentcoord_util::duration::{millis, now_millis};
 
@@ -13,13 +16,15 @@ use crate::agent::{Ending, Finished, Health, Outage};
 use crate::errand::Errand;
 use crate::error::{Result, TeamError};
 use crate::event::Event;
-use crate::record::RunRecord;
+use crate::record::{Entry, RunRecord};
 use crate::team::{Split, Team, Work};
 
 /// The parts of today's plan.
 #[derive(Debug)]
 pub(super) struct Division {
     pub(super) parts: Vec<Part>,
+    /// What the agent has said about earlier tasks.
+    pub(super) rulings: BTreeMap<PartKey, Ruling>,
     /// Whether they're only a preview, because the plan has yet to be split by an agent, or imported.
     pub(super) is_provisional: bool,
 }
@@ -28,13 +33,14 @@ impl Division {
     fn settled(parts: Vec<Part>) -> Self {
         Self {
             parts,
+            rulings: BTreeMap::new(),
             is_provisional: false,
         }
     }
 }
 
 impl Team {
-    /// Asks an agent to split whatever is new in the plan, unless there's an answer already.
+    /// Asks an agent to split the plan, unless it hasn't changed, or there's an answer already.
     pub async fn split(&self, context: LandContext<'_>, report: &mut dyn FnMut(Event)) -> Result<()> {
         self.split_as(context, Role::First, report).await
     }
@@ -53,16 +59,16 @@ impl Team {
             return Ok(());
         };
         let survey = self.survey(context, role).await?;
-        if !self.divide(file, &survey.record)?.is_provisional {
+        if !self.divide(file, &survey)?.is_provisional {
             return Ok(());
         }
 
         self.create_dirs()?;
-        let kept = self.list_kept(file, &survey.record);
-        let prompt = self.write_split_prompt(file, &kept)?;
+        let earlier = self.describe_last_run(&survey);
+        let prompt = self.write_split_prompt(file, &earlier)?;
         let mut answer = self.ask_any(&survey, &prompt, report).await?;
 
-        if let Err(mistakes) = file.read_split(kept.clone(), &answer) {
+        if let Err(mistakes) = file.read_split(&earlier, &answer) {
             let text = format!("sending the split back, because {}", mistakes.join("; "));
             report(Event::Note { text });
             let correction = format!(
@@ -71,7 +77,7 @@ impl Team {
                 mistakes.join("\n- ")
             );
             answer = self.ask_any(&survey, &correction, report).await?;
-            file.read_split(kept, &answer)
+            file.read_split(&earlier, &answer)
                 .map_err(|problems| self.split_failure(problems))?;
         }
         Ok(self.split_file().write(&(short_digest([prompt]), answer))?)
@@ -83,7 +89,8 @@ impl Team {
     }
 
     /// Divides the plan as far as that's possible without asking an agent.
-    pub(super) fn divide(&self, file: &PlanFile, old: &RunRecord) -> Result<Division> {
+    pub(super) fn divide(&self, file: &PlanFile, survey: &Survey) -> Result<Division> {
+        let old = &survey.record;
         let kept = self.list_kept(file, old);
         if !self.splits_with_agent() {
             let mut parts = file.split_literally(kept.clone()).map_err(TeamError::Plan)?;
@@ -93,26 +100,65 @@ impl Team {
                 part.left_out = Some(LeftOut {
                     reason: "it takes --split agent".to_owned(),
                     is_required: true,
+                    is_deferred: false,
                 });
                 parts.push(part);
             }
             return Ok(Division::settled(parts));
         }
-        let nothing = Default::default();
-        if !file.has_new_text(&kept, if self.options.starts_over { &nothing } else { &old.rest }) {
+        if !self.needs_split(file, old, &kept) {
             return Ok(Division::settled(kept));
         }
 
-        let digest = short_digest([self.write_split_prompt(file, &kept)?]);
+        let earlier = self.describe_last_run(survey);
+        let digest = short_digest([self.write_split_prompt(file, &earlier)?]);
         let answer = self.split_file().read()?.filter(|(asked, _)| *asked == digest);
-        Ok(match answer.map(|(_, answer)| file.read_split(kept.clone(), &answer)) {
-            Some(Ok(parts)) => Division::settled(parts),
+        Ok(match answer.map(|(_, answer)| file.read_split(&earlier, &answer)) {
+            Some(Ok(AgentSplit { parts, rulings })) => Division {
+                parts,
+                rulings,
+                is_provisional: false,
+            },
             // The agent may make sense of what the importer can't.
             _ => Division {
                 parts: file.split_literally(kept.clone()).unwrap_or(kept),
+                rulings: BTreeMap::new(),
                 is_provisional: true,
             },
         })
+    }
+
+    /// Even deleting a sentence can change what there is to do, so only an edit of ticks and spacing needs no agent.
+    fn needs_split(&self, file: &PlanFile, old: &RunRecord, kept: &[Part]) -> bool {
+        if self.options.starts_over {
+            return file.has_new_text(kept, &BTreeSet::new());
+        }
+        self.is_plan_edited(old) || file.has_new_text(kept, &old.rest)
+    }
+
+    /// Returns whether the plan's words have changed since the record was written.
+    pub(super) fn is_plan_edited(&self, old: &RunRecord) -> bool {
+        self.options.plan.is_some() && !old.digest.is_empty() && old.digest != self.digest
+    }
+
+    fn describe_last_run<'a>(&self, survey: &'a Survey) -> EarlierRun<'a> {
+        if self.options.starts_over {
+            return EarlierRun::default();
+        }
+        let describe = |entry: &'a Entry| EarlierTask {
+            part: &entry.part,
+            standing: match (entry.is_done(), entry.is_finished()) {
+                (true, _) => Standing::Done,
+                (false, true) => Standing::Cancelled,
+                (false, false) => Standing::Unfinished,
+            },
+            summary: entry.summary(),
+        };
+        EarlierRun {
+            version: survey.saved_plan(),
+            left_out: &survey.record.left_out,
+            tasks: survey.record.list_items().map(describe).collect(),
+        }
     }
 
     fn list_kept(&self, file: &PlanFile, old: &RunRecord) -> Vec<Part> {
@@ -124,8 +170,8 @@ impl Team {
         known.filter_map(|part| file.find(part)).collect()
     }
 
-    fn write_split_prompt(&self, file: &PlanFile, kept: &[Part]) -> Result<String> {
-        file.write_split_prompt(kept).ok_or_else(|| TeamError::PlanTooLong {
+    fn write_split_prompt(&self, file: &PlanFile, earlier: &EarlierRun<'_>) -> Result<String> {
+        file.write_split_prompt(earlier).ok_or_else(|| TeamError::PlanTooLong {
             plan: self.options.plan.clone().unwrap_or_default(),
             max_kilobytes: MAX_SPLIT_BYTES / 1_000,
         })

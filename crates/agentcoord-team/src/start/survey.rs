@@ -5,9 +5,11 @@ use std::collections::{BTreeSet, HashMap};
 use agentcoord::core::task::Task;
 use agentcoord_git::CommitId;
 use agentcoord_land::LandContext;
+use agentcoord_plan::PlanFile;
 
 use crate::error::{Result, TeamError};
 use crate::marks::{Mark, Trailers};
+use crate::plan::SavedPlan;
 use crate::record::{Entry, Records, RunRecord};
 use crate::refs::Position;
 use crate::team::Team;
@@ -16,6 +18,8 @@ use crate::team::Team;
 pub(super) struct Survey {
     /// With the latest outcomes.
     pub(super) record: RunRecord,
+    /// The version of the plan that the record describes.
+    pub(super) saved: Option<SavedPlan>,
     /// Its tasks in the queue, by mark.
     pub(super) tasks: HashMap<Mark, Task>,
     pub(super) base: Option<Base>,
@@ -24,6 +28,12 @@ pub(super) struct Survey {
     /// The marks of the landed entries that the target lacks, and which of those aren't known to be merged either.
     pub(super) absent: BTreeSet<Mark>,
     pub(super) missing: BTreeSet<Mark>,
+}
+
+impl Survey {
+    pub(super) fn saved_plan(&self) -> Option<&PlanFile> {
+        self.saved.as_ref().map(|saved| &saved.file)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -84,6 +94,7 @@ impl Team {
         };
 
         Ok(Survey {
+            saved: SavedPlan::find(&self.refs, &self.dir(), &record)?,
             absent: absent.iter().map(|(entry, _)| entry.mark.clone()).collect(),
             missing,
             merge,

@@ -1,11 +1,9 @@
 //! `land BRANCH`: lands the branch of a team's run on its base, and cleans up after the run.
 
-use std::time::Duration;
-
 use agentcoord_check::last_lines;
 use agentcoord_land::{AutoMergeScope, LandContext, LandingFailure, Options, State, describe_outcome};
 use agentcoord_system::quote::shell_quote;
-use agentcoord_team::{Handover, Landing};
+use agentcoord_team::{Handover, Landing, PlanOutcome};
 use agentcoord_util::text::{summarize, summarize_paths};
 
 use super::args::Args;
@@ -14,7 +12,6 @@ use super::worker::explain;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::operations::tasks::tick::tick_plans;
 use crate::output::live::LiveRow;
 use crate::process::Signals;
 use crate::run_report::{RunReport, find_run, note_if_outdated};
@@ -27,7 +24,7 @@ pub(super) async fn land_run(
     branch: &str,
     args: &Args,
 ) -> Result<View, CliError> {
-    let handover = Handover::open(queue, branch).await?;
+    let handover = Handover::open(queue, branch, args.pr).await?;
     let base = &handover.base;
     let report = find_run(context, branch).ok().filter(|_| args.pr);
     if let Some(summary) = &report {
@@ -106,6 +103,16 @@ async fn clean_up(context: &Context, handover: &Handover<'_>, target: &str, land
             context.note(note);
         }
     }
+    // This comes first, because the command can be repeated for as long as the branch is there.
+    match handover.tick_plan(landing).await {
+        Ok(outcome) => describe_plan(context, &outcome),
+        Err(error) => {
+            context.note(&format!(
+                "could not tick your copy of the plan, so run `agentcoord tasks tick`: {error}"
+            ));
+        }
+    }
+
     let kept = handover.clean_up(landing).await?;
     if !kept.iter().any(|branch| branch == target) {
         context.note(&match find_run(context, target) {
@@ -136,14 +143,31 @@ async fn clean_up(context: &Context, handover: &Handover<'_>, target: &str, land
             summarize(&handover.dropped, MAX_TITLES)
         ));
     }
-
-    if let Some(plan) = handover.find_unticked_plan()? {
-        let ticked = tick_plans(context, Some(&plan.to_string_lossy()), false, Duration::ZERO).await?;
-        for plan in ticked.plans.iter().filter(|plan| !plan.ticked.is_empty()) {
-            context.note(&format!("ticked the finished items in {}", plan.file));
-        }
-    }
     Ok(())
+}
+
+fn describe_plan(context: &Context, outcome: &PlanOutcome) {
+    let path = &outcome.path;
+    if outcome.is_ticked_in_place {
+        context.note(&format!("ticked the finished items in your uncommitted {path}"));
+    }
+    if outcome.is_gone {
+        context.note(&format!(
+            "{path} is gone; if you've moved it, tick the finished items there yourself"
+        ));
+    }
+    if !outcome.left_open.is_empty() {
+        context.note(&format!(
+            "{path} has changed too much to tell whether these still mean the finished work, so they stay open: {}",
+            summarize(&outcome.left_open, MAX_TITLES)
+        ));
+    }
+    if let Some(commit) = &outcome.overridden {
+        context.note(&format!(
+            "kept your wording where someone else had edited the same lines of {path}; `git show {}` has theirs",
+            shell_quote(&format!("{}:{path}", commit.short()))
+        ));
+    }
 }
 
 /// The merge queue's advice is for a branch that's checked out.

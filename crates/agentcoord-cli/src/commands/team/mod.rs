@@ -1,6 +1,7 @@
 //! `team`: the command-line interface to `agentcoord-team`. It reads the plan, asks for consent, and shows the run.
 
 mod args;
+mod consent;
 mod events;
 mod plan;
 mod proposal;
@@ -8,21 +9,20 @@ mod view;
 
 use std::pin::pin;
 
-use agentcoord_land::{LandContext, LandError};
-use agentcoord_team::{Options, Outlook, StartedRun, Summary, Team, TeamError};
-use agentcoord_util::escape::escape_line;
-use agentcoord_util::text::summarize;
+use agentcoord_land::LandError;
+use agentcoord_team::{Options, StartedRun, Summary, Team, TeamError};
 use anyhow::Context as _;
 use tokio::sync::{mpsc, oneshot};
 
 pub(crate) use self::args::Args;
 use self::args::SplitChoice;
+use self::consent::{Consent, print};
 use self::events::Printer;
 use self::plan::{import_tasks, preview_import, read_plan, read_start, read_work};
-use self::proposal::{Proposal, describe_split};
+use self::proposal::{Proposal, describe_earlier_work, describe_split};
 use self::view::{Ended, View};
 use crate::commands::Dispatch;
-use crate::context::{Context, input};
+use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::checks::missing_check_error;
@@ -75,11 +75,18 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
         return Ok(View::Preview(Box::new(Proposal::new(&team, land, outlook, import))));
     }
 
-    let outlook = look_ahead_and_ask(context, land, &mut team, args.yes).await?;
+    let consent = Consent {
+        context,
+        land,
+        is_accepted: args.yes,
+    };
+    let outlook = consent.look_ahead(&mut team).await?;
     let was_over = outlook.is_over;
+    let awaits_split = outlook.is_provisional;
+    let is_reviewed = !args.yes && !was_over;
     if !was_over {
         let proposal = Proposal::new(&team, land, outlook, import);
-        team.options.allows_commands |= confirm(context, &proposal, args.yes)?;
+        consent.confirm_start(&mut team, &proposal).await?;
     }
 
     let mut locked = team.lock_run()?;
@@ -91,6 +98,13 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
         locked.check_start(land).await?;
     }
     import_tasks(context, &args, &mut locked.team).await?;
+    if is_reviewed && awaits_split {
+        let row = printer.announce("preparing the tasks");
+        locked.team.split(land, &mut |event| printer.print(&event)).await?;
+        drop(row);
+        consent.confirm_split(&mut locked.team).await?;
+    }
+
     let row = (!was_over && locked.team.splits_with_agent()).then(|| printer.announce("preparing the tasks"));
     let (started, outlook) = locked.start(land, &mut |event| printer.print(&event)).await?;
     drop(row);
@@ -98,8 +112,11 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
     if was_over && !outlook.is_over {
         return Err(TeamError::Overtaken.into());
     }
-    if started.team().splits_with_agent() && !outlook.is_over && !context.options().quiet {
-        output::write_stderr(&format!("{}\n", describe_split(&outlook).join("\n")));
+    if !is_reviewed && !context.options().quiet {
+        if started.team().splits_with_agent() && !outlook.is_over {
+            print(&describe_split(&outlook));
+        }
+        print(&describe_earlier_work(&outlook, false));
     }
 
     let mut serve = pin!(async {
@@ -157,67 +174,6 @@ async fn follow_to_end(context: &Context, args: &Args, started: StartedRun) -> R
         logs,
         signal,
     })
-}
-
-/// Works out what the run would do, and asks the person about work that has failed or gone missing.
-async fn look_ahead_and_ask(
-    context: &Context,
-    land: LandContext<'_>,
-    team: &mut Team,
-    is_unattended: bool,
-) -> Result<Outlook, CliError> {
-    let ask = |question: String| {
-        let answer = if is_unattended {
-            None
-        } else {
-            input::confirm(context, &escape_line(&question))?
-        };
-        Ok::<_, CliError>(answer == Some(true))
-    };
-
-    loop {
-        match team.look_ahead(land).await {
-            Err(error @ TeamError::WorkMissing { .. }) if ask(format!("{error}. Do them again?"))? => {
-                team.options.repeats_missing = true;
-            }
-            Ok(Outlook { failed, .. })
-                if !failed.is_empty()
-                    && !team.options.retries
-                    && ask(format!(
-                        "These tasks have failed: {}. Try them again?",
-                        summarize(&failed, 5)
-                    ))? =>
-            {
-                team.options.retries = true;
-            }
-            outlook => return Ok(outlook?),
-        }
-    }
-}
-
-/// Gets the person's consent. Returns whether they've also chosen to let the agents run any command.
-fn confirm(context: &Context, proposal: &Proposal, is_accepted: bool) -> Result<bool, CliError> {
-    let description = proposal.describe().join("\n");
-    if is_accepted {
-        output::write_stderr(&format!("{description}\n"));
-        return Ok(false);
-    }
-
-    let question = if proposal.is_restricted() {
-        "Start?\n  a: yes, and let the agents run any command (recommended)\n  y: yes, with the limits above\n  n: no\n[a/y/N]"
-    } else {
-        "Start? [y/N]"
-    };
-    match input::ask(context, &format!("{description}\n{question}"))?.as_deref() {
-        Some("a") if proposal.is_restricted() => Ok(true),
-        Some("y" | "yes") => Ok(false),
-        Some(_) => Err(CliError::new(Exit::Refused, "REFUSED", "nothing was started")),
-        None => Err(
-            CliError::new(Exit::Refused, "REFUSED", "starting agents needs your consent")
-                .notes(proposal.describe())
-                .next("to give it, add", "--yes"),
-        ),
-    }
 }
 
 /// Runs the team on threads of its own, and prints its events. Returns the signal that ended it, if one did.

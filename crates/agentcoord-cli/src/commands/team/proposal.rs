@@ -3,7 +3,7 @@
 use agentcoord_land::{Delivery, LandContext};
 use agentcoord_plan::{Preview, TaskLabel};
 use agentcoord_system::quote::shell_quote;
-use agentcoord_team::{Agent, Grant, Outlook, PlannedTask, Team};
+use agentcoord_team::{Agent, Grant, Outlook, PlannedTask, Team, Treatment};
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::text::summarize;
 use serde::Serialize;
@@ -28,7 +28,7 @@ pub(crate) struct Proposal {
     #[serde(rename = "restricted")]
     is_restricted: bool,
     #[serde(flatten)]
-    outlook: Outlook,
+    pub(super) outlook: Outlook,
 }
 
 #[derive(Debug, Serialize)]
@@ -141,9 +141,14 @@ impl Proposal {
         if self.outlook.is_provisional {
             page.line("These tasks are provisional. To have an agent split the plan now, add --split agent.");
         }
-        describe_split(&self.outlook)
-            .into_iter()
-            .for_each(|line| page.line(line));
+        for line in [
+            describe_split(&self.outlook),
+            describe_earlier_work(&self.outlook, false),
+        ]
+        .concat()
+        {
+            page.line(line);
+        }
         page.gap();
         for agent in &self.agents {
             let words: Vec<_> = agent.command.iter().map(|word| shell_quote(word)).collect();
@@ -165,12 +170,45 @@ pub(super) fn describe_split(outlook: &Outlook) -> Vec<String> {
         });
     }
 
-    lines.extend(outlook.left_out.iter().map(describe_left_out));
+    for item in &outlook.left_out {
+        let mut description = describe_left_out(item).into_iter();
+        lines.extend(description.next());
+        lines.extend(description.map(|checkbox| format!("  {checkbox}")));
+    }
     if !outlook.unassigned.is_empty() {
         let headings = summarize(&outlook.unassigned, MAX_HEADINGS);
         lines.push(format!("No task has the text under: {headings}"));
     }
     lines.iter().map(|line| escape_line(line)).collect()
+}
+
+/// Lists the open items that were finished before, by what becomes of them. Their numbers don't depend on that.
+pub(super) fn describe_earlier_work(outlook: &Outlook, is_numbered: bool) -> Vec<String> {
+    let lists = [
+        (Treatment::DoneEarlier, "Done earlier:"),
+        (Treatment::Cancelled, "Cancelled earlier:"),
+        (Treatment::DoneAgain, "Done earlier, but will be done again:"),
+        (Treatment::Revived, "Cancelled earlier, but will be done now:"),
+    ];
+
+    let mut lines = Vec::new();
+    for (treatment, heading) in lists {
+        let items = (1..)
+            .zip(&outlook.earlier)
+            .filter(|(_, work)| work.treatment == treatment);
+        for (position, (number, work)) in items.enumerate() {
+            if position == 0 {
+                lines.push(heading.to_owned());
+            }
+            let bullet = if is_numbered {
+                format!("{number:>3}.")
+            } else {
+                "-".to_owned()
+            };
+            lines.push(format!("{bullet} {}", escape_line(&work.title)));
+        }
+    }
+    lines
 }
 
 /// Returns the label of a title such as `T2: Add search`, or else the whole title.

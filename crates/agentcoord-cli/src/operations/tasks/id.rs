@@ -6,6 +6,7 @@ use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Issue, TaskFilter};
 use agentcoord::{Error, Noun, Store};
 use agentcoord_plan::TaskLabel;
+use agentcoord_team::drop_superseded;
 
 use crate::error::CliError;
 
@@ -58,7 +59,7 @@ pub(crate) async fn resolve_task_id(store: &Store, field: &'static str, typed: &
 }
 
 async fn find_labelled(store: &Store, label: &TaskLabel) -> agentcoord::Result<Vec<String>> {
-    let mut keys = Vec::new();
+    let mut labelled = Vec::new();
     let mut filter = TaskFilter {
         limit: PAGE_TASKS,
         ..TaskFilter::default()
@@ -66,12 +67,12 @@ async fn find_labelled(store: &Store, label: &TaskLabel) -> agentcoord::Result<V
 
     loop {
         let page = store.tasks().list(&filter).await?;
-        let labelled = page.items.into_iter().filter(|task| label.starts(&task.title));
-        keys.extend(labelled.map(|task| task.key));
+        labelled.extend(page.items.into_iter().filter(|task| label.starts(&task.title)));
 
         filter.cursor = page.cursor;
         if filter.cursor.is_none() {
-            return Ok(keys);
+            drop_superseded(&mut labelled);
+            return Ok(labelled.into_iter().map(|task| task.key).collect());
         }
     }
 }

@@ -57,6 +57,162 @@ fn plan_that_is_not_committed_is_ticked_in_place() {
 }
 
 #[test]
+fn committed_edit_is_ticked_again_unless_it_may_be_a_new_plan() {
+    for (edit, expected) in [
+        ("echo '- [ ] C' >> PLAN.md", "# Shop - [x] A - [x] B - [ ] C"),
+        (
+            "put PLAN.md '# Store' '- [ ] A' '- [ ] C' '- [ ] B'",
+            "# Store - [x] A - [ ] C - [x] B",
+        ),
+        ("put PLAN.md '# Shop' '- [ ] A2' '- [ ] B'", "# Shop - [ ] A2 - [x] B"),
+        (
+            "put PLAN.md '# Shop' '- [ ] C' '- [ ] D' '- [ ] B'",
+            "# Shop - [ ] C - [ ] D - [ ] B",
+        ),
+        (
+            "git mv PLAN.md NEXT.md; echo '- [ ] C' >> NEXT.md",
+            "# Shop - [x] A - [x] B - [ ] C",
+        ),
+    ] {
+        let project = project(&[], "touch $task");
+        let team = "change PLAN.md '# Shop' '- [ ] A' '- [ ] B'; team -j 2";
+
+        let output = run(
+            &project,
+            0,
+            &format!("{team}; {edit}; save edit; agentcoord land team/plan"),
+        );
+
+        let show = "git status --short --branch; git rev-list --merges main; cat A B *.md | xargs";
+        assert_eq!(project.sh("repo", show), format!("## main\n{expected}"));
+        assert_eq!(output.stderr.contains("stay open: B"), expected.ends_with("[ ] B"));
+    }
+}
+
+#[test]
+fn plan_outside_the_repository_names_its_run_and_is_ticked_if_it_can_be() {
+    for (item, ticked) in [("- [ ] A", "- [x] A"), ("1. A", "1. A")] {
+        let project = project(&[], "touch $task");
+        let team = "agentcoord team $TOP/plans/shop.md --yes -- sh $TOP/agent";
+
+        let script = format!("put ../plans/shop.md '{item}'; {team}; agentcoord land team/shop");
+        let output = run(&project, 0, &script);
+
+        assert!(!output.stderr.contains("failed") && !output.stderr.contains("could not"));
+        assert_eq!(project.sh("repo", "cat A ../plans/shop.md"), ticked);
+    }
+}
+
+#[test]
+fn squash_is_named_after_the_plan_and_our_commits_follow_the_convention() {
+    let project = project(&[], "touch $task; echo \"DONE: feat: add $task\"");
+    let edit = "echo '- [ ] C' >> PLAN.md; save 'docs: plan more'";
+    run(
+        &project,
+        0,
+        &format!("change PLAN.md '# Add payments' '- [ ] A' '- [ ] B'; git tag start; team; {edit}; team"),
+    );
+    let subjects = "git log --no-merges --format=%s start..team/plan | cut -d : -f 1 | sort -u | xargs";
+    assert_eq!(project.sh("repo", subjects), "chore docs feat");
+
+    run(&project, 0, "agentcoord land team/plan --squash");
+    assert_eq!(project.sh("repo", "git log -1 --format=%s"), "feat: add payments");
+}
+
+#[test]
+fn other_edits_to_the_plan_on_the_branch_land_with_the_persons() {
+    let plan = "change PLAN.md Intro '' '- [ ] A' '- [ ] ~~B~~' '' Notes";
+    let edit = |change: &str| format!("sed '{change}' PLAN.md > p; mv p PLAN.md");
+    for (on_branch, then, expected) in [
+        (r"s/\[ \] ~/[x] ~/", "save edit", "Mine - [x] A - [x] ~~B~~ Notes"),
+        ("s/Notes/Theirs/", "save edit", "Mine - [x] A - [ ] ~~B~~ Theirs"),
+        ("s/Notes/Theirs/", "true", "Mine - [x] A - [ ] ~~B~~ Theirs"),
+        ("s/Intro/Theirs/", "true", "Mine - [x] A - [ ] ~~B~~ Notes"),
+    ] {
+        let project = project(&[], "touch $task");
+        let review = format!(
+            "git switch -q team/plan; {}; save review; git switch -q main",
+            edit(on_branch)
+        );
+        run(
+            &project,
+            0,
+            &format!("{plan}; team; {review}; {}; {then}", edit("s/Intro/Mine/")),
+        );
+
+        let output = run(&project, 0, "agentcoord land team/plan");
+
+        assert_eq!(project.sh("repo", "xargs < PLAN.md"), expected);
+        assert_eq!(output.stderr.contains("kept your wording"), on_branch.contains("Intro"));
+    }
+}
+
+#[test]
+fn checkout_is_never_left_behind_for_other_files_that_are_in_the_way() {
+    // The check stands in for a person who saves the file while it's running.
+    let check = "echo >> $TOP/checks; [ ! -e $TOP/typing ] || echo mine > $TOP/repo/A";
+    for remote in ["", "origin"] {
+        let project = project(&["A"], "touch $task").with_check(check);
+        let project = project.with_variable("AGENTCOORD_LAND_REMOTE", remote);
+        run(
+            &project,
+            0,
+            "add_origin; team; change later x; git push -q origin main; rm ../checks",
+        );
+        let show = "git symbolic-ref HEAD; git rev-parse main; git -C ../server rev-parse main";
+        let before = project.sh("repo", show);
+
+        run(&project, 5, "echo mine > A; agentcoord land team/plan").assert_mentions(&["uncommitted changes to A"]);
+        assert!(!project.path("checks").exists());
+        let refusal = run(&project, 5, "rm A; touch ../typing; agentcoord land team/plan");
+
+        assert_eq!(
+            (project.sh("repo", show), project.sh("repo", "cat A")),
+            (before, "mine".into())
+        );
+        run(
+            &project,
+            0,
+            &format!("rm A ../typing; {}", refusal.find_command("agentcoord land")),
+        );
+    }
+}
+
+#[test]
+fn kill_at_any_point_of_a_landing_loses_no_uncommitted_edit() {
+    // Kills `land` right after each of the git commands that change the person's checkout or their branch.
+    let git = r#"PATH=${PATH#*:} git "$@"; code=$?
+        case " $* " in *" $KILL_AT "*) [ -e $TOP/killed ] || { touch $TOP/killed; kill -9 $(cat $TOP/pid); };; esac; exit $code"#;
+    for command in ["reset --quiet", "--ff-only", "cat-file --filters"] {
+        let project = project(&["A"], "touch $task");
+        std::fs::write(project.path("git"), git).unwrap();
+        run(
+            &project,
+            0,
+            r#"program $TOP/trap/git 'exec sh $TOP/git "$@"'; team; echo '- [ ] B' >> PLAN.md"#,
+        );
+
+        let land = "sh -c 'echo $$ > $TOP/pid; exec agentcoord land team/plan'";
+        run(
+            &project,
+            0,
+            &format!("KILL_AT='{command}' PATH=$TOP/trap:$PATH {land} || test -e ../killed"),
+        );
+        project.sh("repo", "test -e ../killed; grep B PLAN.md");
+
+        run(&project, 0, "agentcoord land team/plan");
+        assert_eq!(
+            project.sh(
+                "repo",
+                "git status --short --branch; cat A PLAN.md; git show HEAD:PLAN.md"
+            ),
+            "## main\n M PLAN.md\n- [x] A\n- [ ] B\n- [x] A",
+            "{command}"
+        );
+    }
+}
+
+#[test]
 fn conflict_or_failed_check_lands_nothing_and_the_advice_works() {
     let check = "test ! -e A -o ! -e rival -o -e peace";
     for (meanwhile, exit) in [("change A mine", 12), ("change rival x", 8)] {

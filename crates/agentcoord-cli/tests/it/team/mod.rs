@@ -3,6 +3,7 @@
 mod agents;
 mod closing;
 mod commits;
+mod editing;
 mod everyday;
 pub(crate) mod fixture;
 mod guide;

@@ -2,7 +2,9 @@
 
 use std::ops::Range;
 
-use super::blocks::{self, Block, find_line, item_context};
+use pulldown_cmark::HeadingLevel;
+
+use super::blocks::{self, Block, BlockKind, find_line, item_context};
 use super::checkbox::{self, Mark};
 
 /// What a line says, and where it is.
@@ -14,7 +16,10 @@ pub(crate) struct Line {
     pub(crate) context: String,
     /// The title of the heading or list item that starts here.
     pub(crate) title: Option<String>,
+    /// The index of the line with the innermost checkbox that it belongs to. That may be its own.
+    pub(crate) checkbox: Option<usize>,
     pub(crate) is_heading: bool,
+    pub(crate) is_top_heading: bool,
     pub(crate) is_open: bool,
     pub(crate) is_ticked: bool,
 }
@@ -43,12 +48,16 @@ pub(crate) fn read_lines(text: &str) -> Vec<Line> {
         };
         for line in &mut lines[find_span(&text, &parsed.line_breaks, block)] {
             line.context.clone_from(&inner);
+            if matches!(block.mark, Some(Mark::Open | Mark::Done)) {
+                line.checkbox = Some(block.line - 1);
+            }
         }
 
         let first = &mut lines[block.line - 1];
         first.context = outer;
         first.title = Some(block.title.clone());
         first.is_heading = block.is_heading();
+        first.is_top_heading = block.kind == BlockKind::Heading(HeadingLevel::H1);
         first.is_open = block.mark == Some(Mark::Open);
         first.is_ticked = block.mark == Some(Mark::Done);
     }

@@ -5,11 +5,12 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use agentcoord_plan::{Part, PartKey};
+use agentcoord_plan::{Part, PartKey, Ruling};
 
 use crate::marks::Mark;
+use crate::plan::is_replaced;
 use crate::record::{Entry, RunRecord};
 
 /// Everything that the decision depends on.
@@ -22,10 +23,15 @@ pub(super) struct Facts<'a> {
     pub(super) delivery: Delivery,
     /// The work that has landed, but is neither on the target nor merged.
     pub(super) missing: BTreeSet<Mark>,
-    /// The finished parts that were ticked in the person's copy, and are open again.
+    /// The keys of the finished entries that were ticked in the person's copy, and are open again.
     pub(super) unticked: BTreeSet<PartKey>,
+    /// How today's parts relate to the entries, where their keys don't tell.
+    pub(super) rulings: BTreeMap<PartKey, Ruling>,
+    /// What the person has said about that, having seen the decision.
+    pub(super) overrulings: BTreeMap<PartKey, Ruling>,
     /// Without a plan, the parts stand for tasks in the queue, and those can't be done a second time.
     pub(super) has_plan: bool,
+    pub(super) is_split_by_agent: bool,
     /// Whether the person wants to disregard the last run.
     pub(super) starts_over: bool,
     /// Whether the person wants failed tasks to be tried again.
@@ -60,8 +66,10 @@ pub(super) enum Verdict<'a> {
     Skip,
     /// It's new work.
     Add,
-    /// It starts from scratch, under a new mark.
-    Redo,
+    /// It's what this entry was about, but starts from scratch, under a new mark.
+    Redo(&'a Entry),
+    /// The person says that this finished entry stands for it, whatever speaks against that.
+    Accept(&'a Entry),
     /// This entry stands for it, with its outcome or its unfinished work.
     Keep(&'a Entry),
     /// This entry has failed, and gets another try.
@@ -71,23 +79,22 @@ pub(super) enum Verdict<'a> {
 }
 
 pub(super) fn decide<'a>(facts: &Facts<'a>) -> Decision<'a> {
-    let missing = facts.list_missing();
+    let matches = facts.match_entries();
+    let missing = facts.list_missing(&matches);
     let has_ended = missing.is_empty() && facts.is_delivered();
-    let is_new_plan = facts.is_new_plan(has_ended);
-    let known: HashMap<&PartKey, &Entry> = facts
-        .record
-        .list_items()
-        .map(|entry| (&entry.part.key, entry))
-        .collect();
+    let is_new_plan = facts.is_new_plan(&matches, has_ended);
+    let entries: HashMap<&PartKey, &Entry> = matches.iter().map(|&(part, entry)| (&part.key, entry)).collect();
 
     let mut verdicts = Vec::new();
+    let mut continued = BTreeSet::new();
     for part in facts.parts {
-        let verdict = match known.get(&part.key) {
-            Some(entry) if facts.still_counts(entry, &missing, is_new_plan) => {
+        let verdict = match entries.get(&part.key) {
+            // An entry can only stand for one part.
+            Some(entry) if facts.still_counts(part, entry, &missing, is_new_plan) && continued.insert(&entry.mark) => {
                 facts.carry_over(entry, part, is_new_plan)
             }
             _ if part.is_ticked => Verdict::Skip,
-            Some(_) => Verdict::Redo,
+            Some(entry) => Verdict::Redo(entry),
             None => Verdict::Add,
         };
         verdicts.push((part, verdict));
@@ -100,15 +107,36 @@ pub(super) fn decide<'a>(facts: &Facts<'a>) -> Decision<'a> {
 }
 
 impl<'a> Facts<'a> {
+    /// Pairs today's parts with the entries that were about the same thing, whether or not those still count.
+    pub(super) fn match_entries(&self) -> Vec<(&'a Part, &'a Entry)> {
+        let entries = self.record.list_items();
+        let known: HashMap<&PartKey, &Entry> = entries.map(|entry| (&entry.part.key, entry)).collect();
+
+        let find = |part: &'a Part| {
+            let key = match self.rulings.get(&part.key) {
+                Some(Ruling::Same(key) | Ruling::Again(key)) => key,
+                None => &part.key,
+            };
+            Some((part, *known.get(key)?))
+        };
+        self.parts.iter().filter_map(find).collect()
+    }
+
+    /// Returns whether a part has an entry's own text, or text that's known to mean the same.
+    fn is_same_text(&self, part: &Part, entry: &Entry) -> bool {
+        part.key == entry.part.key || matches!(self.rulings.get(&part.key), Some(Ruling::Same(_)))
+    }
+
     /// Missing work only matters while the plan still asks for it.
-    fn list_missing(&self) -> Vec<&'a Entry> {
+    fn list_missing(&self, matches: &[(&Part, &'a Entry)]) -> Vec<&'a Entry> {
         if !self.has_plan || self.starts_over {
             return Vec::new();
         }
-        let open = list_open_keys(self.parts);
-        self.record
-            .list_items()
-            .filter(|entry| self.missing.contains(&entry.mark) && open.contains(&entry.part.key))
+        let open = matches
+            .iter()
+            .filter(|(part, entry)| !part.is_ticked && self.is_same_text(part, entry));
+        open.map(|&(_, entry)| entry)
+            .filter(|entry| self.missing.contains(&entry.mark))
             .collect()
     }
 
@@ -123,31 +151,32 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns whether the plan has been replaced, so that an item which it shares with the last one is new work.
-    fn is_new_plan(&self, has_ended: bool) -> bool {
+    fn is_new_plan(&self, matches: &[(&Part, &Entry)], has_ended: bool) -> bool {
         if !self.has_plan {
             return false;
         }
-        let keys: BTreeSet<&PartKey> = self.parts.iter().map(|part| &part.key).collect();
-        let (kept, gone): (Vec<&Entry>, Vec<&Entry>) = self
+        let same = matches.iter().filter(|(part, entry)| self.is_same_text(part, entry));
+        let (kept_parts, kept): (BTreeSet<&PartKey>, BTreeSet<&Mark>) =
+            same.map(|(part, entry)| (&part.key, &entry.mark)).unzip();
+        let gone: Vec<&Entry> = self
             .record
             .list_items()
-            .partition(|entry| keys.contains(&entry.part.key));
-        if has_ended {
+            .filter(|entry| !kept.contains(&entry.mark))
+            .collect();
+
+        // An agent would have said so if it saw a reason to repeat the rest of a plan that has lost one item.
+        if has_ended && !self.is_split_by_agent {
             return !gone.is_empty();
         }
 
-        // Before a run has ended, people also reword and remove items. So then most of the plan has to be different.
-        let kept: BTreeSet<&PartKey> = kept.iter().map(|entry| &entry.part.key).collect();
         let removed = gone.iter().filter(|entry| entry.is_finished()).count();
         let open = self.parts.iter().filter(|part| !part.is_ticked);
-        let added = open.filter(|part| !kept.contains(&part.key)).count();
-
-        let is_tie = removed == kept.len() && added == kept.len();
-        removed >= kept.len() && added >= kept.len() && !is_tie
+        let added = open.filter(|part| !kept_parts.contains(&part.key)).count();
+        is_replaced(kept.len(), removed, added)
     }
 
-    /// Returns whether what has been done for an entry counts towards today's plan.
-    fn still_counts(&self, entry: &Entry, missing: &[&Entry], is_new_plan: bool) -> bool {
+    /// Returns whether what has been done for an entry counts towards a part of today's plan.
+    fn still_counts(&self, part: &Part, entry: &Entry, missing: &[&Entry], is_new_plan: bool) -> bool {
         if self.starts_over {
             return false;
         }
@@ -155,13 +184,29 @@ impl<'a> Facts<'a> {
             // Unfinished work may be on top of what's missing, and would bring that back.
             return missing.is_empty();
         }
+        if missing.contains(&entry) {
+            return false;
+        }
 
-        let is_wanted_again = is_new_plan || self.unticked.contains(&entry.part.key);
-        !is_wanted_again && !missing.contains(&entry)
+        // The person has the last word, and taking a tick away is their word too. Then comes the agent.
+        if let Some(overruling) = self.overrulings.get(&part.key) {
+            return matches!(overruling, Ruling::Same(_));
+        }
+        if self.unticked.contains(&entry.part.key) {
+            return false;
+        }
+        match self.rulings.get(&part.key) {
+            Some(Ruling::Same(_)) => true,
+            Some(Ruling::Again(_)) => false,
+            // A cancelled item stays cancelled until it's retried or reworded.
+            None => !is_new_plan || !entry.is_done(),
+        }
     }
 
     fn carry_over(&self, entry: &'a Entry, part: &Part, is_new_plan: bool) -> Verdict<'a> {
-        if part.is_ticked && !entry.is_finished() {
+        if self.overrulings.contains_key(&part.key) && entry.is_finished() {
+            Verdict::Accept(entry)
+        } else if part.is_ticked && !entry.is_finished() {
             Verdict::Close(entry)
         } else if entry.has_failed() && (self.retries || is_new_plan) {
             Verdict::Retry(entry)
@@ -169,9 +214,4 @@ impl<'a> Facts<'a> {
             Verdict::Keep(entry)
         }
     }
-}
-
-pub(super) fn list_open_keys(parts: &[Part]) -> BTreeSet<&PartKey> {
-    let open = parts.iter().filter(|part| !part.is_ticked);
-    open.map(|part| &part.key).collect()
 }

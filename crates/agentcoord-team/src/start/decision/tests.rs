@@ -46,13 +46,40 @@ const CASES: &[(&str, &str, &[Given], &str)] = &[
     ("a:landed b:landed",          "a",                 &[Merged, NoPlan],           "keep, ended"),
     ("a:landed catch-up:landed",   "a",                 &[Merged],                   "keep, ended"),
 
-    // Before that, open items have to replace finished ones in most of it. A tie is an edit.
+    // Before that, open items have to replace finished ones in most of it. A tie is an edit if one item is gone.
     ("a:landed b:landed",          "a x y",             &[],                         "redo add add"),
     ("a:landed b:landed c:landed", "a x",               &[],                         "redo add"),
     ("a:landed b:landed",          "a x",               &[],                         "keep add"),
     ("a:landed b:landed c:landed", "a",                 &[],                         "keep"),
     ("a:landed b:open c:open",     "a x y",             &[],                         "keep add add"),
     ("a:landed b:landed",          "a x y:ticked",      &[],                         "keep add skip"),
+    ("a:landed b:landed c:landed d:landed", "x y c d",  &[],                         "add add redo redo"),
+
+    // A cancelled item stays cancelled, even in a new plan.
+    ("a:landed b:cancelled",       "b x",               &[Merged],                   "keep add, ended"),
+    ("a:landed b:cancelled",       "b",                 &[StartsOver],               "redo"),
+
+    // An agent says what's the same work, whatever the keys are, and however much has changed.
+    ("a:landed b:open",            "x y",               &[Agent, Same("x", "a"), Same("y", "b")], "keep keep"),
+    ("a:landed b:landed c:landed", "a x y",             &[Agent, Same("a", "a")],    "keep add add"),
+    ("a:landed b:landed",          "a b x",             &[Agent, Again("b", "b")],   "keep redo add"),
+    ("a:landed",                   "a x",               &[Agent, Again("a", "a"), Same("x", "a")], "redo keep"),
+
+    // Where it says nothing, most of the plan has to be different, even after the end.
+    ("a:landed b:landed",          "a x",               &[Agent, Merged],            "keep add, ended"),
+    ("a:landed b:landed c:landed", "a x y",             &[Agent, Merged],            "redo add add, ended"),
+
+    // It can't declare work done that's wanted again, or missing.
+    ("a:landed",                   "x",                 &[Agent, Same("x", "a"), Unticked("a")], "redo"),
+    ("a:landed",                   "x",                 &[Agent, Same("x", "a"), Missing("a")], "redo, a is missing"),
+
+    // The person can overrule anything but missing work.
+    ("a:landed b:cancelled",       "a b",               &[Wanted("a"), Wanted("b")], "redo redo"),
+    ("a:landed b:landed",          "a",                 &[Merged, Accepted("a")],    "accept, ended"),
+    ("a:landed",                   "x",                 &[Again("x", "a"), Accepted("x")], "accept"),
+    ("a:landed",                   "a",                 &[Unticked("a"), Accepted("a")], "accept"),
+    ("a:landed",                   "a",                 &[Missing("a"), Accepted("a")], "redo, a is missing"),
+    ("a:landed",                   "a x",               &[Again("x", "a"), Accepted("x")], "keep redo"),
 ];
 
 /// How a case differs from a plain start of a plan whose run hasn't been merged.
@@ -62,6 +89,13 @@ enum Given {
     Direct,
     Missing(&'static str),
     Unticked(&'static str),
+    Agent,
+    /// A ruling on a part, and the entry that it's about.
+    Same(&'static str, &'static str),
+    Again(&'static str, &'static str),
+    /// The person takes this part as done, or wants it done again.
+    Accepted(&'static str),
+    Wanted(&'static str),
     NoPlan,
     StartsOver,
     Retries,
@@ -118,16 +152,25 @@ fn build_facts<'a>(record: &'a RunRecord, parts: &'a [Part], givens: &[Given]) -
         delivery: Delivery::Pending,
         missing: BTreeSet::new(),
         unticked: BTreeSet::new(),
+        rulings: BTreeMap::new(),
+        overrulings: BTreeMap::new(),
         has_plan: true,
+        is_split_by_agent: false,
         starts_over: false,
         retries: false,
     };
+    let key = PartKey::new;
     for &given in givens {
         match given {
             Merged => facts.delivery = Delivery::Merged,
             Direct => facts.delivery = Delivery::Direct,
             Missing(name) => facts.missing.extend([Mark::new(name)]),
             Unticked(name) => facts.unticked.extend([PartKey::new(name)]),
+            Agent => facts.is_split_by_agent = true,
+            Same(part, entry) => facts.rulings.extend([(key(part), Ruling::Same(key(entry)))]),
+            Again(part, entry) => facts.rulings.extend([(key(part), Ruling::Again(key(entry)))]),
+            Accepted(part) => facts.overrulings.extend([(key(part), Ruling::Same(key(part)))]),
+            Wanted(part) => facts.overrulings.extend([(key(part), Ruling::Again(key(part)))]),
             NoPlan => facts.has_plan = false,
             StartsOver => facts.starts_over = true,
             Retries => facts.retries = true,
@@ -140,7 +183,8 @@ fn describe(decision: &Decision<'_>) -> String {
     let verdicts = decision.verdicts.iter().map(|(_, verdict)| match verdict {
         Verdict::Skip => "skip",
         Verdict::Add => "add",
-        Verdict::Redo => "redo",
+        Verdict::Redo(_) => "redo",
+        Verdict::Accept(_) => "accept",
         Verdict::Keep(_) => "keep",
         Verdict::Retry(_) => "retry",
         Verdict::Close(_) => "close",

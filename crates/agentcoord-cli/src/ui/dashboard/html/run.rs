@@ -8,7 +8,7 @@ use maud::{Markup, html};
 use super::prose::{render_prose, render_prose_block};
 use super::style::tone_class;
 use crate::output::{Stamp, ago};
-use crate::run_report::{Concern, RunReport, TaskFacts, describe_left_out};
+use crate::run_report::{Concern, RunReport, TaskFacts};
 use crate::ui::dashboard::view::{View, details_url};
 
 /// How many runs the overview lists.
@@ -32,8 +32,8 @@ pub(in crate::ui::dashboard) fn render_run(summary: &Summary, is_waiting: bool, 
 
             h2 { "Tasks " b { (summary.tasks.len()) } }
             ul.list.results { @for task in &summary.tasks { (render_task(task)) } }
-            @for item in summary.left_out.iter().filter(|item| !item.is_required) {
-                p.faint { (render_prose(&describe_left_out(item))) }
+            @for remark in report.list_remarks() {
+                p.faint { (render_prose(&remark)) }
             }
             @if let Some(changes) = &summary.changes {
                 h2 #changes { "Files changed " b { (changes.files.len()) } }

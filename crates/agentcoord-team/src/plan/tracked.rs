@@ -1,11 +1,12 @@
 //! The checkboxes of a plan that's in git: which have been ticked, ticking those that are done, and undoing an agent's edits.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Component, Path};
 
 use agentcoord_git::{Checkout, CommitId, RepoPath, TreeEntry};
-use agentcoord_plan::{Part, PartKey, Phases, PlanFile};
+use agentcoord_land::TICK_SUBJECT;
+use agentcoord_plan::{Part, PartKey, PlanFile};
 
+use super::{parse, to_repo_path};
 use crate::error::{Result, TeamError};
 use crate::record::{Entry, RunRecord};
 use crate::refs::{MAX_RACES, Refs};
@@ -18,7 +19,7 @@ const MAX_VERSIONS: usize = 50;
 #[derive(Debug)]
 pub(crate) struct TrackedPlan<'a> {
     refs: &'a Refs,
-    name: &'a str,
+    pub(crate) name: &'a str,
     pub(crate) path: RepoPath,
     /// The person's copy.
     copy: &'a PlanFile,
@@ -35,27 +36,22 @@ pub(crate) enum Ticked {
 
 impl Team {
     pub(crate) fn tracked_plan(&self) -> Option<TrackedPlan<'_>> {
-        let name = self.options.plan.as_deref()?;
-        let is_inside = Path::new(name)
-            .components()
-            .all(|part| matches!(part, Component::Normal(_)));
-
-        self.work.file().filter(|_| is_inside).map(|copy| TrackedPlan {
-            refs: &self.refs,
-            path: RepoPath::new(name),
-            name,
-            copy,
-        })
+        TrackedPlan::new(&self.refs, self.options.plan.as_deref()?, self.work.file()?)
     }
 }
 
-impl TrackedPlan<'_> {
+impl<'a> TrackedPlan<'a> {
+    pub(crate) fn new(refs: &'a Refs, name: &'a str, copy: &'a PlanFile) -> Option<Self> {
+        let path = to_repo_path(name)?;
+        Some(Self { refs, name, path, copy })
+    }
+
     pub(crate) fn read(&self, commit: &CommitId) -> Result<Option<PlanFile>> {
         Ok(self
             .refs
             .git()
             .read_file(commit, &self.path)?
-            .and_then(|bytes| self.parse(bytes)))
+            .and_then(|bytes| parse(bytes, self.name)))
     }
 
     /// Lists the keys of the entries that some commit in the history of `tip` has ticked since they were added.
@@ -135,8 +131,7 @@ impl TrackedPlan<'_> {
             };
 
             let id = git.write_blob(&ticked)?;
-            let message = format!("Tick the finished items in {}", self.name);
-            let commit = self.refs.commit_file(tip, TreeEntry { id, ..file }, &message)?;
+            let commit = self.refs.commit_file(tip, TreeEntry { id, ..file }, TICK_SUBJECT)?;
             match self.refs.move_branch(&position, &commit) {
                 Err(TeamError::Overtaken) => {}
                 moved => return moved.map(|()| Ticked::At(commit)),
@@ -159,7 +154,7 @@ impl TrackedPlan<'_> {
         };
 
         let describe = |bytes| {
-            let version = self.parse(bytes)?;
+            let version = parse(bytes, self.name)?;
             let is_there: Vec<bool> = record
                 .entries
                 .iter()
@@ -192,10 +187,5 @@ impl TrackedPlan<'_> {
             .take(MAX_VERSIONS)
             .map(|line| Ok(CommitId::parse(line)?))
             .collect()
-    }
-
-    /// A version that isn't text has no checkboxes.
-    fn parse(&self, bytes: Vec<u8>) -> Option<PlanFile> {
-        PlanFile::parse(bytes, self.name, Phases::InOrder).ok()
     }
 }

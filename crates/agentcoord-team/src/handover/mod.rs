@@ -1,5 +1,8 @@
 //! Lands a run's branch on its base, without touching the caller's checkout except as any landing does.
 
+mod plan;
+mod title;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -7,13 +10,16 @@ use agentcoord::CoordinationClient;
 use agentcoord::core::ids::Id;
 use agentcoord_git::{Checkout, CommitId, Git, branch_ref};
 use agentcoord_land::{
-    LandContext, LandError, LandingFailure, LandingWorker, Options, Plan, Request, State, Submission, TaskChoice,
+    Home, LandContext, LandError, LandingFailure, LandingWorker, Options, Plan, Request, State, Submission, TaskChoice,
     TeamRunner, Withdrawal, WorkerError,
 };
 use agentcoord_system::locks::LockFile;
 
+use self::plan::LandedPlan;
+pub use self::plan::PlanOutcome;
+use self::title::to_subject;
 use crate::error::{Result, TeamError};
-use crate::record::{Records, RunRecord};
+use crate::record::{Entry, EntryKind, Records, RunRecord};
 use crate::refs::Refs;
 use crate::review::close_review;
 use crate::team::{LANDING_DIR, RUNS_DIR, lock_runner};
@@ -28,6 +34,7 @@ pub struct Handover<'a> {
     pub base: String,
     /// The titles of the finished tasks whose work a reviewer has taken off the branch.
     pub dropped: Vec<String>,
+    plan: Option<LandedPlan>,
     dir: PathBuf,
     _lock: LockFile,
 }
@@ -45,7 +52,7 @@ pub enum Landing {
 
 impl<'a> Handover<'a> {
     /// Finds the run that has this target, and makes sure that no runner is working on it.
-    pub async fn open(context: LandContext<'a>, branch: &str) -> Result<Self> {
+    pub async fn open(context: LandContext<'a>, branch: &str, uses_pull_request: bool) -> Result<Self> {
         let refs = Refs::new(context);
         Records(&refs).fetch()?;
         let record = Records(&refs).find(branch)?;
@@ -67,13 +74,18 @@ impl<'a> Handover<'a> {
             ensure_not_running_elsewhere(context, &record.name).await?;
         }
         let tip = find_reviewed_tip(&refs, branch)?;
-        refs.ensure_base_is_intact(branch, &tip, &base, &context.landing_on(&base).resolve_target()?)?;
+        let on_base = context.landing_on(&base);
+        refs.ensure_base_is_intact(branch, &tip, &base, &on_base.resolve_target()?)?;
+        let base_tip = on_base.fetch_target_for(uses_pull_request)?;
 
         // A runner that was killed hasn't recorded its landings.
         let store = context.invocation.store().await?;
         record.copy_outcomes(&store, refs.git(), Some(&tip)).await?;
         let absent = refs.list_absent(record.list_landed().collect(), &tip)?;
+        let is_there = |entry: &&Entry| entry.is_done() && absent.iter().all(|(other, _)| other.mark != entry.mark);
+        let done = record.list_items().filter(is_there).collect();
         Ok(Self {
+            plan: LandedPlan::prepare(&refs, &dir, &record, done, [&tip, &base_tip])?,
             dropped: absent.iter().map(|(entry, _)| entry.part.title.clone()).collect(),
             context,
             refs,
@@ -95,20 +107,32 @@ impl<'a> Handover<'a> {
         unfinished.map(|entry| entry.part.title.as_str()).collect()
     }
 
-    /// Returns the caller's copy of the plan if it isn't committed, so that the run's own ticks can't have reached it,
-    /// and if all the finished work is on the branch that's checked out.
-    pub fn find_unticked_plan(&self) -> Result<Option<PathBuf>> {
+    /// Names the whole run after its plan. If it has just one task, a squash can keep that task's own message.
+    fn name_run(&self, is_squashed: bool) -> Result<Option<String>> {
         let git = self.refs.git();
-        let is_on_base = git.current_branch()?.as_ref() == Some(&self.base);
-        let Some(plan) = self.plan().filter(|_| is_on_base && self.dropped.is_empty()) else {
-            return Ok(None);
-        };
+        let mut subjects = Vec::new();
+        for (entry, commit) in self.record.list_landed() {
+            if entry.kind() == EntryKind::Item && git.find_commit(commit.as_str())?.is_some() {
+                subjects.extend(git.messages([commit])?.lines().next().map(str::to_owned));
+            }
+        }
 
-        let path = self.context.invocation.settings().root.join(plan);
-        let comparison = git.command(["status", "--porcelain", "--ignored", "--untracked-files=all", "--"]);
-        // Git refuses a path outside the worktree.
-        let is_committed = comparison.arg(&path).text().is_ok_and(|changes| changes.is_empty());
-        Ok(Some(path).filter(|path| path.exists() && !is_committed))
+        let title = match (
+            self.plan.as_ref().and_then(LandedPlan::title),
+            &subjects[..],
+            self.plan(),
+        ) {
+            (Some(title), ..) => title,
+            (None, [], _) => return Ok(None),
+            (None, [only], _) => return Ok((!is_squashed).then(|| only.clone())),
+            (None, _, Some(path)) => {
+                // The rest of the path may only make sense on this machine.
+                let file = path.rsplit(std::path::is_separator).next().unwrap_or(path);
+                format!("Carry out {file}")
+            }
+            (None, all, None) => format!("Finish {} tasks", all.len()),
+        };
+        Ok(Some(to_subject(&title, &subjects)))
     }
 
     /// Takes the branch through the merge queue, unless `stop` resolves first.
@@ -119,6 +143,14 @@ impl<'a> Handover<'a> {
         explain: fn(LandError) -> WorkerError,
         stop: impl Future<Output = ()>,
     ) -> Result<Landing> {
+        let options = Options {
+            title: self.name_run(options.is_squashed)?,
+            plan: self.plan.as_ref().and_then(|plan| plan.update.clone()),
+            home: Some(Home {
+                root: self.context.checkout.root.clone(),
+            }),
+            ..options
+        };
         let request = Request {
             caller: None,
             task: TaskChoice::NoTask,
@@ -148,18 +180,29 @@ impl<'a> Handover<'a> {
         landing
     }
 
+    /// Ticks the person's copy of the plan, once the run has landed.
+    pub async fn tick_plan(&self, landing: &Landing) -> Result<PlanOutcome> {
+        match &self.plan {
+            Some(plan) => plan.finish(&self.record, &self.find_base_tip(landing)?).await,
+            None => Ok(PlanOutcome::default()),
+        }
+    }
+
+    fn find_base_tip(&self, landing: &Landing) -> Result<CommitId> {
+        // A pull request is merged on the remote, which the settings needn't name.
+        if let Landing::Finished(submission) = landing
+            && let State::Landed { commit, .. } = &submission.state
+        {
+            return Ok(commit.clone());
+        }
+        Ok(self.context.landing_on(&self.base).resolve_target()?)
+    }
+
     /// Deletes the run's branches that have nothing but landed work, and returns the others.
     pub async fn clean_up(&self, landing: &Landing) -> Result<Vec<String>> {
         let git = self.refs.git();
         let target = &self.record.target;
-        // A pull request is merged on the remote, which the settings needn't name.
-        let base = if let Landing::Finished(submission) = landing
-            && let State::Landed { commit, .. } = &submission.state
-        {
-            commit.clone()
-        } else {
-            self.context.landing_on(&self.base).resolve_target()?
-        };
+        let base = self.find_base_tip(landing)?;
         let entries = self.record.entries.iter().chain(&self.record.retired);
         let prefixes: Vec<String> = entries
             .map(|entry| format!("team/{}-{}", self.record.name, entry.mark))

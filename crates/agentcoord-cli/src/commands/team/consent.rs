@@ -1,0 +1,158 @@
+//! Asks the person before anything is spent: whether to start, and what to do about earlier work.
+
+use agentcoord_land::LandContext;
+use agentcoord_team::{EarlierWork, Outlook, Team, TeamError};
+use agentcoord_util::escape::escape_line;
+use agentcoord_util::text::summarize;
+
+use super::proposal::{Proposal, describe_earlier_work, describe_split};
+use crate::context::{Context, input};
+use crate::error::CliError;
+use crate::exit::Exit;
+use crate::output;
+
+/// Gets the person's consent to a run. `is_accepted` says that they've given it with `--yes`.
+#[derive(Clone, Copy)]
+pub(super) struct Consent<'a> {
+    pub(super) context: &'a Context,
+    pub(super) land: LandContext<'a>,
+    pub(super) is_accepted: bool,
+}
+
+impl Consent<'_> {
+    /// Works out what the run would do, and asks the person about work that has failed or gone missing.
+    pub(super) async fn look_ahead(self, team: &mut Team) -> Result<Outlook, CliError> {
+        let ask = |question: String| {
+            if self.is_accepted {
+                return Ok(false);
+            }
+            Ok::<_, CliError>(input::confirm(self.context, &escape_line(&question))? == Some(true))
+        };
+
+        loop {
+            match team.look_ahead(self.land).await {
+                Err(error @ TeamError::WorkMissing { .. }) if ask(format!("{error}. Do them again?"))? => {
+                    team.options.repeats_missing = true;
+                }
+                Ok(Outlook { failed, .. })
+                    if !failed.is_empty()
+                        && !team.options.retries
+                        && ask(format!(
+                            "These tasks have failed: {}. Try them again?",
+                            summarize(&failed, 5)
+                        ))? =>
+                {
+                    team.options.retries = true;
+                }
+                outlook => return Ok(outlook?),
+            }
+        }
+    }
+
+    /// Shows what the agents may do, and asks whether to start them.
+    pub(super) async fn confirm_start(self, team: &mut Team, proposal: &Proposal) -> Result<(), CliError> {
+        let description = proposal.describe();
+        if !self.is_accepted && !input::can_ask(self.context) {
+            return Err(refuse("starting agents needs your consent")
+                .notes([description, describe_earlier_work(&proposal.outlook, false)].concat())
+                .next("to give it, add", "--yes"));
+        }
+
+        print(&description);
+        if self.is_accepted {
+            return Ok(());
+        }
+        let is_restricted = proposal.is_restricted();
+        team.options.allows_commands |= self.review(team, &proposal.outlook, is_restricted).await?;
+        Ok(())
+    }
+
+    /// Shows the tasks that an agent has just made of the plan, and asks whether to start on them.
+    pub(super) async fn confirm_split(self, team: &mut Team) -> Result<(), CliError> {
+        let outlook = team.look_ahead(self.land).await;
+        let outlook = match outlook {
+            Err(TeamError::WorkMissing { .. }) => self.look_ahead(team).await?,
+            outlook => outlook?,
+        };
+        self.review(team, &outlook, false).await.map(drop)
+    }
+
+    /// Asks until the person has nothing more to overrule. Returns whether they let the agents run any command.
+    async fn review(self, team: &mut Team, first: &Outlook, is_restricted: bool) -> Result<bool, CliError> {
+        let mut revised = None;
+        loop {
+            let outlook: &Outlook = revised.as_ref().unwrap_or(first);
+            if team.splits_with_agent() && !outlook.is_provisional {
+                print(&describe_split(outlook));
+            }
+            print(&describe_earlier_work(outlook, true));
+
+            let choices: Vec<&EarlierWork> = outlook.earlier.iter().collect();
+            let has_choice = choices.iter().any(|work| work.can_be_overruled());
+            let answer = input::ask(self.context, &write_question(is_restricted, has_choice))?;
+            match answer.as_deref().unwrap_or_default() {
+                "a" if is_restricted => return Ok(true),
+                "y" | "yes" => return Ok(false),
+                numbers if has_choice && numbers.starts_with(|first: char| first.is_ascii_digit()) => {
+                    match pick(&choices, numbers) {
+                        Ok(picked) => picked.into_iter().for_each(|work| team.overrule(work)),
+                        Err(problem) => print(&[problem]),
+                    }
+                }
+                _ => return Err(refuse("nothing was started")),
+            }
+            revised = Some(team.look_ahead(self.land).await?);
+        }
+    }
+}
+
+fn write_question(is_restricted: bool, has_choice: bool) -> String {
+    let overrule = if has_choice {
+        "To move items from one list to the other, enter their numbers.\n"
+    } else {
+        ""
+    };
+    let question = if is_restricted {
+        "Start?\n  a: yes, and let the agents run any command (recommended)\n  y: yes, with the limits above\n  n: no\n[a/y/N]"
+    } else {
+        "Start? [y/N]"
+    };
+    format!("{overrule}{question}")
+}
+
+/// Reads numbers and ranges such as `1, 3-5`.
+fn pick<'a>(choices: &[&'a EarlierWork], typed: &str) -> Result<Vec<&'a EarlierWork>, String> {
+    let mut picked = Vec::new();
+    for word in typed.split([' ', ',']).filter(|word| !word.is_empty()) {
+        let (first, last) = word.split_once('-').unwrap_or((word, word));
+        let works = match (first.parse::<usize>(), last.parse::<usize>()) {
+            (Ok(first @ 1..), Ok(last)) if first <= last => choices.get(first - 1..last),
+            _ => None,
+        };
+        let Some(works) = works else {
+            let word = escape_line(word);
+            return Err(format!(
+                "`{word}` isn't a number or a range from 1 to {}.",
+                choices.len()
+            ));
+        };
+        if let Some(work) = works.iter().find(|work| !work.can_be_overruled()) {
+            let title = escape_line(&work.title);
+            return Err(format!(
+                "{title} can't count as done, because the run's branch lacks its work."
+            ));
+        }
+        picked.extend(works);
+    }
+    Ok(picked)
+}
+
+fn refuse(message: &str) -> CliError {
+    CliError::new(Exit::Refused, "REFUSED", message)
+}
+
+pub(super) fn print(lines: &[String]) {
+    for line in lines {
+        output::write_stderr(&format!("{line}\n"));
+    }
+}

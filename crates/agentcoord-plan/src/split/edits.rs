@@ -1,0 +1,223 @@
+//! Compares two versions of a plan by their words, wherever those are. Nothing here goes by similarity.
+
+use std::collections::{BTreeSet, HashMap};
+
+use similar::TextDiff;
+
+use super::file::PlanFile;
+use super::labels::strip_label;
+use super::part::Part;
+
+/// What the checkboxes of a part say.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Progress {
+    /// At least one is open.
+    Open,
+    /// All are ticked.
+    Ticked,
+    /// It has none.
+    Unmarked,
+}
+
+impl PlanFile {
+    /// Like [`Self::tick`], for the parts of an `earlier` version. As long as all their text is still here, their
+    /// checkboxes are also found under other headings, and around new steps.
+    #[must_use]
+    pub fn tick_edited(&self, parts: &[&Part], earlier: &Self) -> Option<Vec<u8>> {
+        let boxes: Option<Vec<_>> = parts.iter().map(|part| self.find_boxes(part, Some(earlier))).collect();
+        match boxes {
+            Some(boxes) => self.tick_boxes(boxes.into_iter().flatten()),
+            None => self.tick(parts.iter().copied()),
+        }
+    }
+
+    /// Ticks the checkboxes that have been ticked between two other versions, unless they belong to one of `except`.
+    #[must_use]
+    pub fn copy_ticks(&self, [before, after]: [&Self; 2], except: &[&Part]) -> Option<Vec<u8>> {
+        let digest_ticked = |version: &Self| -> BTreeSet<String> {
+            let ticked = (0..version.lines.len()).filter(|index| version.lines[*index].is_ticked);
+            ticked.map(|index| version.digest_line(index)).collect()
+        };
+        let new_ticks = &digest_ticked(after) - &digest_ticked(before);
+
+        let except: Vec<Part> = except.iter().filter_map(|part| self.find(part)).collect();
+        let rest = self.list_rest(&except);
+        self.tick_boxes(rest.filter(|index| new_ticks.contains(&self.digest_line(*index))))
+    }
+
+    /// Reads the checkboxes of a part of the `earlier` version, if all its text is still here.
+    #[must_use]
+    pub fn find_progress(&self, part: &Part, earlier: Option<&Self>) -> Option<Progress> {
+        let boxes = self.find_boxes(part, earlier)?;
+        Some(if boxes.is_empty() {
+            Progress::Unmarked
+        } else if boxes.iter().any(|index| self.lines[*index].is_open) {
+            Progress::Open
+        } else {
+            Progress::Ticked
+        })
+    }
+
+    fn find_boxes(&self, part: &Part, earlier: Option<&Self>) -> Option<Vec<usize>> {
+        match self.find(part) {
+            Some(found) => Some(self.list_boxes(&found).collect()),
+            None => self.follow_boxes(part, earlier?),
+        }
+    }
+
+    /// Returns whether `part` has exactly the words that `old` had in the `earlier` version, apart from headings.
+    pub(super) fn has_words_of(&self, part: &Part, old: &Part, earlier: &Self) -> bool {
+        let read = |version: &Self, part: &Part| -> String {
+            version.list_body(part).map(|index| version.words_of(index)).collect()
+        };
+        let words = read(self, part);
+        !words.is_empty() && earlier.find(old).is_some_and(|old| read(earlier, &old) == words)
+    }
+
+    /// Lists the open checkboxes of `part` whose own words `old` didn't have, in the `earlier` version or in this one.
+    pub(super) fn list_reworded_boxes(&self, part: &Part, old: &Part, earlier: Option<&Self>) -> Vec<usize> {
+        let mut known: Vec<String> = match self.locate(old, earlier) {
+            Some((version, old)) => old.lines.iter().map(|index| version.own_words(*index)).collect(),
+            // The title is all that's left of it.
+            None => vec![old.title.split_whitespace().collect()],
+        };
+
+        let mut reworded = Vec::new();
+        for index in self.list_boxes(part).filter(|index| self.lines[*index].is_open) {
+            let words = self.own_words(index);
+            match known.iter().position(|known| *known == words) {
+                Some(position) => drop(known.swap_remove(position)),
+                None => reworded.push(index),
+            }
+        }
+        reworded
+    }
+
+    /// Returns whether `part` has an open checkbox that was ticked in `old`, which is a part of the `earlier` version.
+    #[must_use]
+    pub fn reopens(&self, part: &Part, old: &Part, earlier: &Self) -> bool {
+        let Some(old) = earlier.find(old) else { return false };
+        let (ticked, open): (Vec<usize>, Vec<usize>) = earlier
+            .list_boxes(&old)
+            .partition(|index| earlier.lines[*index].is_ticked);
+        let has = |boxes: &[usize], words: &str| boxes.iter().any(|index| earlier.own_words(*index) == words);
+
+        self.list_boxes(part)
+            .filter(|index| self.lines[*index].is_open)
+            .map(|index| self.own_words(index))
+            .any(|words| has(&ticked, &words) && !has(&open, &words))
+    }
+
+    /// Returns whether `part` asks for everything that `old` did, as when only a heading has changed.
+    #[must_use]
+    pub fn repeats(&self, part: &Part, old: &Part, earlier: Option<&Self>) -> bool {
+        if strip_label(&part.title) == strip_label(&old.title) {
+            return true;
+        }
+        let Some((version, old)) = self.locate(old, earlier) else {
+            return false;
+        };
+
+        let asked: BTreeSet<&str> = self.list_body(part).map(|index| self.words_of(index)).collect();
+        let done: BTreeSet<&str> = version.list_body(&old).map(|index| version.words_of(index)).collect();
+        !done.is_empty() && done.is_subset(&asked)
+    }
+
+    /// Finds the checkboxes of a part of the `earlier` version, although it's under another heading, or has been cut in
+    /// two. Returns their indices, unless any of its text is gone or it's unclear which they are.
+    fn follow_boxes(&self, old: &Part, earlier: &Self) -> Option<Vec<usize>> {
+        let old = earlier.find(old)?;
+        let present: BTreeSet<&str> = (0..self.lines.len()).map(|index| self.words_of(index)).collect();
+        if !earlier
+            .list_body(&old)
+            .all(|index| present.contains(earlier.words_of(index)))
+        {
+            return None;
+        }
+
+        // Steps such as "Run the tests" recur, so they're told apart by their order.
+        let (before, now) = (earlier.group_boxes(), self.group_boxes());
+        let follow = |index: usize| {
+            let words = earlier.item_words(index);
+            let (old_twins, new_twins) = (before.get(&words)?, now.get(&words)?);
+            let position = old_twins.iter().position(|twin| *twin == index)?;
+            (old_twins.len() == new_twins.len()).then(|| new_twins[position])
+        };
+        earlier.list_boxes(&old).map(follow).collect()
+    }
+
+    /// Counts the lines outside `parts` that may ask for new work: open checkboxes, and text that `earlier` lacks.
+    #[must_use]
+    pub fn count_new_lines(&self, parts: &[Part], earlier: Option<&Self>) -> usize {
+        let old: BTreeSet<&str> = earlier
+            .iter()
+            .flat_map(|version| version.lines.iter().map(|line| line.words.as_str()))
+            .collect();
+        let is_new = |index: &usize| match &self.lines[*index] {
+            line if line.is_open => true,
+            line if line.is_heading || line.checkbox.is_some() => false,
+            line => !old.contains(line.words.as_str()),
+        };
+        self.list_rest(parts).filter(is_new).count()
+    }
+
+    /// Counts the ticked checkboxes of the `earlier` version, outside its `parts`, that are still here, and that aren't.
+    #[must_use]
+    pub fn count_earlier_ticks(&self, earlier: &Self, parts: &[Part]) -> (usize, usize) {
+        let present: BTreeSet<&str> = self.lines.iter().map(|line| line.words.as_str()).collect();
+        let parts: Vec<Part> = parts.iter().filter_map(|part| earlier.find(part)).collect();
+        let ticked = earlier
+            .list_rest(&parts)
+            .filter(|index| earlier.lines[*index].is_ticked);
+        let (kept, gone): (Vec<usize>, Vec<usize>) =
+            ticked.partition(|index| present.contains(earlier.words_of(*index)));
+        (kept.len(), gone.len())
+    }
+
+    /// Returns what has changed since the `earlier` version, as a unified diff.
+    pub(super) fn diff(&self, earlier: &Self) -> String {
+        let [old, new] = [earlier, self].map(|version| version.text.join("\n") + "\n");
+        TextDiff::from_lines(&old, &new).unified_diff().to_string()
+    }
+
+    /// Finds an earlier part in this version if it's unchanged, and otherwise in the one that it came from.
+    fn locate<'a>(&'a self, old: &Part, earlier: Option<&'a Self>) -> Option<(&'a Self, Part)> {
+        let mut versions = std::iter::once(self).chain(earlier);
+        versions.find_map(|version| Some((version, version.find(old)?)))
+    }
+
+    /// Lists the indices of a part's checkboxes, open or ticked.
+    pub(super) fn list_boxes(&self, part: &Part) -> impl Iterator<Item = usize> {
+        let lines = part.lines.iter().copied();
+        lines.filter(|index| self.lines[*index].checkbox == Some(*index))
+    }
+
+    /// Lists the indices of a part's lines, without headings and blank lines.
+    pub(super) fn list_body(&self, part: &Part) -> impl Iterator<Item = usize> {
+        let lines = part.lines.iter().copied();
+        lines.filter(|index| !self.lines[*index].is_heading && !self.words_of(*index).is_empty())
+    }
+
+    /// Returns the words of the paragraph that starts on a line, however it's wrapped.
+    fn own_words(&self, index: usize) -> String {
+        let following = self.lines[index + 1..].iter();
+        let wrapped = following.take_while(|line| line.title.is_none() && !line.words.is_empty());
+        let lines = std::iter::once(&self.lines[index]).chain(wrapped);
+        lines.map(|line| line.words.as_str()).collect()
+    }
+
+    /// Returns the words of a checkbox and of everything below it, apart from other checkboxes.
+    fn item_words(&self, index: usize) -> String {
+        let item = self.lines[index..].iter().filter(|line| line.checkbox == Some(index));
+        item.map(|line| line.words.as_str()).collect()
+    }
+
+    /// Lists the checkboxes by their [`Self::item_words`].
+    fn group_boxes(&self) -> HashMap<String, Vec<usize>> {
+        let mut groups: HashMap<String, Vec<usize>> = HashMap::new();
+        for index in (0..self.lines.len()).filter(|index| self.lines[*index].checkbox == Some(*index)) {
+            groups.entry(self.item_words(index)).or_default().push(index);
+        }
+        groups
+    }
+}

@@ -1,0 +1,33 @@
+//! The versions of a plan that a run deals with. The person may edit theirs at any time.
+//!
+//! - [`tracked`] reads the plan in commits, and ticks it on the run's branch.
+//! - [`saved`] remembers the version that the run was started with.
+//! - [`ticker`] brings two versions together, by taking the person's and ticking it again.
+//! - [`siblings`] collects the uncommitted files beside the plan, for agents to read.
+
+mod saved;
+mod siblings;
+mod ticker;
+mod tracked;
+
+use std::path::{Component, Path};
+
+use agentcoord_git::RepoPath;
+use agentcoord_plan::{Phases, PlanFile};
+
+pub(crate) use self::saved::SavedPlan;
+pub(crate) use self::siblings::{Sibling, read_siblings};
+pub(crate) use self::ticker::{Ticker, Versions, is_replaced};
+pub(crate) use self::tracked::{Ticked, TrackedPlan};
+
+/// Returns where commits may have a plan, unless it's outside the worktree.
+pub(crate) fn to_repo_path(name: &str) -> Option<RepoPath> {
+    let mut components = Path::new(name).components();
+    let is_inside = components.all(|component| matches!(component, Component::Normal(_)));
+    is_inside.then(|| RepoPath::new(name))
+}
+
+/// A version that isn't text has no checkboxes.
+pub(crate) fn parse(bytes: Vec<u8>, name: &str) -> Option<PlanFile> {
+    PlanFile::parse(bytes, name, Phases::InOrder).ok()
+}

@@ -1,0 +1,109 @@
+//! Works out a plan's ticks from its text and the run's record. They're never merged, so they can't conflict.
+
+use agentcoord_git::Checkout;
+use agentcoord_plan::{Part, PlanFile};
+
+use super::parse;
+use crate::error::Result;
+use crate::record::RunRecord;
+
+/// Returns whether a plan has been replaced rather than edited, given how many of its items are still there, how many
+/// finished ones are gone, and how many open ones are new.
+///
+/// People also reword and remove items, so most of the plan has to be different. One changed item is always an edit.
+pub(crate) fn is_replaced(kept: usize, removed: usize, added: usize) -> bool {
+    let is_tie = removed == kept && added == kept;
+    removed >= kept && added >= kept && (!is_tie || removed >= 2)
+}
+
+/// Ticks any version of a run's plan.
+#[derive(Debug)]
+pub(crate) struct Ticker<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) record: &'a RunRecord,
+    /// The parts to tick.
+    pub(crate) done: Vec<&'a Part>,
+    /// The version that the record describes, if that's known.
+    pub(crate) saved: Option<&'a PlanFile>,
+}
+
+/// Two versions of a plan, and the one that both come from.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Versions<'a> {
+    pub(crate) ancestor: &'a [u8],
+    pub(crate) persons: &'a [u8],
+    /// The version that has the run's work.
+    pub(crate) runs: &'a [u8],
+}
+
+#[derive(Debug)]
+pub(crate) struct Merged {
+    pub(crate) content: Vec<u8>,
+    /// Whether the run's side has changed the same text as the person, whose wording has won.
+    pub(crate) had_conflict: bool,
+}
+
+impl Ticker<'_> {
+    /// Ticks the finished items, unless the file has a new plan, in which the same words ask for new work.
+    pub(crate) fn tick(&self, content: &[u8]) -> Vec<u8> {
+        let ticked = match (self.parse_unless_replaced(content), self.saved) {
+            (Some(version), Some(saved)) => version.tick_edited(&self.done, saved),
+            (Some(version), None) => version.tick(self.done.iter().copied()),
+            (None, _) => None,
+        };
+        ticked.unwrap_or_else(|| content.to_vec())
+    }
+
+    /// Returns the person's version, with whatever the other one has changed besides ticking the run's items.
+    pub(crate) fn merge(&self, checkout: &Checkout, versions: Versions<'_>) -> Result<Merged> {
+        let Versions {
+            ancestor,
+            persons,
+            runs,
+        } = versions;
+        let clean = |content: Vec<u8>| Merged {
+            content,
+            had_conflict: false,
+        };
+        if persons == ancestor {
+            return Ok(clean(runs.to_vec()));
+        }
+
+        if let Some(ancestor) = parse(ancestor.to_vec(), self.name)
+            && let Some(runs) = parse(runs.to_vec(), self.name)
+            && ancestor.digest == runs.digest
+        {
+            // A reviewer may have ticked items that the run has no task for.
+            let own: Vec<&Part> = self.record.list_items().map(|entry| &entry.part).collect();
+            let version = self.parse_unless_replaced(persons);
+            let ticked = version.and_then(|version| version.copy_ticks([&ancestor, &runs], &own));
+            return Ok(clean(ticked.unwrap_or_else(|| persons.to_vec())));
+        }
+
+        // With the same ticks on all sides, only the edits are left to merge.
+        let [ancestor, persons, runs] = [ancestor, persons, runs].map(|content| self.tick(content));
+        let (content, had_conflict) = checkout.merge_preferring_ours(&ancestor, &persons, &runs)?;
+        Ok(Merged { content, had_conflict })
+    }
+
+    fn parse_unless_replaced(&self, content: &[u8]) -> Option<PlanFile> {
+        let version = parse(content.to_vec(), self.name)?;
+        let (kept, gone): (Vec<_>, Vec<_>) = self
+            .record
+            .list_items()
+            .partition(|entry| version.find_progress(&entry.part, self.saved).is_some());
+
+        let known = self.record.list_parts();
+        let found: Vec<Part> = known.iter().filter_map(|part| version.find(part)).collect();
+        let added = version.count_new_lines(&found, self.saved);
+
+        // A wrong tick would skip work, whereas the next run still knows about a missing one. So what was ticked before
+        // this run counts as evidence too.
+        let (ticks_kept, ticks_gone) = self
+            .saved
+            .map_or((0, 0), |saved| version.count_earlier_ticks(saved, &known));
+        let kept = kept.len() + ticks_kept;
+        let removed = gone.iter().filter(|entry| entry.is_finished()).count() + ticks_gone;
+        (removed == 0 || !is_replaced(kept, removed, added)).then_some(version)
+    }
+}
