@@ -126,30 +126,6 @@ impl Attributes {
     }
 }
 
-impl Checkout {
-    /// Merges two versions of a text. Where they conflict, `ours` wins. Also returns whether they did.
-    pub fn merge_preferring_ours(&self, ancestor: &[u8], ours: &[u8], theirs: &[u8]) -> Result<(Vec<u8>, bool)> {
-        if ours == theirs || theirs == ancestor {
-            return Ok((ours.to_vec(), false));
-        }
-        // Git can't merge binary files, which is what it takes UTF-16 for.
-        if [ancestor, ours, theirs].iter().any(|content| content.contains(&0)) {
-            return Ok((ours.to_vec(), true));
-        }
-
-        let dir = self.temp_dir()?;
-        let files = ["ours", "ancestor", "theirs"].map(|name| dir.path().join(name));
-        for (file, content) in files.iter().zip([ours, ancestor, theirs]) {
-            std::fs::write(file, content).map_err(GitError::io("write", file))?;
-        }
-        let merge = |side| self.git.command(["merge-file", "-p", side]).args(&files).run();
-
-        let merged = merge("--ours")?;
-        let had_conflict = merged != merge("--theirs")?;
-        Ok((merged, had_conflict))
-    }
-}
-
 impl Git {
     /// Returns the value of an attribute for a path: `set`, `unset`, `unspecified`, or the text it's set to.
     pub fn attribute(&self, name: &str, path: &RepoPath) -> Result<String> {

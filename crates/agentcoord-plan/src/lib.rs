@@ -51,7 +51,7 @@ pub use self::report::{Action, PlannedChange, Preview, Report};
 pub use self::reporter::{ProgressBar, Reporter, Stage};
 pub use self::source::Source;
 pub use self::split::{
-    AgentSplit, EarlierRun, EarlierTask, LeftOut, MAX_SPLIT_BYTES, Part, PartKey, PlanFile, Progress, Ruling, Standing,
+    AgentSplit, Boxes, EarlierRun, EarlierTask, LeftOut, MAX_SPLIT_BYTES, Part, PartKey, PlanFile, Ruling, Standing,
     TrackedPart,
 };
 pub use self::stream::{JsonLines, TaskIds, ValidLines};

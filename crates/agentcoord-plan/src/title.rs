@@ -20,3 +20,11 @@ impl TaskLabel {
         parse_title_label(title).is_some_and(|(label, _)| label == self.0)
     }
 }
+
+/// Returns a title's label, how that's spelled, and the rest of the title. `OAuth2 login` has no label.
+pub(crate) fn split_label(title: &str) -> Option<(Label, &str, &str)> {
+    let (label, rest) = parse_title_label(title)?;
+    let is_label = label.is_explicit() || label.is_bare() || rest.starts_with([':', '.']);
+    let text = title[..title.len() - rest.len()].trim_start_matches(|letter: char| !letter.is_alphanumeric());
+    is_label.then(|| (label, text, rest.trim_start_matches([':', '.', ')', '-', ' '])))
+}

@@ -84,6 +84,10 @@ pub enum TeamError {
     #[error("{0} has no open tasks")]
     NoTasks(String),
 
+    /// `items` has the title of each part that's left out, and the reason.
+    #[error("{plan} asks for no work at the moment")]
+    AllLeftOut { plan: String, items: Vec<(String, String)> },
+
     #[error("HEAD is detached, and there's no main branch to start from instead")]
     NoBase,
 

@@ -1,6 +1,7 @@
 //! Decides which run a command belongs to, and what its branch is called.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use agentcoord::core::op::sha256;
 use agentcoord::core::task::Task;
@@ -14,8 +15,16 @@ const MAX_NAME_BYTES: usize = 50;
 /// Returns the name of a plan's run. `PLAN.md` is `plan`, and `specs/a/tasks.md` is `specs-a-tasks`. Outside the
 /// repository, only the file's name counts.
 ///
-/// A different plan with the same path is another run if it's on another `branch`, which then ends its name.
-pub(crate) fn name_plan(records: &[RunRecord], path: &str, digest: &str, branch: &str, onto: Option<&str>) -> String {
+/// A different plan with the same path is another run if it's on another `branch`, which then ends its name. A plan
+/// that has been moved from a path under `root` continues its run.
+pub(crate) fn name_plan(
+    records: &[RunRecord],
+    root: &Path,
+    path: &str,
+    digest: &str,
+    branch: &str,
+    onto: Option<&str>,
+) -> String {
     let file = match to_repo_path(path) {
         Some(_) => path,
         None => path.rsplit(std::path::is_separator).next().unwrap_or(path),
@@ -33,6 +42,14 @@ pub(crate) fn name_plan(records: &[RunRecord], path: &str, digest: &str, branch:
 
     let best = records.iter().filter(has_same_path).max_by_key(|record| rank(record));
     if let Some(record) = best.filter(|record| rank(record).contains(&true)) {
+        return record.name.clone();
+    }
+
+    let is_gone = |record: &&RunRecord| record.plan.as_ref().is_some_and(|old| !root.join(old).exists());
+    let mut moved = records
+        .iter()
+        .filter(|record| record.digest == digest && record.base.as_deref() == Some(branch));
+    if let Some(record) = moved.find(is_gone) {
         return record.name.clone();
     }
 

@@ -164,7 +164,7 @@ impl Team {
                 let usual = || Some(context.target(false).ok()?.branch);
                 let branch = git.current_branch()?.or_else(usual).unwrap_or_default();
                 let path = plan.as_deref().unwrap_or_default();
-                let name = name_plan(&Records(&refs).list()?, path, &digest, &branch, onto);
+                let name = name_plan(&Records(&refs).list()?, &settings.root, path, &digest, &branch, onto);
                 let target = onto.map_or_else(|| format!("team/{name}"), str::to_owned);
                 (name, target)
             }

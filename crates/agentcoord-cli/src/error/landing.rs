@@ -285,7 +285,17 @@ impl From<LandError> for CliError {
             LandError::NoDependenciesForBatch | LandError::QueueStalled(_) => {
                 refused.retryable().next("show who holds the lock", "agentcoord locks")
             }
-            LandError::Diverged { branch, remote } | LandError::RemovedFromRemote { branch, remote, .. } => {
+            LandError::Diverged { branch, remote } => refused
+                .next("see what's only here", format!("git log {remote}/{branch}..{branch}"))
+                .next(
+                    format!("to keep that, run this where {branch} is checked out"),
+                    format!(
+                        "git pull --rebase --autostash {} {}",
+                        shell_quote(&remote),
+                        shell_quote(&branch)
+                    ),
+                ),
+            LandError::RemovedFromRemote { branch, remote, .. } => {
                 refused.next("see what's only here", format!("git log {remote}/{branch}..{branch}"))
             }
             LandError::RemoteBranchChanged { branch, remote } => {

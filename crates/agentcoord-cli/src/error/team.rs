@@ -107,6 +107,11 @@ impl From<TeamError> for CliError {
             TeamError::Plan(error) => error.into(),
             TeamError::NoTasks(_) => Self::new(Exit::NotFound, "NOT_FOUND", message)
                 .next("list them in a Markdown file, like this", "- [ ] Add a login page"),
+            TeamError::AllLeftOut { items, .. } => {
+                let describe =
+                    |(title, reason): &(String, String)| escape_line(&format!("left out: {title} ({reason})"));
+                Self::new(Exit::NotFound, "NOT_FOUND", message).notes(items.iter().map(describe).collect())
+            }
             TeamError::NoBase => refused.next("start from a branch", "git switch --create NAME"),
             TeamError::BaseNotPushed { branch, remote } => refused.next(
                 "push it",
@@ -114,7 +119,7 @@ impl From<TeamError> for CliError {
             ),
             TeamError::PlanOutdated { remote, branch, .. } => refused.next(
                 "get them",
-                format!("git pull {} {}", shell_quote(&remote), shell_quote(&branch)),
+                format!("git pull --autostash {} {}", shell_quote(&remote), shell_quote(&branch)),
             ),
             TeamError::PlanTooLong { .. } => {
                 Self::invalid(message).next("divide it into several files, or add", "--split literal")

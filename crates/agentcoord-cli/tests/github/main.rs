@@ -39,11 +39,11 @@ fn a_branch_lands_through_a_new_pull_request() {
 #[test]
 fn a_teams_run_lands_with_its_report_as_the_description() {
     let project = Project::new("");
-    let team =
-        "echo '- [ ] Add it' > PLAN.md; agentcoord team PLAN.md --yes -- sh -c 'touch work; echo CAVEAT: untested'";
+    let team = "printf '# Add payments\\n- [ ] Add it\\n' > PLAN.md; agentcoord team PLAN.md --yes -- sh -c 'touch work; echo CAVEAT: untested'";
 
     project.sh("repo", &format!("{team}; agentcoord land team/plan --pr"));
 
+    assert_eq!(project.github.state().pull_requests[0].title, "Add payments");
     let body = project.github.state().pull_requests[0].body.clone();
     assert!(
         body.starts_with("**team/plan: 1 landed.**") && body.contains("its agent says: untested"),

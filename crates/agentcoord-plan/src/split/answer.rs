@@ -43,7 +43,7 @@ struct Assembly {
     parts: Vec<Part>,
     /// The positions of those that are new work, and so need a label.
     new: BTreeSet<usize>,
-    /// Where each ID in the answer leads. That's nowhere for a finished task whose text is gone.
+    /// Where each ID in the answer leads. That's nowhere for a finished task that has no part today.
     positions: HashMap<String, Option<usize>>,
     rulings: BTreeMap<PartKey, Ruling>,
 }
@@ -111,8 +111,12 @@ impl PlanFile {
             }
         }
         for skipped in &answer.skipped {
-            match self.cut(&skipped.lines, "") {
-                Ok(part) => listed.skipped.push(self.leave_out(part, skipped)),
+            match self.read_ranges(&skipped.lines) {
+                // An empty checkbox has no text to leave out.
+                Ok(lines) => {
+                    let part = self.cut_lines(lines, "", None);
+                    listed.skipped.extend(part.map(|part| self.leave_out(part, skipped)));
+                }
                 Err(problem) => mistakes.push(format!("an entry in `skipped` {problem}")),
             }
         }
@@ -219,6 +223,12 @@ impl PlanFile {
     }
 
     fn cut(&self, ranges: &[Vec<usize>], title: &str) -> Result<Part, String> {
+        let part = self.cut_lines(self.read_ranges(ranges)?, title, None);
+        Ok(part.ok_or("has no lines with text")?)
+    }
+
+    /// Returns the indices of the lines that an entry cites.
+    fn read_ranges(&self, ranges: &[Vec<usize>]) -> Result<BTreeSet<usize>, String> {
         let count = self.lines.len();
         let mut lines = BTreeSet::new();
         for range in ranges {
@@ -233,7 +243,7 @@ impl PlanFile {
                 }
             }
         }
-        Ok(self.cut_lines(lines, title, None).ok_or("has no lines with text")?)
+        Ok(lines)
     }
 
     fn cut_lines(
@@ -272,9 +282,10 @@ impl PlanFile {
         let has_open_box = self.list_open_boxes(&part).iter().any(|line| !excused.contains(line));
 
         let is_deferred = entry.kind == "deferred";
+        let needs_person = !is_deferred && entry.kind != "finished";
         part.left_out = Some(LeftOut {
             reason: to_title(&entry.why),
-            is_required: !is_deferred || has_open_box,
+            is_required: needs_person || has_open_box,
             is_deferred,
         });
         part
@@ -338,7 +349,12 @@ impl Assembly {
                 self.new.insert(end);
                 (end, Some(Ruling::Again(old.key.clone())))
             }
-            Fate::Repeated(position) => (position, Some(Ruling::Again(old.key.clone()))),
+            // Whoever waits for the earlier task means its finished work, and not the task that repeats it.
+            Fate::Repeated(position) => {
+                self.rulings
+                    .insert(self.parts[position].key.clone(), Ruling::Again(old.key.clone()));
+                return None;
+            }
         };
 
         if let Some(ruling) = ruling {

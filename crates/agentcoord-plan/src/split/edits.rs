@@ -1,22 +1,21 @@
 //! Compares two versions of a plan by their words, wherever those are. Nothing here goes by similarity.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 
 use similar::TextDiff;
 
 use super::file::PlanFile;
-use super::labels::strip_label;
 use super::part::Part;
 
 /// What the checkboxes of a part say.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress {
+pub enum Boxes {
     /// At least one is open.
     Open,
     /// All are ticked.
     Ticked,
     /// It has none.
-    Unmarked,
+    Absent,
 }
 
 impl PlanFile {
@@ -27,42 +26,80 @@ impl PlanFile {
         let boxes: Option<Vec<_>> = parts.iter().map(|part| self.find_boxes(part, Some(earlier))).collect();
         match boxes {
             Some(boxes) => self.tick_boxes(boxes.into_iter().flatten()),
-            None => self.tick(parts.iter().copied()),
+            None => {
+                let unmoved = parts
+                    .iter()
+                    .filter_map(|part| self.find_unmoved_boxes(part, Some(earlier)));
+                self.tick_boxes(unmoved.flatten())
+            }
         }
     }
 
     /// Ticks the checkboxes that have been ticked between two other versions, unless they belong to one of `except`.
     #[must_use]
     pub fn copy_ticks(&self, [before, after]: [&Self; 2], except: &[&Part]) -> Option<Vec<u8>> {
-        let digest_ticked = |version: &Self| -> BTreeSet<String> {
-            let ticked = (0..version.lines.len()).filter(|index| version.lines[*index].is_ticked);
-            ticked.map(|index| version.digest_line(index)).collect()
+        let list_ticked = |version: &Self| -> BTreeSet<(String, String)> {
+            let items = version.list_items_outside(except).into_iter();
+            items
+                .filter(|(index, _)| version.lines[*index].is_ticked)
+                .map(|(_, item)| item)
+                .collect()
         };
-        let new_ticks = &digest_ticked(after) - &digest_ticked(before);
+        let new_ticks = &list_ticked(after) - &list_ticked(before);
 
-        let except: Vec<Part> = except.iter().filter_map(|part| self.find(part)).collect();
-        let rest = self.list_rest(&except);
-        self.tick_boxes(rest.filter(|index| new_ticks.contains(&self.digest_line(*index))))
+        let items = self.list_items_outside(except).into_iter();
+        self.tick_boxes(
+            items
+                .filter(|(_, item)| new_ticks.contains(item))
+                .map(|(index, _)| index),
+        )
+    }
+
+    /// Lists the index, the context and the words of each checkbox that belongs to none of the parts.
+    fn list_items_outside(&self, parts: &[&Part]) -> Vec<(usize, (String, String))> {
+        let found = parts.iter().filter_map(|part| self.find(part));
+        let taken: BTreeSet<usize> = found.flat_map(|part| part.lines).collect();
+        let items = self
+            .read_items()
+            .into_iter()
+            .filter(|(index, _)| !taken.contains(index));
+        items
+            .map(|(index, words)| (index, (self.lines[index].context.clone(), words)))
+            .collect()
     }
 
     /// Reads the checkboxes of a part of the `earlier` version, if all its text is still here.
     #[must_use]
-    pub fn find_progress(&self, part: &Part, earlier: Option<&Self>) -> Option<Progress> {
+    pub fn read_boxes(&self, part: &Part, earlier: Option<&Self>) -> Option<Boxes> {
         let boxes = self.find_boxes(part, earlier)?;
         Some(if boxes.is_empty() {
-            Progress::Unmarked
+            Boxes::Absent
         } else if boxes.iter().any(|index| self.lines[*index].is_open) {
-            Progress::Open
+            Boxes::Open
         } else {
-            Progress::Ticked
+            Boxes::Ticked
         })
     }
 
     fn find_boxes(&self, part: &Part, earlier: Option<&Self>) -> Option<Vec<usize>> {
-        match self.find(part) {
-            Some(found) => Some(self.list_boxes(&found).collect()),
-            None => self.follow_boxes(part, earlier?),
-        }
+        self.find_unmoved_boxes(part, earlier)
+            .or_else(|| self.follow_boxes(part, earlier?))
+    }
+
+    /// A part is still found if lines have been added right after it, but under a checkbox, those ask for more.
+    fn find_unmoved_boxes(&self, part: &Part, earlier: Option<&Self>) -> Option<Vec<usize>> {
+        let read = |version: &Self| -> Option<(Vec<usize>, Vec<String>)> {
+            let (part, items) = (version.find(part)?, version.read_items());
+            Some(
+                version
+                    .list_boxes(&part)
+                    .map(|index| (index, items[&index].clone()))
+                    .unzip(),
+            )
+        };
+        let (boxes, words) = read(self)?;
+        let has_grown = earlier.and_then(read).is_some_and(|(_, old_words)| old_words != words);
+        (!has_grown).then_some(boxes)
     }
 
     /// Returns whether `part` has exactly the words that `old` had in the `earlier` version, apart from headings.
@@ -111,7 +148,7 @@ impl PlanFile {
     /// Returns whether `part` asks for everything that `old` did, as when only a heading has changed.
     #[must_use]
     pub fn repeats(&self, part: &Part, old: &Part, earlier: Option<&Self>) -> bool {
-        if strip_label(&part.title) == strip_label(&old.title) {
+        if part.bare_title() == old.bare_title() {
             return true;
         }
         let Some((version, old)) = self.locate(old, earlier) else {
@@ -136,10 +173,13 @@ impl PlanFile {
         }
 
         // Steps such as "Run the tests" recur, so they're told apart by their order.
-        let (before, now) = (earlier.group_boxes(), self.group_boxes());
+        let (before, now) = (earlier.read_items(), self.read_items());
         let follow = |index: usize| {
-            let words = earlier.item_words(index);
-            let (old_twins, new_twins) = (before.get(&words)?, now.get(&words)?);
+            let list_twins = |items: &BTreeMap<usize, String>| -> Vec<usize> {
+                let twins = items.iter().filter(|(_, words)| **words == before[&index]);
+                twins.map(|(twin, _)| *twin).collect()
+            };
+            let (old_twins, new_twins) = (list_twins(&before), list_twins(&now));
             let position = old_twins.iter().position(|twin| *twin == index)?;
             (old_twins.len() == new_twins.len()).then(|| new_twins[position])
         };
@@ -206,18 +246,14 @@ impl PlanFile {
         lines.map(|line| line.words.as_str()).collect()
     }
 
-    /// Returns the words of a checkbox and of everything below it, apart from other checkboxes.
-    fn item_words(&self, index: usize) -> String {
-        let item = self.lines[index..].iter().filter(|line| line.checkbox == Some(index));
-        item.map(|line| line.words.as_str()).collect()
-    }
-
-    /// Lists the checkboxes by their [`Self::item_words`].
-    fn group_boxes(&self) -> HashMap<String, Vec<usize>> {
-        let mut groups: HashMap<String, Vec<usize>> = HashMap::new();
-        for index in (0..self.lines.len()).filter(|index| self.lines[*index].checkbox == Some(*index)) {
-            groups.entry(self.item_words(index)).or_default().push(index);
+    /// Returns the words of each checkbox and of everything below it, apart from other checkboxes, by its index.
+    fn read_items(&self) -> BTreeMap<usize, String> {
+        let mut items: BTreeMap<usize, String> = BTreeMap::new();
+        for line in &self.lines {
+            if let Some(checkbox) = line.checkbox {
+                items.entry(checkbox).or_default().push_str(&line.words);
+            }
         }
-        groups
+        items
     }
 }

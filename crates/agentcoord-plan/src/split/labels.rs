@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use super::file::PlanFile;
 use super::part::Part;
-use crate::formats::prose::{Label, parse_title_label};
+use crate::formats::prose::Label;
+use crate::title::split_label;
 
 impl PlanFile {
     /// Finds the label that a task starts with. Under a heading without one, it has to be the only one of its kind.
@@ -40,20 +41,7 @@ impl PlanFile {
 
         for (task, own) in tasks.iter_mut().zip(own) {
             let label = own.map(str::to_owned).or_else(|| free.next()).unwrap_or_default();
-            task.rename(format!("{label}: {}", strip_label(&task.title)));
+            task.rename(format!("{label}: {}", task.bare_title()));
         }
     }
-}
-
-/// Returns a title's label, how that's spelled, and the rest of the title. `OAuth2 login` has no label.
-fn split_label(title: &str) -> Option<(Label, &str, &str)> {
-    let (label, rest) = parse_title_label(title)?;
-    let is_label = label.is_explicit() || label.is_bare() || rest.starts_with([':', '.']);
-    let text = title[..title.len() - rest.len()].trim_start_matches(|letter: char| !letter.is_alphanumeric());
-    is_label.then(|| (label, text, rest.trim_start_matches([':', '.', ')', '-', ' '])))
-}
-
-/// Returns a title without its label.
-pub(super) fn strip_label(title: &str) -> &str {
-    split_label(title).map_or(title, |(.., rest)| rest)
 }

@@ -14,7 +14,7 @@ mod part;
 mod prompt;
 
 pub use self::earlier::{AgentSplit, EarlierRun, EarlierTask, Ruling, Standing};
-pub use self::edits::Progress;
+pub use self::edits::Boxes;
 pub use self::file::PlanFile;
 pub use self::part::{LeftOut, Part, PartKey, TrackedPart};
 pub use self::prompt::MAX_SPLIT_BYTES;

@@ -4,6 +4,8 @@ use agentcoord::core::task::NewTask;
 use agentcoord_util::digest::short_digest;
 use serde::{Deserialize, Serialize};
 
+use crate::title::split_label;
+
 /// A part of a plan. What's stored is enough to find it again with [`PlanFile::find`](super::PlanFile::find), which
 /// fills in the rest.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -105,6 +107,12 @@ impl Part {
             title: title.to_owned(),
             ..Self::default()
         }
+    }
+
+    /// Returns its title without a label such as `T3`.
+    #[must_use]
+    pub fn bare_title(&self) -> &str {
+        split_label(&self.title).map_or(&self.title, |(.., rest)| rest)
     }
 
     pub(super) fn rename(&mut self, title: String) {

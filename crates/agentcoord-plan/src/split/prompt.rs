@@ -22,7 +22,8 @@ const INSTRUCTIONS: &str = r#"Several coding agents are about to carry out the p
 - A task starts only once everything in its `after` has been merged. Keep every order that the plan states, which includes numbered phases, and add any that the work plainly needs. Leave tasks unordered only if they could be done at the same time by people who can't see each other's work.
 - Agents only change the code in their checkout, and nobody is watching. Keep work that needs a decision, since its agent can ask for that. List these under `skipped`, with their kind:
   - `person`: a separate step that takes an account, a device or a pair of eyes, or that publishes, deploys or posts something.
-  - `deferred`: work that the plan says in words is finished, may be left undone, or isn't to be done yet, as in "only phase 1 for now". If in doubt, it's a task.
+  - `finished`: work that the plan says in words is finished.
+  - `deferred`: work that the plan says in words may be left undone, or isn't to be done yet, as in "only phase 1 for now". If in doubt, it's a task.
 - Ticked checkboxes need no entry. Don't cut through a code block.
 - Every unchecked checkbox must be in the `lines` of exactly one task, or of one entry in `skipped`. A task may include ticked checkboxes, but only along with unchecked ones.
 
@@ -36,7 +37,7 @@ const EARLIER_INSTRUCTIONS: &str = r#"
 This file has been divided before, and has changed since. It may be the same plan with some edits, or a new plan. Its earlier tasks are listed below. The project in the current directory may not have their work yet.
 
 - For each task that was done or cancelled, decide whether today's plan still has that same work. If so, list today's lines for it in a third field of your JSON, even if they haven't changed, and make no task of them: "done": [{"id": "K1", "lines": [[10, 24]]}]. That accounts for their checkboxes.
-- Work is the same if only its heading, its place, its wording or a note on its progress has changed. Anything that the text now asks for in addition, or differently, needs a task. So does an unchecked checkbox that's new or has been reworded, so keep those out of `done`.
+- Work is the same if only its heading, its place, its wording or a note on its progress has changed. Anything that the text now asks for in addition, or differently, needs a task. So does an unchecked checkbox that's new or has been reworded, so keep those out of `done`. The rest of that earlier task's lines can still be in `done`.
 - A new plan often ends like the last one, with items such as "Write tests" or "Update the changelog". Those are about the new work, so make tasks of them again, although their words are the same. When in doubt, the work is new.
 - An unfinished task whose text is unchanged is settled, so make no other task of its lines. If the plan now puts it off, list them under `skipped`.
 - Divide everything else afresh, including whatever was skipped before. That may need no tasks at all.

@@ -4,6 +4,7 @@ mod fuzz;
 mod graph;
 mod queue;
 mod reading;
+mod resplitting;
 mod spellings;
 mod ticking;
 mod workspace;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord_git::{Checkout, CommitId, ObjectId, RepoPath, TreeEntry};
 use agentcoord_land::PlanUpdate;
-use agentcoord_plan::{Part, PartKey, PlanFile, Progress, replace_content};
+use agentcoord_plan::{Boxes, Part, PartKey, PlanFile, replace_content};
 
 use crate::error::{Result, TeamError};
 use crate::plan::{SavedPlan, Ticker, TrackedPlan, Versions, parse, to_repo_path};
@@ -24,6 +24,8 @@ pub(super) struct LandedPlan {
     saved: Option<PlanFile>,
     /// The parts to tick.
     done: Vec<Part>,
+    /// The keys of the finished parts that the person wants done again.
+    reopened: BTreeSet<PartKey>,
     /// What the merge queue has to do, if the plan is inside the repository.
     pub(super) update: Option<PlanUpdate>,
     /// The commit whose own edits to the plan have lost to the person's.
@@ -69,11 +71,15 @@ impl LandedPlan {
             },
             saved: SavedPlan::find(refs, dir, record)?.map(|saved| saved.file),
             done: Vec::new(),
+            reopened: BTreeSet::new(),
             update: None,
             overridden: None,
         };
-        let reopened = plan.find_reopened(&done, [tip, base])?;
-        let wanted = done.into_iter().filter(|entry| !reopened.contains(&entry.part.key));
+        plan.reopened = plan.find_reopened(&done, [tip, base])?;
+        plan.reopened.extend(plan.find_rejected(record, &done, tip)?);
+        let wanted = done
+            .into_iter()
+            .filter(|entry| !plan.reopened.contains(&entry.part.key));
         plan.done = wanted.map(|entry| entry.part.clone()).collect();
 
         if let Some(path) = to_repo_path(name) {
@@ -95,7 +101,7 @@ impl LandedPlan {
         let Some(copy) = self.read_copy() else {
             return Ok(BTreeSet::new());
         };
-        let is_open = |entry: &&Entry| copy.find_progress(&entry.part, self.saved.as_ref()) == Some(Progress::Open);
+        let is_open = |entry: &&Entry| copy.read_boxes(&entry.part, self.saved.as_ref()) == Some(Boxes::Open);
         let open: Vec<&Entry> = done.iter().copied().filter(is_open).collect();
 
         let copy_name = self.refs.name_copy()?;
@@ -109,6 +115,25 @@ impl LandedPlan {
             reopened.extend(tracked.find_ticked(open, &self.head)?);
         }
         Ok(reopened)
+    }
+
+    /// Lists the finished parts whose ticks a reviewer has taken away on the run's branch, which is at `tip`.
+    fn find_rejected(&self, record: &RunRecord, done: &[&Entry], tip: &CommitId) -> Result<BTreeSet<PartKey>> {
+        let (Some(path), Some(left_at)) = (to_repo_path(&self.name), &record.tip) else {
+            return Ok(BTreeSet::new());
+        };
+        // If commits have been dropped, the ticks may simply have gone with them.
+        if left_at == tip || !self.refs.contains(tip, left_at)? {
+            return Ok(BTreeSet::new());
+        }
+
+        let [before, after] = [left_at, tip].map(|commit| self.refs.git().read_file(commit, &path));
+        let [before, after] = [before?, after?].map(|content| parse(content?, &self.name));
+        let read = |version: &Option<PlanFile>, part| version.as_ref()?.read_boxes(part, None);
+        let parts = done.iter().map(|entry| &entry.part);
+        let rejected =
+            parts.filter(|part| read(&before, part) == Some(Boxes::Ticked) && read(&after, part) == Some(Boxes::Open));
+        Ok(rejected.map(|part| part.key.clone()).collect())
     }
 
     fn prepare_update(&mut self, record: &RunRecord, old_path: RepoPath, [tip, base]: [&CommitId; 2]) -> Result<()> {
@@ -179,7 +204,7 @@ impl LandedPlan {
         let location = self.locate();
         let Ok(old) = std::fs::read(&location) else {
             let has_box =
-                |part| self.saved.as_ref().and_then(|saved| saved.find_progress(part, None)) == Some(Progress::Open);
+                |part| self.saved.as_ref().and_then(|saved| saved.read_boxes(part, None)) == Some(Boxes::Open);
             outcome.is_gone = self.done.iter().any(has_box);
             return Ok(outcome);
         };
@@ -218,11 +243,11 @@ impl LandedPlan {
         }
 
         if let Some(copy) = parse(new, &self.name) {
-            let progress = |part: &Part| copy.find_progress(part, self.saved.as_ref());
-            let open = self.done.iter().filter(|part| progress(part) == Some(Progress::Open));
+            let boxes = |part: &Part| copy.read_boxes(part, self.saved.as_ref());
+            let open = self.done.iter().filter(|part| boxes(part) == Some(Boxes::Open));
             outcome.left_open = open.map(|part| part.title.clone()).collect();
-            let ticked = self.done.iter().filter(|part| progress(part) == Some(Progress::Ticked));
-            self.record_ticks(record, ticked.map(|part| &part.key).collect())
+            let ticked = self.done.iter().filter(|part| boxes(part) == Some(Boxes::Ticked));
+            self.record_ticks(record, ticked.map(|part| &part.key).collect(), &head)
                 .await?;
         }
         Ok(outcome)
@@ -256,16 +281,18 @@ impl LandedPlan {
         Ok(git.set_index_entries(&[TreeEntry { id, ..after.clone() }])?)
     }
 
-    /// If this copy loses one of these ticks later, the person wants the work done again.
-    async fn record_ticks(&self, record: &RunRecord, ticked: BTreeSet<&PartKey>) -> Result<()> {
+    /// Tells the next start which open items the person wants done again: those that this copy has had `ticked`.
+    async fn record_ticks(&self, record: &RunRecord, ticked: BTreeSet<&PartKey>, head: &CommitId) -> Result<()> {
         let copy_name = self.refs.name_copy()?;
         let change = async |record: &mut RunRecord| {
-            for entry in record
-                .entries
-                .iter_mut()
-                .filter(|entry| ticked.contains(&entry.part.key))
-            {
-                entry.ticked_in.get_or_insert_with(|| copy_name.clone());
+            for entry in record.entries.iter_mut().filter(|entry| entry.is_done()) {
+                let key = &entry.part.key;
+                if ticked.contains(key) || self.reopened.contains(key) {
+                    entry.ticked_in.get_or_insert_with(|| copy_name.clone());
+                } else if self.update.is_some() {
+                    // The committed version may have its tick, but it wasn't the person who kept that from their copy.
+                    entry.added_at = Some(head.clone());
+                }
             }
             Ok(())
         };

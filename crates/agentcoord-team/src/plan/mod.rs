@@ -2,11 +2,13 @@
 //!
 //! - [`tracked`] reads the plan in commits, and ticks it on the run's branch.
 //! - [`saved`] remembers the version that the run was started with.
-//! - [`ticker`] brings two versions together, by taking the person's and ticking it again.
+//! - [`ticker`] brings two versions together, by taking the person's and ticking it again. Any other edits go
+//!   through a [`text_merge`].
 //! - [`siblings`] collects the uncommitted files beside the plan, for agents to read.
 
 mod saved;
 mod siblings;
+mod text_merge;
 mod ticker;
 mod tracked;
 
@@ -17,7 +19,8 @@ use agentcoord_plan::{Phases, PlanFile};
 
 pub(crate) use self::saved::SavedPlan;
 pub(crate) use self::siblings::{Sibling, read_siblings};
-pub(crate) use self::ticker::{Ticker, Versions, is_replaced};
+pub(crate) use self::text_merge::Versions;
+pub(crate) use self::ticker::{Ticker, is_replaced};
 pub(crate) use self::tracked::{Ticked, TrackedPlan};
 
 /// Returns where commits may have a plan, unless it's outside the worktree.

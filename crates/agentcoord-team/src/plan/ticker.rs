@@ -1,11 +1,12 @@
 //! Works out a plan's ticks from its text and the run's record. They're never merged, so they can't conflict.
 
 use agentcoord_git::Checkout;
-use agentcoord_plan::{Part, PlanFile};
+use agentcoord_plan::{Boxes, Part, PlanFile};
 
 use super::parse;
+use super::text_merge::{Merged, Versions, merge_texts};
 use crate::error::Result;
-use crate::record::RunRecord;
+use crate::record::{Entry, RunRecord};
 
 /// Returns whether a plan has been replaced rather than edited, given how many of its items are still there, how many
 /// finished ones are gone, and how many open ones are new.
@@ -25,22 +26,6 @@ pub(crate) struct Ticker<'a> {
     pub(crate) done: Vec<&'a Part>,
     /// The version that the record describes, if that's known.
     pub(crate) saved: Option<&'a PlanFile>,
-}
-
-/// Two versions of a plan, and the one that both come from.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Versions<'a> {
-    pub(crate) ancestor: &'a [u8],
-    pub(crate) persons: &'a [u8],
-    /// The version that has the run's work.
-    pub(crate) runs: &'a [u8],
-}
-
-#[derive(Debug)]
-pub(crate) struct Merged {
-    pub(crate) content: Vec<u8>,
-    /// Whether the run's side has changed the same text as the person, whose wording has won.
-    pub(crate) had_conflict: bool,
 }
 
 impl Ticker<'_> {
@@ -65,7 +50,15 @@ impl Ticker<'_> {
             content,
             had_conflict: false,
         };
-        if persons == ancestor {
+        // These are the items whose ticks we may have made. Any others are a reviewer's.
+        let is_own = |entry: &&Entry| entry.is_done() || entry.repeats.is_some();
+        let own: Vec<&Part> = self
+            .record
+            .list_items()
+            .filter(is_own)
+            .map(|entry| &entry.part)
+            .collect();
+        if persons == ancestor && !self.has_unwanted_tick(runs, &own) {
             return Ok(clean(runs.to_vec()));
         }
 
@@ -73,8 +66,6 @@ impl Ticker<'_> {
             && let Some(runs) = parse(runs.to_vec(), self.name)
             && ancestor.digest == runs.digest
         {
-            // A reviewer may have ticked items that the run has no task for.
-            let own: Vec<&Part> = self.record.list_items().map(|entry| &entry.part).collect();
             let version = self.parse_unless_replaced(persons);
             let ticked = version.and_then(|version| version.copy_ticks([&ancestor, &runs], &own));
             return Ok(clean(ticked.unwrap_or_else(|| persons.to_vec())));
@@ -82,8 +73,23 @@ impl Ticker<'_> {
 
         // With the same ticks on all sides, only the edits are left to merge.
         let [ancestor, persons, runs] = [ancestor, persons, runs].map(|content| self.tick(content));
-        let (content, had_conflict) = checkout.merge_preferring_ours(&ancestor, &persons, &runs)?;
-        Ok(Merged { content, had_conflict })
+        let versions = Versions {
+            ancestor: &ancestor,
+            persons: &persons,
+            runs: &runs,
+        };
+        merge_texts(checkout, versions)
+    }
+
+    /// Returns whether one of `parts` is ticked although it doesn't count as done any more.
+    fn has_unwanted_tick(&self, content: &[u8], parts: &[&Part]) -> bool {
+        let Some(version) = parse(content.to_vec(), self.name) else {
+            return false;
+        };
+        let mut unwanted = parts
+            .iter()
+            .filter(|part| self.done.iter().all(|done| done.key != part.key));
+        unwanted.any(|part| version.read_boxes(part, None) == Some(Boxes::Ticked))
     }
 
     fn parse_unless_replaced(&self, content: &[u8]) -> Option<PlanFile> {
@@ -91,7 +97,7 @@ impl Ticker<'_> {
         let (kept, gone): (Vec<_>, Vec<_>) = self
             .record
             .list_items()
-            .partition(|entry| version.find_progress(&entry.part, self.saved).is_some());
+            .partition(|entry| version.read_boxes(&entry.part, self.saved).is_some());
 
         let known = self.record.list_parts();
         let found: Vec<Part> = known.iter().filter_map(|part| version.find(part)).collect();

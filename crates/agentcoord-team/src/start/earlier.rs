@@ -11,6 +11,8 @@ use crate::team::Team;
 pub struct EarlierWork {
     /// What it's called today.
     pub title: String,
+    /// What the finished task was called, if that's different.
+    pub earlier_title: Option<String>,
     /// What happens to it.
     pub treatment: Treatment,
     /// The part, and what the person could rule instead.
@@ -50,14 +52,14 @@ impl Team {
 pub(super) fn list_earlier_work(decision: &Decision<'_>, starts_over: bool) -> Vec<EarlierWork> {
     let mut list = Vec::new();
     for &(part, verdict) in decision.verdicts.iter().filter(|(part, _)| !part.is_ticked) {
-        let (treatment, alternative) = match verdict {
+        let (old, treatment, alternative) = match verdict {
             Verdict::Keep(old) | Verdict::Accept(old) if old.is_finished() => {
                 let treatment = if old.is_done() {
                     Treatment::DoneEarlier
                 } else {
                     Treatment::Cancelled
                 };
-                (treatment, Some(Ruling::Again(old.part.key.clone())))
+                (old, treatment, Some(Ruling::Again(old.part.key.clone())))
             }
             Verdict::Redo(old) if old.is_finished() => {
                 let is_there = !starts_over && !decision.missing.contains(&old);
@@ -66,12 +68,13 @@ pub(super) fn list_earlier_work(decision: &Decision<'_>, starts_over: bool) -> V
                 } else {
                     Treatment::Revived
                 };
-                (treatment, is_there.then(|| Ruling::Same(old.part.key.clone())))
+                (old, treatment, is_there.then(|| Ruling::Same(old.part.key.clone())))
             }
             _ => continue,
         };
         list.push(EarlierWork {
             title: part.title.clone(),
+            earlier_title: (old.part.bare_title() != part.bare_title()).then(|| old.part.title.clone()),
             treatment,
             alternative: alternative.map(|ruling| (part.key.clone(), ruling)),
         });

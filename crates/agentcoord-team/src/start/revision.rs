@@ -14,6 +14,7 @@ use super::survey::Survey;
 use crate::error::{Result, TeamError};
 use crate::marks::{Mark, Trailers};
 use crate::record::{Entry, Outcome, RunRecord};
+use crate::summary::list_left_out;
 use crate::team::Team;
 
 const MAX_RETIRED: usize = 500;
@@ -124,9 +125,15 @@ impl Team {
 
         let is_required = |part: &Part| !part.is_ticked && part.left_out.as_ref().is_some_and(|one| one.is_required);
         if record.entries.is_empty() && !revision.is_provisional && !record.left_out.iter().any(is_required) {
-            return Err(TeamError::NoTasks(
-                self.options.plan.clone().unwrap_or_else(|| "the queue".to_owned()),
-            ));
+            let plan = self.options.plan.clone().unwrap_or_else(|| "the queue".to_owned());
+            let items: Vec<_> = list_left_out(record)
+                .into_iter()
+                .map(|item| (item.title, item.reason))
+                .collect();
+            if items.is_empty() {
+                return Err(TeamError::NoTasks(plan));
+            }
+            return Err(TeamError::AllLeftOut { plan, items });
         }
         Ok(())
     }

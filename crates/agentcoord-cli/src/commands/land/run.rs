@@ -139,7 +139,7 @@ async fn clean_up(context: &Context, handover: &Handover<'_>, target: &str, land
     }
     if !handover.dropped.is_empty() {
         context.note(&format!(
-            "the work on these items was taken off {target}, so check the plan's ticks yourself: {}",
+            "the work on these items was taken off {target}, so they aren't done: {}",
             summarize(&handover.dropped, MAX_TITLES)
         ));
     }
@@ -149,7 +149,7 @@ async fn clean_up(context: &Context, handover: &Handover<'_>, target: &str, land
 fn describe_plan(context: &Context, outcome: &PlanOutcome) {
     let path = &outcome.path;
     if outcome.is_ticked_in_place {
-        context.note(&format!("ticked the finished items in your uncommitted {path}"));
+        context.note(&format!("ticked the finished items in your copy of {path}"));
     }
     if outcome.is_gone {
         context.note(&format!(

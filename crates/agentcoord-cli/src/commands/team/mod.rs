@@ -165,6 +165,9 @@ async fn follow_to_end(context: &Context, args: &Args, started: StartedRun) -> R
     // If the plan is gone, nothing has been added to it.
     let latest = read_plan(context, args).ok();
     Ok(Ended {
+        has_open_boxes: latest
+            .as_ref()
+            .is_some_and(|plan| plan.items().iter().any(|item| plan.has_open_box(item))),
         has_plan_changed: digest
             .zip(latest)
             .is_some_and(|(digest, latest)| digest != latest.digest),

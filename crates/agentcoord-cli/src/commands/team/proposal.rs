@@ -205,7 +205,10 @@ pub(super) fn describe_earlier_work(outlook: &Outlook, is_numbered: bool) -> Vec
             } else {
                 "-".to_owned()
             };
-            lines.push(format!("{bullet} {}", escape_line(&work.title)));
+            lines.push(escape_line(&match &work.earlier_title {
+                Some(earlier) => format!("{bullet} {} (earlier: {earlier})", work.title),
+                None => format!("{bullet} {}", work.title),
+            }));
         }
     }
     lines

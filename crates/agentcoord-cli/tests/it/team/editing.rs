@@ -5,7 +5,7 @@ use crate::land::fixture::Project;
 
 /// Gives the answer in `$TOP/answer` when it's asked to split the plan, and otherwise notes the name of its task.
 const AGENT: &str = r#"[ -n "$task" ] || exec cat $TOP/answer
-name=$(printf %s "$AGENTCOORD_TASK" | grep -o '"title":"[^"]*' | sed 's/.* //')
+name=$(printf %s "$AGENTCOORD_TASK" | grep -o '"title":"[^"]*' | sed 's/.*[ "]//')
 [ ! -e $TOP/stop-$name ] || { touch half-$name; exit 77; }
 echo $name >> $TOP/ran; echo $turn >> $name"#;
 
@@ -167,6 +167,94 @@ fn ticks_need_no_turn_and_reach_the_agent_and_the_report() {
 
     // Taking a tick away asks for that step, although the task around it has landed.
     run(&project, 6, "git checkout -q PLAN.md; team --split agent").assert_mentions(&["Done again: T1: Add pages"]);
+}
+
+#[test]
+fn plan_that_asks_for_nothing_says_why_and_done_items_can_still_be_ticked() {
+    let project = project(&[], AGENT);
+    answer(
+        &project,
+        r#"{"tasks": [], "skipped": [{"lines": [[1]], "kind": "deferred", "why": "not yet"}]}"#,
+    );
+    run(&project, 3, "put PLAN.md 'Add a cart next year.'; team --split agent").assert_mentions(&["(not yet)"]);
+
+    answer(
+        &project,
+        r#"{"tasks": [{"id": 1, "title": "Add cart", "lines": [[1]]}]}"#,
+    );
+    run(&project, 0, "change PLAN.md '- [ ] Add cart'; team --split agent");
+    project.sh(
+        "repo",
+        "put PLAN.md '# Shop' '- [ ] Add cart' '  - It went well.'; save title",
+    );
+    answer(&project, r#"{"tasks": [], "done": [{"id": "K1", "lines": [[2, 3]]}]}"#);
+
+    run(&project, 0, "agentcoord land team/plan; team --split agent").assert_mentions(&["`agentcoord tasks tick`"]);
+    run(&project, 0, r"agentcoord tasks tick; grep '\[x\] Add cart' PLAN.md");
+}
+
+#[test]
+fn land_leaves_open_what_the_person_still_wants_and_the_next_run_does_only_that() {
+    let untick = r"sed 's/\[x\] B/[ ] B/' PLAN.md > p; mv p PLAN.md";
+    let tick = r"sed 's/\[ \] B/[x] B/' PLAN.md > p; mv p PLAN.md";
+    let task = |name: &str, lines: &str| format!(r#"{{"id": "{name}", "title": "{name}", "lines": [{lines}]}}"#);
+    let a_is_done = |lines| {
+        format!(
+            r#"{{"tasks": [{}], "done": [{{"id": "K1", "lines": [[2]]}}]}}"#,
+            task("B", lines)
+        )
+    };
+
+    for (edit, second_answer) in [
+        ("echo '  - Also this' >> PLAN.md".to_owned(), a_is_done("[3, 4]")),
+        (
+            "put PLAN.md '# Store' '- [ ] A' '- [ ] B, but better'".to_owned(),
+            a_is_done("[3]"),
+        ),
+        (
+            format!("git switch -q team/plan; {untick}; save review; git switch -q main"),
+            String::new(),
+        ),
+        (format!("{tick}; team --split agent; {untick}"), String::new()),
+    ] {
+        let project = project(&[], AGENT);
+        answer(
+            &project,
+            &format!(r#"{{"tasks": [{}, {}]}}"#, task("A", "[2]"), task("B", "[3]")),
+        );
+        run(
+            &project,
+            0,
+            "change PLAN.md '# Shop' '- [ ] A' '- [ ] B'; team --split agent -j 2; rm ../ran",
+        );
+        answer(&project, &second_answer);
+
+        run(
+            &project,
+            0,
+            &format!(r"{edit}; agentcoord land team/plan; grep '\[ \] B' PLAN.md; team --split agent"),
+        );
+
+        assert_eq!(take_ran(&project), "B", "{edit}");
+    }
+}
+
+#[test]
+fn plan_that_has_been_moved_continues_its_run() {
+    let project = project(&["A", "B"], "[ ! -e $TOP/stop-$task ] || exit 77; touch $task");
+    run(&project, 1, "touch ../stop-B; team");
+
+    let team = "agentcoord team NEXT.md --yes -- sh $TOP/agent";
+    run(
+        &project,
+        0,
+        &format!("rm ../stop-B; git mv PLAN.md NEXT.md; save move; {team}; agentcoord land team/plan"),
+    );
+
+    assert_eq!(
+        project.sh("repo", "cat ../turns-A | wc -l | xargs; cat NEXT.md"),
+        "1\n- [x] A\n- [x] B"
+    );
 }
 
 #[test]

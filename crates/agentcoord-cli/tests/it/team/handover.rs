@@ -69,6 +69,7 @@ fn committed_edit_is_ticked_again_unless_it_may_be_a_new_plan() {
             "put PLAN.md '# Shop' '- [ ] C' '- [ ] D' '- [ ] B'",
             "# Shop - [ ] C - [ ] D - [ ] B",
         ),
+        ("echo '  - More' >> PLAN.md", "# Shop - [x] A - [ ] B - More"),
         (
             "git mv PLAN.md NEXT.md; echo '- [ ] C' >> NEXT.md",
             "# Shop - [x] A - [x] B - [ ] C",
@@ -127,6 +128,11 @@ fn other_edits_to_the_plan_on_the_branch_land_with_the_persons() {
         (r"s/\[ \] ~/[x] ~/", "save edit", "Mine - [x] A - [x] ~~B~~ Notes"),
         ("s/Notes/Theirs/", "save edit", "Mine - [x] A - [ ] ~~B~~ Theirs"),
         ("s/Notes/Theirs/", "true", "Mine - [x] A - [ ] ~~B~~ Theirs"),
+        (
+            r"s/Intro/&\nTheirs/",
+            "save edit",
+            "Mine Theirs - [x] A - [ ] ~~B~~ Notes",
+        ),
         ("s/Intro/Theirs/", "true", "Mine - [x] A - [ ] ~~B~~ Notes"),
     ] {
         let project = project(&[], "touch $task");
@@ -143,7 +149,10 @@ fn other_edits_to_the_plan_on_the_branch_land_with_the_persons() {
         let output = run(&project, 0, "agentcoord land team/plan");
 
         assert_eq!(project.sh("repo", "xargs < PLAN.md"), expected);
-        assert_eq!(output.stderr.contains("kept your wording"), on_branch.contains("Intro"));
+        assert_eq!(
+            output.stderr.contains("kept your wording"),
+            on_branch == "s/Intro/Theirs/"
+        );
     }
 }
 
@@ -176,6 +185,19 @@ fn checkout_is_never_left_behind_for_other_files_that_are_in_the_way() {
             &format!("rm A ../typing; {}", refusal.find_command("agentcoord land")),
         );
     }
+}
+
+#[test]
+fn work_that_is_on_the_remote_has_landed_even_if_the_checkout_cannot_follow() {
+    let project = project(&["A"], "touch $task").with_variable("AGENTCOORD_LAND_REMOTE", "origin");
+    let save_during_push = "program .git/hooks/pre-push 'echo mine > $TOP/repo/A'";
+
+    let script = format!("add_origin; team; {save_during_push}; agentcoord land team/plan");
+    run(&project, 0, &script).assert_mentions(&["the local main wasn't updated"]);
+
+    project.sh("server", "git show main:A");
+    let show = "git symbolic-ref HEAD; cat A PLAN.md";
+    assert_eq!(project.sh("repo", show), "refs/heads/main\nmine\n- [ ] A");
 }
 
 #[test]

@@ -239,7 +239,7 @@ fn run_onto_an_existing_branch_ticks_nothing_and_ends_with_its_tasks() {
     run(&project, 0, "team --onto main").assert_mentions(&["nothing new"]);
 
     let added = run(&project, 0, "echo '- [ ] C' >> PLAN.md; save more; team --onto main");
-    added.assert_mentions(&["1 landed", "done earlier: A, B"]);
+    added.assert_mentions(&["1 landed", "Done earlier: A, B"]);
 
     run(&project, 0, "change PLAN.md '- [ ] A' '- [ ] D'; team --onto main").assert_mentions(&["run again unless"]);
     assert_eq!([project.show("A"), project.show("B")], ["1\n2", "1"]);

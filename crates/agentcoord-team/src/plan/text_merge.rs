@@ -1,0 +1,81 @@
+//! Merges two people's edits to a plan without ever leaving a conflict.
+
+use agentcoord_git::Checkout;
+
+use crate::error::{Result, TeamError};
+
+/// No line of a plan starts with this many of the same character, unlike git's usual seven.
+const MARKER_SIZE: usize = 200;
+
+/// Two versions of a plan, and the one that both come from.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Versions<'a> {
+    pub(crate) ancestor: &'a [u8],
+    pub(crate) persons: &'a [u8],
+    /// The version that has the run's work.
+    pub(crate) runs: &'a [u8],
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Merged {
+    pub(crate) content: Vec<u8>,
+    /// Whether the run's side has changed the same text as the person, whose wording has won.
+    pub(crate) had_conflict: bool,
+}
+
+/// Keeps the lines that either side has added. Where both have changed a line, the person's wins.
+pub(super) fn merge_texts(checkout: &Checkout, versions: Versions<'_>) -> Result<Merged> {
+    let Versions {
+        ancestor,
+        persons,
+        runs,
+    } = versions;
+    // Git can't merge binary files, which is what it takes UTF-16 for.
+    if [ancestor, persons, runs].iter().any(|content| content.contains(&0)) {
+        return Ok(Merged {
+            content: if persons == ancestor { runs } else { persons }.to_vec(),
+            had_conflict: persons != ancestor && persons != runs,
+        });
+    }
+
+    let dir = checkout.temp_dir()?;
+    let files = ["persons", "ancestor", "runs"].map(|name| dir.path().join(name));
+    for (file, content) in files.iter().zip([persons, ancestor, runs]) {
+        std::fs::write(file, content).map_err(TeamError::io("write", file))?;
+    }
+    let merge = checkout
+        .git
+        .command(["merge-file", "-p", "--diff3", &format!("--marker-size={MARKER_SIZE}")]);
+    // The exit code is the number of conflicts.
+    let output = merge.args(&files).run_accepting(|code| (0..128).contains(&code))?;
+    Ok(resolve_conflicts(&output.stdout))
+}
+
+fn resolve_conflicts(diff3: &[u8]) -> Merged {
+    let mut merged = Merged::default();
+    let mut lines = diff3.split_inclusive(|byte| *byte == b'\n');
+    let mut read_until = |marker: u8| -> Vec<&[u8]> {
+        let section = lines
+            .by_ref()
+            .take_while(|line| !line.starts_with(&[marker; MARKER_SIZE]));
+        section.collect()
+    };
+
+    loop {
+        let [common, persons, ancestor, runs] = [b'<', b'|', b'=', b'>'].map(&mut read_until);
+        merged.content.extend(common.concat());
+        if persons.is_empty() && ancestor.is_empty() && runs.is_empty() {
+            return merged;
+        }
+
+        merged.content.extend(persons.concat());
+        if ancestor.iter().all(|line| runs.contains(line)) {
+            // What both have added stays once, but a blank line is no duplicate.
+            let is_new =
+                |line: &&[u8]| !ancestor.contains(line) && (line.trim_ascii().is_empty() || !persons.contains(line));
+            merged.content.extend(runs.into_iter().filter(is_new).flatten());
+        } else {
+            merged.had_conflict = true;
+        }
+    }
+}
