@@ -136,6 +136,14 @@ impl Ticket {
     pub fn client(&self) -> &str {
         self.0.split('-').next().unwrap_or_default()
     }
+
+    /// Returns the number of the request that's waiting, unless the ticket is malformed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn request(&self) -> Option<RequestNo> {
+        let (_, number) = self.0.split_once('-')?;
+        number.parse().ok().map(RequestNo)
+    }
 }
 
 impl From<String> for Ticket {

@@ -8,7 +8,7 @@ use futures_util::future::{try_join, try_join_all, try_join3, try_join4};
 use super::{MAX_CANDIDATES, Store, record_keys};
 use crate::agent::{Agent, AgentRegistry, AgentState, Identity, SessionKind, Suspect};
 use crate::error::{Error, Noun, Result};
-use crate::ids::{Id, IdPrefix};
+use crate::ids::{Id, IdPrefix, Ticket};
 use crate::lock::LockPath;
 use crate::record::{
     AgentRecord, ApprovalRecord, KeyRecord, LockRecord, LockTicketRecord, PulseRecord, SessionRecord, State, TaskRecord,
@@ -106,6 +106,14 @@ fn is_session_live(session: &SessionRecord, heartbeat: Option<&PulseRecord>, sta
 }
 
 impl Store {
+    /// Lists a session's waits for locks or for tasks, depending on `table`.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn list_tickets(&self, session: &Id, table: Table) -> Result<Vec<Ticket>> {
+        let entries = self.scan_all(index::owned_in(session.as_str(), table)).await?;
+        Ok(record_keys(&entries).into_iter().map(Ticket::from).collect())
+    }
+
     /// Returns which of these sessions are live, along with the current time.
     #[boxed]
     pub(super) async fn filter_live_sessions(&self, ids: BTreeSet<Id>) -> Result<(BTreeSet<Id>, LeaseClock)> {

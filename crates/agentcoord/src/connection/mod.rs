@@ -25,6 +25,7 @@ mod subscription;
 mod switching;
 mod task_watch;
 mod ticket_watcher;
+mod waits;
 mod withdrawals;
 
 use std::fmt;
@@ -49,6 +50,7 @@ use task_watch::SharedFollower;
 pub(crate) use task_watch::{Change, OpenLog, TaskState, ended_tasks};
 pub(crate) use ticket_watcher::TicketWatcher;
 use tokio::sync::Mutex as AsyncMutex;
+use waits::Waits;
 
 use crate::config::Config;
 use crate::engine::notifications::Notifications;
@@ -101,7 +103,7 @@ impl Drop for Inner {
 struct Shared {
     requests: Requests,
     cancellations: Cancellations,
-    waits: Arc<()>,
+    waits: Waits,
 }
 
 impl Shared {
@@ -112,7 +114,7 @@ impl Shared {
         Self {
             requests,
             cancellations: Cancellations::new(),
-            waits: Arc::default(),
+            waits: Waits::default(),
         }
     }
 }
@@ -378,11 +380,6 @@ impl Connection {
     #[boxed]
     pub(crate) async fn reserve_request_number(&self) -> RequestNumberGuard {
         self.inner.shared.requests.next().await
-    }
-
-    /// Returns the counter for this client's waits. Each wait holds a clone of it.
-    pub(crate) fn wait_counter(&self) -> &Arc<()> {
-        &self.inner.shared.waits
     }
 
     pub(crate) fn task_follower(&self) -> &SharedFollower {

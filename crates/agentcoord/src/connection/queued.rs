@@ -4,7 +4,6 @@
 //! A wake-up doesn't carry the lock itself. If it did, an agent could start working before its host had journaled the
 //! lock, and another agent could be granted the same lock if Redis failed.
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use agentcoord_core::ids::Ticket;
@@ -206,7 +205,7 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
     // A command has no leader to rely on, and a short wait can end before a new leader has looked around.
     let mut should_check_blockers = connection.engine().lifetime() == ProcessLifetime::OneShot
         || wait.is_some_and(|wait| Duration::from_millis(wait) < RECHECK_INTERVAL);
-    let _wait_guard = Arc::clone(connection.wait_counter());
+    let _wait_guard = connection.waits().begin(number);
 
     let withdraw = |cancelled| Some(V::Reply::cancellation(actor.clone(), cancelled));
     let mut in_flight = InFlight {
@@ -259,7 +258,7 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
         should_check_blockers = false;
 
         if was_subscribed {
-            let interval = check_interval(blockers, Arc::strong_count(connection.wait_counter()) - 1);
+            let interval = check_interval(blockers, connection.waits().count());
             let pause = tick_in.map_or(interval, |ms| Duration::from_millis(ms.saturating_add(1)).min(interval));
 
             tokio::select! {

@@ -1,7 +1,7 @@
 //! Repeats the releases that Redis has lost.
 //!
-//! When Redis loses its latest writes, a session gets back the locks and claims that it had just given up. Nothing in
-//! the program refers to them anymore, and heartbeats would keep them alive indefinitely.
+//! When Redis loses its latest writes, a session gets back the locks, claims and waits that it was just done with.
+//! Nothing in the program refers to them anymore, and heartbeats would keep them alive indefinitely.
 
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::op::Actor;
@@ -40,6 +40,9 @@ impl LostReleases {
         if self.checks_left == 0 {
             return Ok(());
         }
+
+        // This comes first, so that the locks and tasks that are released below aren't offered to those waits.
+        connection.withdraw_finished_waits(&self.session).await?;
 
         let released = connection.cancellations().recent_releases();
         let actor = Actor::Session(self.session.clone());

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use agentcoord::core::ids::Ticket;
 use agentcoord::core::table::Table;
-use agentcoord::{NewTask, StreamItem, Updates};
+use agentcoord::{CoordinationClient, NewTask, StreamItem, Updates};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 use tokio::sync::Barrier;
+use tokio::time::{Instant, timeout_at};
 
 use crate::test_env::TestEnv;
 
@@ -89,4 +91,53 @@ async fn locks_and_claims_that_come_back_are_released_again() {
     drop(other.lock_file("released").wait(TEST_TIMEOUT).await.unwrap());
     kept_lock.release().await.unwrap();
     kept_task.complete(()).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn finished_waits_that_come_back_are_withdrawn_and_others_keep_their_place() {
+    let mut server = RedisServer::start();
+    let host = TestEnv::shared_at(&server.url());
+    let lead = host.session("lead").patience(TEST_TIMEOUT).await.unwrap();
+    let agent = host.session("agent").patience(TEST_TIMEOUT).await.unwrap();
+    let freed = lead.lock_file("freed").await.unwrap();
+    let kept = lead.lock_file("kept").await.unwrap();
+    let mut events = lead.events(None).await.unwrap();
+
+    let waiter = agent.clone();
+    let still_waiting = tokio::spawn(async move { waiter.lock_file("kept").wait(Duration::MAX).await });
+    let (lock, task, ()) = tokio::join!(
+        agent.lock_file("freed").wait(Duration::MAX),
+        agent.claim_task([]).wait(Duration::MAX),
+        async {
+            wait_for_tickets(&mut events, 3).await;
+            server.back_up();
+            freed.release().await.unwrap();
+            lead.create_task("task").await.unwrap();
+        }
+    );
+    lock.unwrap().release().await.unwrap();
+    task.unwrap().unwrap().complete(()).await.unwrap();
+
+    let before = list_tickets(&lead, &agent).await;
+    assert_eq!(before.len(), 1);
+    server.restart_from_backup();
+
+    let deadline = Instant::now() + TEST_TIMEOUT;
+    while list_tickets(&lead, &agent).await != before {
+        let event = timeout_at(deadline, events.next()).await;
+        event.expect("only the unfinished wait should be left").unwrap();
+    }
+
+    drop(lead.lock_file("freed").wait(TEST_TIMEOUT).await.unwrap());
+    kept.release().await.unwrap();
+    still_waiting.await.unwrap().unwrap().release().await.unwrap();
+}
+
+async fn list_tickets(reader: &CoordinationClient, owner: &CoordinationClient) -> Vec<Ticket> {
+    let store = reader.store().await.unwrap();
+    let mut tickets = Vec::new();
+    for table in [Table::LockTicket, Table::TaskTicket] {
+        tickets.extend(store.list_tickets(owner.session_id(), table).await.unwrap());
+    }
+    tickets
 }
