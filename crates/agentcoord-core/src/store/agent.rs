@@ -47,7 +47,9 @@ impl Holdings {
         let claimed_at = self.tasks.iter().filter_map(|task| task.claimed_at);
         let last_acquired_at = locked_at.chain(claimed_at).max();
 
+        // Each of a worker's idle slots waits for a task of its own.
         let mut waits = self.waits.clone();
+        waits.dedup();
         for (key, requested_at) in &self.approvals {
             if last_acquired_at.is_none_or(|at| at <= *requested_at) {
                 waits.push(format!("approval {key}"));

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord::core::ids::Ticket;
+use agentcoord::core::store::Backend;
 use agentcoord::core::table::Table;
 use agentcoord::{CoordinationClient, NewTask, StreamItem, Updates};
 use agentcoord_testkit::TEST_TIMEOUT;
@@ -45,6 +46,8 @@ async fn lost_waits_continue_and_a_worker_keeps_all_its_slots() {
         agent.lock_file("a").wait(Duration::MAX),
         async {
             wait_for_tickets(&mut events, SLOTS + 3).await;
+            let waiting = lead.store().await.unwrap().agents().find("agent").await.unwrap();
+            assert_eq!(waiting.waiting_for.unwrap(), "a task; a");
             server.restart_from_backup();
 
             for tag in ["work"; SLOTS].into_iter().chain(["claim"; 2]) {
