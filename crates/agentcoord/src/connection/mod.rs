@@ -382,6 +382,10 @@ impl Connection {
         self.inner.shared.requests.next().await
     }
 
+    fn waits(&self) -> &Waits {
+        &self.inner.shared.waits
+    }
+
     pub(crate) fn task_follower(&self) -> &SharedFollower {
         &self.inner.link.task_follower
     }

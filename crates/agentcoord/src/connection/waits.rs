@@ -2,14 +2,8 @@
 
 use std::collections::HashSet;
 
-use agentcoord_core::ids::{Id, RequestNo};
-use agentcoord_core::op::Actor;
-use agentcoord_core::table::Table;
-use agentcoord_core::{Result, boxed};
+use agentcoord_core::ids::RequestNo;
 use parking_lot::Mutex;
-
-use super::Connection;
-use super::cancellations::{Cancellation, CancelledRequest};
 
 /// The requests for locks and tasks that one client is waiting on.
 #[derive(Debug, Default)]
@@ -32,7 +26,7 @@ impl Waits {
         self.0.lock().len()
     }
 
-    fn contains(&self, request: RequestNo) -> bool {
+    pub(super) fn contains(&self, request: RequestNo) -> bool {
         self.0.lock().contains(&request)
     }
 }
@@ -40,40 +34,5 @@ impl Waits {
 impl Drop for WaitGuard<'_> {
     fn drop(&mut self) {
         self.waits.0.lock().remove(&self.request);
-    }
-}
-
-impl Connection {
-    pub(super) fn waits(&self) -> &Waits {
-        &self.inner.shared.waits
-    }
-
-    /// Withdraws the tickets that this client has in a session, but is no longer waiting on. Nobody would confirm their
-    /// offers, and a lock's ticket rejoins its queue each time, so it would keep the path locked indefinitely.
-    #[boxed]
-    pub(crate) async fn withdraw_finished_waits(&self, session: &Id) -> Result<()> {
-        let actor = Actor::Session(session.clone());
-
-        for request in self.find_finished_waits(session, Table::LockTicket).await? {
-            self.cancel_later(Cancellation::Lock(actor.clone(), request));
-        }
-        for request in self.find_finished_waits(session, Table::TaskTicket).await? {
-            self.cancel_later(Cancellation::Task(actor.clone(), request));
-        }
-        Ok(())
-    }
-
-    async fn find_finished_waits(&self, session: &Id, table: Table) -> Result<Vec<CancelledRequest>> {
-        let mut finished = Vec::new();
-        for ticket in self.store().await?.list_tickets(session, table).await? {
-            // Other processes can act in the same session, and their waits are unknown here.
-            if ticket.client() == self.client().as_str()
-                && let Some(request) = ticket.request()
-                && !self.waits().contains(request)
-            {
-                finished.push(CancelledRequest::queued(request, None));
-            }
-        }
-        Ok(finished)
     }
 }

@@ -1,11 +1,14 @@
 //! Withdraws what dropped futures and guards have left behind.
 
+use agentcoord_core::ids::Id;
 use agentcoord_core::lock::{ReleaseLock, WithdrawLock};
+use agentcoord_core::op::Actor;
+use agentcoord_core::table::Table;
 use agentcoord_core::task::{TurnTasks, WithdrawTask};
 use agentcoord_core::{Disposition, Error, Result, boxed};
 
 use super::Connection;
-use super::cancellations::{Cancellation, RunningCancellation, is_definite};
+use super::cancellations::{Cancellation, CancelledRequest, RunningCancellation, is_definite};
 
 impl Cancellation {
     #[boxed]
@@ -76,5 +79,36 @@ impl RunningCancellation<'_> {
             self.cancellation = None;
         }
         outcome
+    }
+}
+
+impl Connection {
+    /// Withdraws the tickets that this client has in a session, but is no longer waiting on. Nobody would confirm their
+    /// offers, and a lock's ticket rejoins its queue each time, so it would keep the path locked indefinitely.
+    #[boxed]
+    pub(crate) async fn withdraw_finished_waits(&self, session: &Id) -> Result<()> {
+        let actor = Actor::Session(session.clone());
+
+        for request in self.find_finished_waits(session, Table::LockTicket).await? {
+            self.cancel_later(Cancellation::Lock(actor.clone(), request));
+        }
+        for request in self.find_finished_waits(session, Table::TaskTicket).await? {
+            self.cancel_later(Cancellation::Task(actor.clone(), request));
+        }
+        Ok(())
+    }
+
+    async fn find_finished_waits(&self, session: &Id, table: Table) -> Result<Vec<CancelledRequest>> {
+        let mut finished = Vec::new();
+        for ticket in self.store().await?.list_tickets(session, table).await? {
+            // Other processes can act in the same session, and their waits are unknown here.
+            if ticket.client() == self.client().as_str()
+                && let Some(request) = ticket.request()
+                && !self.waits().contains(request)
+            {
+                finished.push(CancelledRequest::queued(request, None));
+            }
+        }
+        Ok(finished)
     }
 }
