@@ -45,7 +45,7 @@ pub use branch::{Switched, Work, find_free_name};
 pub use checkout_updates::was_changed_by_landing;
 pub use conflict::{ConflictKind, ConflictedFile, Conflicts};
 pub use context::{LandContext, TeamRunner};
-pub use deliver::{Home, follow, push_branch};
+pub use deliver::{follow, push_branch};
 pub use error::{LandError, Result, Returning, Squash};
 pub use forecast::{list_unlanded_files, would_auto_merge};
 pub use history::{PlanUpdate, TICK_SUBJECT, ensure_nothing_is_restored, find_series_start, has_landed, record_merge};
@@ -53,7 +53,7 @@ pub use queue::{OlderWorker, Position, Queue};
 pub use reinstall::{Reader, ReinstallNotice, announce_reinstall};
 pub use report::{Listener, Reports, describe_outcome, list_steps};
 pub use submission::{
-    CheckRun, Claim, FailedCheck, LandingFailure, Options, ReviewFailure, Seen, State, Submission, Withdrawal,
+    CheckRun, Claim, FailedCheck, Home, LandingFailure, Options, ReviewFailure, Seen, State, Submission, Withdrawal,
     WorkerError,
 };
 pub use submit::{Draft, Plan, Request, TaskChoice};

@@ -23,7 +23,7 @@ use crate::agent::{Agent, Cost, Grant};
 use crate::error::{Result, TeamError};
 use crate::marks::Mark;
 use crate::naming::{name_plan, name_queue};
-use crate::plan::{Sibling, read_siblings, to_repo_path};
+use crate::plan::{Sibling, TrackedPlan, read_siblings, to_repo_path};
 use crate::record::Records;
 use crate::refs::Refs;
 
@@ -234,6 +234,10 @@ impl Team {
         }
         let setup = self.recipe.setup.iter().map(|setup| setup.command.as_str());
         Grant::Only(setup.chain([self.recipe.check.as_str()]).collect())
+    }
+
+    pub(crate) fn tracked_plan(&self) -> Option<TrackedPlan<'_>> {
+        TrackedPlan::new(&self.refs, self.options.plan.as_deref()?, self.work.file()?)
     }
 
     pub(crate) fn runner(&self) -> TeamRunner<'_> {

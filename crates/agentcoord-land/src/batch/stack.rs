@@ -123,7 +123,7 @@ pub(crate) fn replay_on(
     }
 
     Ok(
-        match replay(checkout, &series, &submission.branch, &submission.options)? {
+        match replay(checkout, &series, &submission.branch, submission.options.for_replay())? {
             Replay::Conflict(paths) => Err(Event::Fail(LandingFailure::Conflict(paths))),
             Replay::Done(replayed) if replayed.commit == *onto => Err(Event::Withdraw(Withdrawal::NothingToLand)),
             Replay::Done(replayed) => Ok((series, replayed)),

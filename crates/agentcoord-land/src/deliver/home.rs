@@ -2,22 +2,11 @@
 //!
 //! Other landings leave a checkout behind if they must. This one was started there in order to get the work.
 
-use std::path::PathBuf;
-
-use agentcoord_git::{Checkout, CommitId, RepoPath, TreeId, raw_path};
-use serde::{Deserialize, Serialize};
+use agentcoord_git::{Checkout, CommitId, RepoPath, TreeId};
 
 use super::obstacles::{find_replaced_submodules, find_uncommitted_in_the_way};
 use crate::error::{LandError, Result};
 use crate::submission::Submission;
-
-/// The checkout that a person has run `land RUN` in.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Home {
-    /// Where it is.
-    #[serde(with = "raw_path")]
-    pub root: PathBuf,
-}
 
 impl Submission {
     /// Lists the files that a checkout of the target has to write to get from one commit to another.

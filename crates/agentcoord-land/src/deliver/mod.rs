@@ -11,7 +11,6 @@ mod push;
 pub(crate) use fast_forward::{Detached, FastForward, ensure_movable, ensure_not_busy};
 pub use follow::follow;
 pub(crate) use github::GitHub;
-pub use home::Home;
 pub(crate) use obstacles::{find_uncommitted_in_the_way, find_unversioned_in_the_way};
 pub(crate) use pull_request::{PullRequest, pushed_ref};
 pub use push::push_branch;

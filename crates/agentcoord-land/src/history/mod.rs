@@ -18,7 +18,7 @@ pub(crate) use origins::share_commits;
 pub use plan::{PlanUpdate, TICK_SUBJECT};
 pub(crate) use removed::RemovedCommits;
 pub use removed::ensure_nothing_is_restored;
-pub(crate) use replay::{Replay, Replayed, replay};
+pub(crate) use replay::{Replay, ReplayOptions, Replayed, replay};
 pub(crate) use series::Series;
 pub use series::find_series_start;
 pub(crate) use sign::sign;

@@ -7,9 +7,8 @@ use agentcoord_git::{Attributes, Checkout, CommitId, MergedTree, RepoPath, TreeI
 
 use super::plan::{PlanUpdate, TICK_SUBJECT};
 use super::series::Series;
-use crate::auto_merge::{self, AutoMerge};
+use crate::auto_merge::{self, AutoMerge, AutoMergeScope};
 use crate::error::{LandError, Result};
-use crate::submission::Options;
 
 #[derive(Debug)]
 pub(crate) enum Replay {
@@ -26,7 +25,16 @@ pub(crate) struct Replayed {
     pub(crate) auto_merged: Vec<AutoMerge>,
 }
 
-pub(crate) fn replay(checkout: &Checkout, series: &Series, branch: &str, options: &Options) -> Result<Replay> {
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReplayOptions<'a> {
+    pub(crate) is_squashed: bool,
+    /// The subject of a squashed commit, instead of the first commit's.
+    pub(crate) title: Option<&'a str>,
+    pub(crate) auto_merge: AutoMergeScope,
+    pub(crate) plan: Option<&'a PlanUpdate>,
+}
+
+pub(crate) fn replay(checkout: &Checkout, series: &Series, branch: &str, options: ReplayOptions<'_>) -> Result<Replay> {
     let git = &checkout.git;
     let unchanged = |commit: &CommitId| -> Result<Replay> {
         Ok(Replay::Done(Replayed {
@@ -47,7 +55,7 @@ pub(crate) fn replay(checkout: &Checkout, series: &Series, branch: &str, options
         return unchanged(&series.tip);
     }
 
-    let edited_plan = match &options.plan {
+    let edited_plan = match options.plan {
         Some(plan) if plan.is_edited(git, series)? => Some(plan),
         _ => None,
     };
@@ -99,7 +107,7 @@ fn ensure_nothing_returns(checkout: &Checkout, series: &Series) -> Result<()> {
 struct Replayer<'a> {
     checkout: &'a Checkout,
     series: &'a Series,
-    options: &'a Options,
+    options: ReplayOptions<'a>,
     /// The run's plan, if the target has changed it.
     edited_plan: Option<&'a PlanUpdate>,
     attributes: Attributes,
@@ -168,7 +176,7 @@ impl Replayer<'_> {
     }
 
     fn update_plan(&self, tree: &TreeId) -> Result<TreeId> {
-        match &self.options.plan {
+        match self.options.plan {
             Some(plan) => plan.apply(&self.attributes, &self.series.onto, tree),
             None => Ok(tree.clone()),
         }
@@ -221,7 +229,7 @@ impl Replayer<'_> {
         });
         if is_squashed && !own.is_empty() {
             let messages = git.messages(own)?;
-            commit.set_message(&match &self.options.title {
+            commit.set_message(&match self.options.title {
                 Some(title) => format!("{title}\n\n{messages}"),
                 None => messages,
             });

@@ -4,6 +4,6 @@ mod record;
 mod state;
 
 pub(crate) use record::PushedRequest;
-pub use record::{CheckRun, Claim, Options, Seen, Submission};
+pub use record::{CheckRun, Claim, Home, Options, Seen, Submission};
 pub(crate) use state::Event;
 pub use state::{FailedCheck, LandingFailure, ReviewFailure, State, Withdrawal, WorkerError};

@@ -11,9 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::state::{Event, FailedCheck, LandingFailure, ReviewFailure, State};
 use crate::auto_merge::{AutoMerge, AutoMergeScope};
-use crate::deliver::Home;
 use crate::error::{LandError, Result};
-use crate::history::{LandedCommits, Lineage, PlanUpdate};
+use crate::history::{LandedCommits, Lineage, PlanUpdate, ReplayOptions};
 use crate::target::{Delivery, Target};
 
 /// How long other branches leave the conflicted files alone, so that a resolution is still valid when it's submitted.
@@ -62,6 +61,14 @@ pub struct Options {
     pub home: Option<Home>,
 }
 
+/// The checkout that a person has run `land RUN` in.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Home {
+    /// Where it is.
+    #[serde(with = "raw_path")]
+    pub root: PathBuf,
+}
+
 impl Options {
     /// Returns the command that lands a branch in this way.
     pub fn command(&self) -> String {
@@ -74,6 +81,15 @@ impl Options {
     /// Returns whether a change has to be committed before the branch can land.
     pub(crate) fn must_commit(&self, change: &StatusEntry) -> bool {
         !(self.leaves_untracked && change.is_untracked())
+    }
+
+    pub(crate) fn for_replay(&self) -> ReplayOptions<'_> {
+        ReplayOptions {
+            is_squashed: self.is_squashed,
+            title: self.title.as_deref(),
+            auto_merge: self.auto_merge,
+            plan: self.plan.as_ref(),
+        }
     }
 
     /// Returns where the target has the plan.

@@ -291,7 +291,7 @@ impl LandContext<'_> {
             draft.submission.tip = series.tip.clone();
             draft.submission.start = series.start(&checkout.git)?;
 
-            let paths = match replay(checkout, &series, &branch, &options)? {
+            let paths = match replay(checkout, &series, &branch, options.for_replay())? {
                 Replay::Done(replayed) if replayed.commit == base && !is_stacked => {
                     return self.conclude_empty(&branch).await;
                 }

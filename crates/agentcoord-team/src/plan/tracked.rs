@@ -10,7 +10,6 @@ use super::{parse, to_repo_path};
 use crate::error::{Result, TeamError};
 use crate::record::{Entry, RunRecord};
 use crate::refs::{MAX_RACES, Refs};
-use crate::team::Team;
 
 /// How many versions of a plan are searched for a tick.
 const MAX_VERSIONS: usize = 50;
@@ -32,12 +31,6 @@ pub(crate) enum Ticked {
     Nothing,
     /// The person's copy isn't the version that the target has, so ticks there would only get in the way of a merge.
     OtherVersion,
-}
-
-impl Team {
-    pub(crate) fn tracked_plan(&self) -> Option<TrackedPlan<'_>> {
-        TrackedPlan::new(&self.refs, self.options.plan.as_deref()?, self.work.file()?)
-    }
 }
 
 impl<'a> TrackedPlan<'a> {
