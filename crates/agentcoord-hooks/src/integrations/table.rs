@@ -325,7 +325,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
         hooks: HookConfig::Files(&[
             OwnedFile::new(
                 ".agents/plugins/agentcoord/plugin.json",
-                "{ \"name\": \"agentcoord\", \"version\": \"1.0.0\", \"description\": \"Locks files before an edit.\" }\n",
+                include_str!("templates/goose-plugin.json"),
             ),
             OwnedFile::new(
                 ".agents/plugins/agentcoord/hooks/hooks.json",

@@ -2,6 +2,7 @@
 
 use jsonc_parser::ast::Object;
 
+use super::layout::lay_out;
 use super::syntax::{Child, Container, Splice, has_comment, parse_root};
 use crate::install::error::ConfigError;
 
@@ -50,10 +51,15 @@ impl Document {
         format!("{}{}", self.line_ending, self.indent.repeat(depth))
     }
 
+    /// Spreads a value over several lines, for a place that's `depth` levels deep.
+    pub(super) fn lay_out(&self, value: &str, depth: usize) -> String {
+        lay_out(value, &self.line_break(depth), &self.indent)
+    }
+
     /// Inserts a value, and its section if necessary. Returns false if the key already exists.
     pub(super) fn insert_if_absent(&mut self, path: KeyPath, value: &str) -> Result<bool, ConfigError> {
         let root = parse_root(&self.text)?;
-        let property = format!(r#""{}": {value}"#, path.key);
+        let property = format!(r#""{}": {}"#, path.key, self.lay_out(value, 2));
 
         let splice = match root.get(path.section).map(|section| section.value.as_object()) {
             None => self.prepend_section(&root, path.section, &property),

@@ -114,8 +114,11 @@ impl JsonHooks {
                 continue;
             };
 
-            let timeout = |limit: Duration| format!(r#""timeout": {} "#, limit.as_secs());
-            let entry = text[range.clone()].replace(&timeout(HOOK_TIMEOUT), &timeout(BRIEF_HOOK_TIMEOUT));
+            let mut entry = text[range.clone()].to_owned();
+            for end in [' ', '\r', '\n'] {
+                let timeout = |limit: Duration| format!(r#""timeout": {}{end}"#, limit.as_secs());
+                entry = entry.replace(&timeout(HOOK_TIMEOUT), &timeout(BRIEF_HOOK_TIMEOUT));
+            }
             text.replace_range(range, &entry);
         }
         Ok(text)
@@ -123,13 +126,11 @@ impl JsonHooks {
 
     fn add_entries(&self, text: Option<&str>) -> Result<String, ConfigError> {
         let mut document = Document::new(text);
-        let list_break = document.line_break(2);
-        let entry_break = document.line_break(3);
 
         // Each event is inserted at the start, so going backwards leaves them in order.
         for &(event, kind) in self.integration.events.iter().rev() {
             let entries = self.render_entries(event, kind);
-            let new_list = format!("[{entry_break}{}{list_break}]", join_lines(&entries, &entry_break));
+            let new_list = format!("[{}]", entries.join(", "));
             if document.insert_if_absent(event_path(event), &new_list)? {
                 continue;
             }
@@ -159,7 +160,10 @@ impl JsonHooks {
 
         // Keep the list's layout, because removal deletes a list that starts with a line break along with its last entry.
         let entry_break = document.line_break(3);
-        let on_separate_lines = join_lines(entries, &entry_break);
+        let on_separate_lines = {
+            let entries: Vec<String> = entries.iter().map(|entry| document.lay_out(entry, 3)).collect();
+            entries.join(&format!(",{entry_break}"))
+        };
         let in_list_layout = if container.starts_with_line_break(text) {
             on_separate_lines.clone()
         } else {
@@ -292,10 +296,6 @@ fn escape(text: &str) -> String {
     text.replace('\\', r"\\").replace('"', r#"\""#)
 }
 
-fn join_lines(entries: &[String], line_break: &str) -> String {
-    entries.join(&format!(",{line_break}"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -369,7 +369,7 @@ mod tests {
     fn files_of_earlier_releases_are_brought_up_to_date() -> Result<(), ConfigError> {
         for hooks in INTEGRATIONS.iter().filter_map(json_hooks) {
             let current = hooks.add_to(None)?;
-            let mut earlier = current.replace(r#""timeout": 3 "#, r#""timeout": 10 "#);
+            let mut earlier = current.replace("\"timeout\": 3\n", "\"timeout\": 10\n");
             if hooks.integration.name == "claude-code" {
                 for call in [HookCall::Standard, HookCall::BeforeShell] {
                     let [_, polyglot] = hooks.integration.earlier_commands(call);

@@ -6,6 +6,7 @@
 
 mod document;
 mod hooks;
+mod layout;
 mod legacy;
 mod server;
 mod syntax;
