@@ -43,6 +43,7 @@ const SLOW: [&str; 35] = [
     "team::agents::",
     "team::closing::",
     "team::editing::",
+    "team::first_run::",
     "team::machines::",
     "team::outages::",
     "team::records::",

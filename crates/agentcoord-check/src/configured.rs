@@ -2,7 +2,9 @@
 
 use std::path::PathBuf;
 
-use agentcoord::settings::keys::{CHECK, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP};
+use agentcoord::settings::keys::{
+    CHECK, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP, WORKTREE_DIR,
+};
 use agentcoord::settings::{CommittedSettings, Settings, SettingsError};
 use agentcoord_system::{machine, programs};
 use agentcoord_util::environment::Environment;
@@ -34,7 +36,9 @@ impl ScratchSettings {
     /// Reads the user's settings for scratch worktrees.
     pub fn from_settings(settings: &Settings) -> Self {
         let environment = settings.environment();
-        let preferred_home = environment.state_home().map(|home| home.join("agentcoord/worktrees"));
+        let parent = settings.path(WORKTREE_DIR).or_else(|| environment.state_home());
+        // Abandoned worktrees are deleted from there, so it has to be a directory of our own.
+        let preferred_home = parent.map(|home| home.join("agentcoord/worktrees"));
         // A coding agent's sandbox may not let us write to the home directory.
         let fallback_home = environment
             .temp_dir()

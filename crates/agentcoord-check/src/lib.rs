@@ -4,13 +4,14 @@
 //! This crate is internal to AgentCoord, and its API may change in any release.
 //!
 //! A [`PreparedWorktree`] holds exactly one tree and its dependencies. A [`CheckRunner`] runs a [`Recipe`] there, and
-//! returns a [`Verdict`].
+//! returns a [`Verdict`]. [`detect_commands`] proposes the commands for a project that has none.
 //!
 //! Calls to git block, even inside async functions.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod configured;
+mod detect;
 mod error;
 mod log;
 mod manifest;
@@ -19,9 +20,10 @@ mod runner;
 mod scratch;
 
 pub use configured::find_shell;
+pub use detect::{Detected, detect_commands, is_usual_command, is_usual_input};
 pub use error::{CheckError, Result};
 pub use log::{last_line_of_check, last_lines, read_log_end};
-pub use manifest::Ecosystem;
+pub use manifest::{Ecosystem, describe_uninstalled, list_changed_manifests};
 pub use recipe::{Recipe, Setup, Step};
 pub use runner::{CheckFailure, CheckOutput, CheckRunner, Verdict};
 pub use scratch::{Contents, PreparedWorktree, Purpose, ScratchSettings, is_generated};

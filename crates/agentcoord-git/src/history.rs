@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use crate::command::{Git, GitCommand};
 use crate::error::Result;
 use crate::id::CommitId;
+use crate::refs::{branch_name, branch_ref};
 
 /// A commit, and when it was made.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,6 +45,23 @@ impl Git {
             .arg(format!("{revision}..HEAD"));
 
         list.text()?.lines().map(CommitId::parse).collect()
+    }
+
+    /// Finds a branch's upstream, and counts the commits that it had at the last fetch and that `tip` lacks.
+    pub fn count_behind_upstream(&self, branch: &str, tip: &CommitId) -> Result<Option<(String, usize)>> {
+        let query = self.command(["for-each-ref", "--format=%(upstream)", &branch_ref(branch)]);
+        let name = query.text()?.trim().to_owned();
+        if name.is_empty() {
+            return Ok(None);
+        }
+        // It may have been deleted.
+        let Some(upstream) = self.find_commit(&name)? else {
+            return Ok(None);
+        };
+
+        let count = self.rev_list(&upstream, Some(tip))?.len();
+        let short = branch_name(&name).unwrap_or(name.trim_start_matches("refs/remotes/"));
+        Ok(Some((short.to_owned(), count)))
     }
 
     /// Counts the changes in the last `limit` commits of the current branch, not including merges.

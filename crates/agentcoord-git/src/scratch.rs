@@ -55,7 +55,7 @@ impl ScratchWorktree {
         let entries = std::fs::read_dir(pool).map_err(GitError::io("list", pool))?;
         let mut git_dirs: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
         git_dirs.sort();
-        if let Some(worktree) = git_dirs.iter().find_map(|git_dir| Self::reuse(git_dir)) {
+        if let Some(worktree) = git_dirs.iter().find_map(|git_dir| Self::reuse(git_dir, homes)) {
             return Ok(worktree);
         }
 
@@ -105,7 +105,7 @@ impl ScratchWorktree {
         }
     }
 
-    fn reuse(git_dir: &Path) -> Option<Self> {
+    fn reuse(git_dir: &Path, homes: &[PathBuf]) -> Option<Self> {
         let lock = open_lock(git_dir).ok()?;
         locks::try_lock(&lock).ok()?;
 
@@ -113,7 +113,14 @@ impl ScratchWorktree {
         let is_ours = |root: &PathBuf| git_dir_of(root).is_some_and(|owner| owner == git_dir);
         let root = files::read_pointer(&git_dir.join(ROOT_POINTER)).ok().filter(is_ours);
 
+        let is_in_home = |root: &Path| {
+            let mut homes = homes.iter().filter_map(|home| files::real(home).ok());
+            homes.any(|home| root.parent() == Some(&home))
+        };
+
         match root {
+            // The user has chosen another place, though perhaps only for this command.
+            Some(root) if !is_in_home(&root) => None,
             // A sandbox may not let us write to a worktree that was created outside it.
             Some(root) if files::check_writable(&root).is_err() => None,
             Some(root) if std::fs::remove_file(git_dir.join(FREE_FILE)).is_ok() => Some(Self {

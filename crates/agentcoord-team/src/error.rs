@@ -144,6 +144,7 @@ pub enum TeamError {
         branch: String,
         why: String,
         log: PathBuf,
+        notes: Vec<String>,
     },
 }
 

@@ -9,7 +9,7 @@ use agentcoord::BackendChoice;
 use agentcoord::core::task::Task;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT, NAMESPACE, REDIS_URL, RETENTION, TEAM_PROMPT};
-use agentcoord_check::{CheckOutput, CheckRunner, Recipe, Verdict};
+use agentcoord_check::{CheckOutput, CheckRunner, PreparedWorktree, Recipe, Verdict};
 use agentcoord_git::branch_ref;
 use agentcoord_land::{LandContext, LandError, Queue, TeamRunner, target_of};
 use agentcoord_plan::{PartKey, PlanFile, Ruling};
@@ -287,7 +287,13 @@ impl Team {
     }
 
     /// Turns the failure of a command on an unchanged branch into an error.
-    pub(crate) fn require_pass(&self, verdict: Verdict, branch: &str, log: PathBuf) -> Result<()> {
+    pub(crate) fn require_pass(
+        &self,
+        verdict: Verdict,
+        worktree: &PreparedWorktree,
+        branch: &str,
+        log: PathBuf,
+    ) -> Result<()> {
         match verdict {
             Verdict::Passed => Ok(()),
             Verdict::Stopped => Err(LandError::Cancelled.into()),
@@ -296,6 +302,7 @@ impl Team {
                 branch: branch.to_owned(),
                 why: failure.to_string(),
                 log,
+                notes: worktree.explain_failure_of_base(),
             }),
         }
     }

@@ -45,11 +45,13 @@ impl Pool {
         Ok(pool)
     }
 
-    /// The pool is named after the repository's path. If that has changed, unfinished work is still in the old one.
+    /// The pool is named after the repository's path. If that has changed, or the setting for its place has, unfinished
+    /// work is still in the old one.
     fn follow_moved_repository(&self, team: &Team) -> Result<()> {
         let is_pool_of_team = |dir: &Path| {
             let name = dir.file_name().and_then(|name| name.to_str()?.rsplit_once('-'));
-            dir.parent() == self.dir.parent() && name.is_some_and(|(name, _)| name == team.name)
+            let is_renamed = dir.parent() == self.dir.parent() && name.is_some_and(|(name, _)| name == team.name);
+            is_renamed || dir.file_name() == self.dir.file_name()
         };
         let common_dir = &team.refs.checkout.common_dir;
         let common_dir = files::real(common_dir).map_err(TeamError::io("open", common_dir))?;

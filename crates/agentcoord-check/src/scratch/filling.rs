@@ -39,7 +39,7 @@ struct Inventory {
 /// What has been put into a scratch worktree for one run.
 #[derive(Debug)]
 pub(super) struct Filling {
-    settings: ScratchSettings,
+    pub(super) settings: ScratchSettings,
     inventory: Inventory,
     pub(super) gitlinks: Vec<RepoPath>,
     pub(super) imports: Imports,
@@ -82,7 +82,7 @@ impl Filling {
             has_setup: contents.setup.is_some(),
             allows_build_output: *purpose == Purpose::Hooks,
         };
-        let imports = Imports::choose(checkout, &classifier, &tracked, &submodules)?;
+        let imports = Imports::choose(checkout, &classifier, &tracked, &submodules, contents.tree)?;
         if *purpose != Purpose::Hooks {
             imports.ensure_relocatable(checkout, &classifier)?;
         }
@@ -96,7 +96,7 @@ impl Filling {
         tracked.clean(&submodules, &kept, copied_code == previous.copied_code, interrupt)?;
 
         let sources = provide(&imports, &relocator, &previous.sources, &mut notes, interrupt)?;
-        notes.extend(imports.notes());
+        notes.extend(imports.notes(&checkout.root));
         let needs_setup = classifier.has_setup && installation.is_none();
         if needs_setup {
             tracked.touch_python_projects()?;

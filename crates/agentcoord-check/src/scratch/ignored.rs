@@ -121,18 +121,6 @@ impl Classifier<'_> {
             return Ok(Vec::new());
         }
 
-        let ignored = Git::at(prefix.under(root)).ignored_paths()?;
-        let ignored: BTreeSet<RepoPath> = ignored.iter().map(|path| prefix.join(path.as_bytes())).collect();
-
-        // Git lists the contents of a directory one by one if it has its own `.gitignore`, as a virtual environment does.
-        let is_one_unit = |dir: &RepoPath| {
-            dir != prefix && (dir.file_name() == "node_modules" || ignored.contains(&dir.join(".gitignore")))
-        };
-        let units: BTreeSet<RepoPath> = ignored
-            .iter()
-            .map(|path| path.parents().find(is_one_unit).unwrap_or_else(|| path.clone()))
-            .collect();
-
         let entry = |path: RepoPath| {
             let source = path.under(root);
             Some(IgnoredEntry {
@@ -141,7 +129,7 @@ impl Classifier<'_> {
                 source,
             })
         };
-        Ok(units.into_iter().filter_map(entry).collect())
+        Ok(list_units(root, prefix)?.into_iter().filter_map(entry).collect())
     }
 
     /// Lists the dependencies that are installed in the checkout at `root`.
@@ -182,6 +170,19 @@ impl Classifier<'_> {
     }
 }
 
+/// Lists the ignored files and directories of the repository at `prefix` in the checkout at `root`.
+pub(super) fn list_units(root: &Path, prefix: &RepoPath) -> Result<BTreeSet<RepoPath>> {
+    let ignored = Git::at(prefix.under(root)).ignored_paths()?;
+    let ignored: BTreeSet<RepoPath> = ignored.iter().map(|path| prefix.join(path.as_bytes())).collect();
+
+    // Git lists the contents of a directory one by one if it has its own `.gitignore`, as a virtual environment does.
+    let is_one_unit = |dir: &RepoPath| {
+        dir != prefix && (dir.file_name() == "node_modules" || ignored.contains(&dir.join(".gitignore")))
+    };
+    let to_unit = |path: &RepoPath| path.parents().find(is_one_unit).unwrap_or_else(|| path.clone());
+    Ok(ignored.iter().map(to_unit).collect())
+}
+
 /// Returns whether a path is a cache that each worktree keeps for itself, or that's cheap to rebuild.
 pub(super) fn is_cache(settings: &ScratchSettings, path: &RepoPath) -> bool {
     matches(settings.cache_patterns(), path) || matches(["__pycache__"], path)
@@ -196,7 +197,7 @@ pub fn is_generated(settings: &ScratchSettings, root: &Path, path: &RepoPath) ->
     is_cache(settings, path) || path.parents().chain([path.clone()]).any(is_match)
 }
 
-fn is_dependency(path: &RepoPath, source: &Path) -> bool {
+pub(super) fn is_dependency(path: &RepoPath, source: &Path) -> bool {
     matches(DEPENDENCIES, &RepoPath::new(path.file_name())) || is_virtual_env(source)
 }
 

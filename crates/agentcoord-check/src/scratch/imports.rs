@@ -1,18 +1,18 @@
 //! Chooses the ignored files that a scratch worktree gets from the repository's checkouts, and describes them.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use agentcoord_git::{Checkout, RepoPath};
+use agentcoord_git::{Checkout, RepoPath, TreeId};
 use agentcoord_util::digest::short_digest;
 use agentcoord_util::text::summarize_paths;
 
 use super::copies::{find_unmatched_manifests, why_not_relocatable};
 use super::ignored::{self, Classifier, IgnoredEntry, Treatment};
+use super::instructions::list_instructions;
 use super::tracked::TrackedFiles;
 use crate::error::{CheckError, Result};
-
-const SETUP_ADVICE: &str = "add a `setup` command to .agentcoord/config.toml; `agentcoord init` can suggest one";
+use crate::manifest::{advise_setup, describe_uninstalled, list_changed_manifests};
 
 /// The ignored files for one run.
 #[derive(Debug)]
@@ -20,6 +20,8 @@ pub(super) struct Imports {
     pub(super) entries: Vec<IgnoredEntry>,
     /// The manifests that the copied dependencies may not have been installed for.
     pub(super) unmatched_manifests: Vec<RepoPath>,
+    /// The manifests that the tree changes, if no checkout has installed their dependencies.
+    uninstalled_manifests: Vec<RepoPath>,
     lacks_dependencies: bool,
 }
 
@@ -29,6 +31,7 @@ impl Imports {
         classifier: &Classifier<'_>,
         tracked: &TrackedFiles<'_>,
         submodules: &[RepoPath],
+        tree: &TreeId,
     ) -> Result<Self> {
         let manifests = tracked.list_manifests();
         let needs_dependencies = !classifier.has_setup && !manifests.is_empty();
@@ -36,15 +39,20 @@ impl Imports {
             |entries: &[IgnoredEntry]| find_unmatched_manifests(entries, &manifests, classifier.relocator);
 
         let mut entries = list_candidates(checkout, classifier, submodules)?;
+        if tracked.is_for_agent() {
+            entries.extend(list_instructions(checkout, classifier.settings)?);
+        }
         remove_covered(&mut entries, tracked);
 
         let mut unmatched_manifests = Vec::new();
-        if needs_dependencies && tracked.is_landing() {
+        let mut uninstalled_manifests = Vec::new();
+        if needs_dependencies && let Some(base) = tracked.landing_base() {
             let (own, others): (Vec<_>, Vec<_>) = entries.into_iter().partition(IgnoredEntry::is_dependency);
             let mut choices = std::iter::once(own.clone()).chain(list_replacements(classifier, &own, &manifests));
             let matching = choices.find(|choice| !choice.is_empty() && find_unmatched(choice).is_empty());
             if matching.is_none() {
                 unmatched_manifests = find_unmatched(&own);
+                uninstalled_manifests = list_changed_manifests(&checkout.git, base, tree)?;
             }
 
             entries = [matching.unwrap_or(own.clone()), others].concat();
@@ -55,6 +63,7 @@ impl Imports {
             lacks_dependencies: needs_dependencies && !entries.iter().any(IgnoredEntry::is_dependency),
             entries,
             unmatched_manifests,
+            uninstalled_manifests,
         })
     }
 
@@ -70,18 +79,13 @@ impl Imports {
         Ok(())
     }
 
-    /// Describes what could affect the result of a check.
-    pub(super) fn notes(&self) -> Vec<String> {
+    /// Describes what could affect the result of a check, in the project at `root`.
+    pub(super) fn notes(&self, root: &Path) -> Vec<String> {
         let linked = self.paths_where(|entry| entry.treatment == Treatment::Link);
         let copied = self.paths_where(|entry| entry.treatment == Treatment::Copy && entry.source.is_dir());
 
         let notes = [
-            summarize(&self.unmatched_manifests).map(|paths| {
-                format!(
-                    "the check used the worktree's dependencies, which may not match {paths}. To install them for each \
-                     check, {SETUP_ADVICE}"
-                )
-            }),
+            self.describe_dependencies(root),
             summarize(&linked)
                 .map(|paths| format!("the check shares these ignored paths with the worktree, through links: {paths}")),
             summarize(&copied).map(|paths| format!("the check used copies of these ignored directories: {paths}")),
@@ -89,19 +93,32 @@ impl Imports {
         notes.into_iter().flatten().collect()
     }
 
-    /// Describes what was left out.
-    pub(super) fn describe_skipped(&self) -> Option<String> {
-        if self.lacks_dependencies {
-            return Some(format!(
-                "your worktree has no dependencies to copy. If they're needed, install them there, or {SETUP_ADVICE}"
-            ));
+    fn describe_dependencies(&self, root: &Path) -> Option<String> {
+        if !self.uninstalled_manifests.is_empty() {
+            return Some(describe_uninstalled(root, &self.uninstalled_manifests));
         }
 
-        let skipped = summarize(&self.paths_where(|entry| entry.treatment == Treatment::Skip))?;
+        let paths = summarize(&self.unmatched_manifests)?;
         Some(format!(
-            "the scratch worktree doesn't have these ignored paths: {skipped}. If they're needed, build them there or \
-             list them in the setting `scratch.copy`"
+            "the dependencies weren't installed for the check. It used your checkout's, which may not match {paths}. \
+             To install them each time, {}",
+            advise_setup(root)
         ))
+    }
+
+    /// Says that there were no dependencies to copy, unless another note already says to add a setup command.
+    pub(super) fn describe_lack_of_dependencies(&self, root: &Path) -> Option<String> {
+        if !self.lacks_dependencies || !self.uninstalled_manifests.is_empty() {
+            return None;
+        }
+        Some(format!(
+            "the dependencies weren't installed, and your checkout has none to copy. If they're needed, {}",
+            advise_setup(root)
+        ))
+    }
+
+    pub(super) fn skipped_paths(&self) -> Vec<RepoPath> {
+        self.paths_where(|entry| entry.treatment == Treatment::Skip)
     }
 
     pub(super) fn provided_paths(&self) -> Vec<RepoPath> {

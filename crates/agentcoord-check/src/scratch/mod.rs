@@ -4,10 +4,12 @@
 //! dependencies, no leftovers from another branch except build caches, and no path that leads back into a checkout.
 
 mod copies;
+mod explanation;
 mod filling;
 mod ignored;
 mod imports;
 mod installation;
+mod instructions;
 mod mirror;
 mod python;
 mod relocate;

@@ -5,7 +5,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use agentcoord_git::{Checkout, Git, Interrupt, Mode, RepoPath, ScratchWorktree, TreeEntry};
+use agentcoord_git::{Checkout, CommitId, Git, Interrupt, Mode, RepoPath, ScratchWorktree, TreeEntry};
 use agentcoord_system::files;
 use agentcoord_util::digest::short_digest;
 
@@ -167,11 +167,7 @@ impl<'a> TrackedFiles<'a> {
                 .config("remote.origin.url")?
                 .unwrap_or_else(|| main_root.display().to_string()),
             tree: contents.tree.to_string(),
-            base: if let Purpose::Landing(base) = self.purpose {
-                Some(base.to_string())
-            } else {
-                None
-            },
+            base: self.landing_base().map(ToString::to_string),
         };
 
         let mut submodules = Submodules {
@@ -233,12 +229,23 @@ impl<'a> TrackedFiles<'a> {
         git.with_env("GIT_LFS_SKIP_SMUDGE", if self.has_lfs_content() { "0" } else { "1" })
     }
 
-    pub(super) fn is_landing(&self) -> bool {
-        matches!(self.purpose, Purpose::Landing(_))
+    fn is_landing(&self) -> bool {
+        self.landing_base().is_some()
+    }
+
+    pub(super) fn landing_base(&self) -> Option<&CommitId> {
+        match self.purpose {
+            Purpose::Landing(base) => Some(base),
+            _ => None,
+        }
+    }
+
+    pub(super) fn is_for_agent(&self) -> bool {
+        *self.purpose == Purpose::Work
     }
 
     fn has_lfs_content(&self) -> bool {
-        *self.purpose == Purpose::Work || self.is_landing() && self.settings.has_lfs_content
+        self.is_for_agent() || self.is_landing() && self.settings.has_lfs_content
     }
 
     fn copy_worktree_settings(&self) -> Result<()> {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, ScratchWorktree};
 
+use super::explanation::{describe_missing, describe_place};
 use super::filling::Filling;
 use super::ignored::Treatment;
 use super::settings::{Contents, Purpose, ScratchSettings};
@@ -14,6 +15,8 @@ use crate::error::{CheckError, Result};
 /// A scratch worktree that holds exactly one tree, along with its dependencies and build caches.
 #[derive(Debug)]
 pub struct PreparedWorktree {
+    /// Where its ignored files come from.
+    checkout: Checkout,
     worktree: ScratchWorktree,
     filling: Filling,
 }
@@ -40,7 +43,13 @@ impl PreparedWorktree {
             let is_reused = worktree.git_dir.join("index").exists();
 
             match Filling::new(checkout, &worktree, purpose, contents, settings, interrupt) {
-                Ok(filling) => return Ok(Self { worktree, filling }),
+                Ok(filling) => {
+                    return Ok(Self {
+                        checkout: checkout.clone(),
+                        worktree,
+                        filling,
+                    });
+                }
                 Err(error @ (CheckError::NeedsSetup { .. } | CheckError::UnpublishedSubmodule { .. })) => {
                     worktree.release();
                     return Err(error);
@@ -67,7 +76,11 @@ impl PreparedWorktree {
     ) -> Result<Self> {
         let worktree = ScratchWorktree::adopt(worktree)?;
         let filling = Filling::new(checkout, &worktree, &Purpose::Work, contents, settings, interrupt)?;
-        Ok(Self { worktree, filling })
+        Ok(Self {
+            checkout: checkout.clone(),
+            worktree,
+            filling,
+        })
     }
 
     /// Lists the variables that [`command`](Self::command) sets, or removes if they have no value.
@@ -128,9 +141,25 @@ impl PreparedWorktree {
         self.filling.notes.clone()
     }
 
-    /// Describes what was left out, which may explain a failure.
-    pub fn describe_skipped(&self) -> Option<String> {
-        self.filling.imports.describe_skipped()
+    /// Describes the ignored files and dependencies that the worktree lacks, which may explain a failure.
+    pub fn describe_missing(&self) -> Vec<String> {
+        let Filling { imports, settings, .. } = &self.filling;
+        let notes = [
+            describe_missing(&self.checkout, &self.worktree.root, imports, settings),
+            imports.describe_lack_of_dependencies(&self.checkout.root),
+        ];
+        notes.into_iter().flatten().collect()
+    }
+
+    /// Lists everything that may explain why a check has failed on somebody's changes.
+    pub fn explain_failure(&self) -> Vec<String> {
+        [self.describe_missing(), self.notes()].concat()
+    }
+
+    /// Does the same for a commit without any changes. That probably passes in the user's checkout, so this also says
+    /// where the check ran instead.
+    pub fn explain_failure_of_base(&self) -> Vec<String> {
+        [describe_place(&self.worktree.root), self.explain_failure()].concat()
     }
 
     /// Keeps the worktree for the next run. Call this once every process that was started there has exited.

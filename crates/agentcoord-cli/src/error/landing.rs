@@ -3,9 +3,8 @@
 use agentcoord::core::task::Task;
 use agentcoord::state_file::StateFileError;
 use agentcoord::task_state::TaskState;
-use agentcoord_check::CheckError;
+use agentcoord_check::{CheckError, detect_commands};
 use agentcoord_git::GitError;
-use agentcoord_hooks::install::detect_setup;
 use agentcoord_land::{LandError, Returning, Squash};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::escape::quote_excerpt;
@@ -103,7 +102,9 @@ impl From<CheckError> for CliError {
             CheckError::UnpublishedSubmodule { .. } => Self::new(Exit::Refused, "REFUSED", message),
             CheckError::NeedsSetup { path, root, .. } => {
                 let with_pip = || format!("python3 -m venv {path} && {path}/bin/pip install -e . pytest");
-                let setup = detect_setup(&root).map_or_else(with_pip, |setup| setup.command);
+                let setup = detect_commands(&root, None)
+                    .setup
+                    .map_or_else(with_pip, |setup| setup.command);
 
                 Self::new(Exit::Refused, "REFUSED", message)
                     .next(

@@ -4,6 +4,7 @@
 
 mod build_queue;
 mod caller;
+mod check;
 mod commit;
 mod landing;
 mod plan;

@@ -1,6 +1,5 @@
 //! Explains why `team` can't start.
 
-use agentcoord_check::last_lines;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_team::TeamError;
 use agentcoord_util::escape::escape_line;
@@ -174,16 +173,9 @@ impl From<TeamError> for CliError {
             TeamError::Overtaken => Self::new(Exit::Failed, "FAILED", message)
                 .retryable()
                 .notes(vec!["run the same command again".to_owned()]),
-            TeamError::TargetFails { log, branch, .. } => Self::new(Exit::CheckFailed, "CHECK_FAILED", message)
-                .notes(last_lines(&log))
-                .next(
-                    "read the whole output",
-                    format!("less {}", shell_quote(&log.to_string_lossy())),
-                )
-                .next(
-                    "commit a repair to that branch",
-                    format!("git switch {}", shell_quote(&branch)),
-                ),
+            TeamError::TargetFails { log, branch, notes, .. } => {
+                Self::check_failed(message, &log, &notes).with_broken_base(&branch)
+            }
         }
     }
 }

@@ -8,10 +8,9 @@ use agentcoord::core::redact;
 use agentcoord::outcome::Outcome;
 use agentcoord::settings::Settings;
 use agentcoord_build_queue::{BuildQueue, Slot};
-use agentcoord_check::{CheckFailure, Recipe, last_lines};
+use agentcoord_check::{CheckFailure, Recipe, detect_commands, last_lines};
 use agentcoord_commit::{Candidate, CheckResult, Notice, OutputMode, Reporter, RunOptions, TreeCheck};
 use agentcoord_git::{Checkout, TreeId};
-use agentcoord_hooks::install::detect_check;
 use agentcoord_util::duration;
 
 use crate::context::Context;
@@ -44,8 +43,8 @@ pub(crate) fn missing_check_error(checkout: &Checkout) -> CliError {
         "NOT_FOUND",
         "this repository has no `check` in its settings",
     );
-    let found = detect_check(&checkout.root);
-    if let Some(found) = found {
+    let found = detect_commands(&checkout.root, None).check;
+    if let Some(found) = &found {
         error = error.next(
             format!("set it to `{found}`, which was detected in this repository"),
             "agentcoord init",
@@ -54,7 +53,7 @@ pub(crate) fn missing_check_error(checkout: &Checkout) -> CliError {
     error
         .next(
             "add a line like this to .agentcoord/config.toml",
-            format!("check = \"{}\"", found.unwrap_or("make test")),
+            format!("check = \"{}\"", found.as_deref().unwrap_or("make test")),
         )
         .next("have a person approve the settings", "agentcoord trust")
 }

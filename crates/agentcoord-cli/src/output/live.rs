@@ -46,6 +46,10 @@ impl LiveRow {
         Self(bar)
     }
 
+    pub(crate) fn set_subject(&self, subject: &str) {
+        self.0.set_message(escape_line(subject));
+    }
+
     pub(crate) fn set_state(&self, state: &str) {
         self.0.set_prefix(escape_line(state));
     }

@@ -314,6 +314,11 @@ pub(crate) fn stderr_is_terminal() -> bool {
     std::io::stderr().is_terminal()
 }
 
+/// Lets a child process write to our stderr.
+pub(crate) fn share_stderr() -> std::process::Stdio {
+    std::io::stderr().into()
+}
+
 /// Writes an error to stderr, and returns the exit code.
 pub(crate) fn fail(error: &CliError, format: Format) -> Exit {
     match format {

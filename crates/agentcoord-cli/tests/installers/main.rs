@@ -56,6 +56,10 @@ fn assert_javascript_verdicts(manager: &str) {
 #[test]
 fn npm() {
     assert_javascript_verdicts("use_npm");
+    assert_verdicts(
+        "use_npm; echo package-lock.json >> .gitignore; javascript",
+        &[("drop_package", false)],
+    );
 }
 
 #[test]
@@ -89,6 +93,14 @@ fn uv() {
     assert_verdicts(
         "use_uv; python_project; add_local_library",
         &[("break_local_library", false)],
+    );
+}
+
+#[test]
+fn pip() {
+    assert_verdicts(
+        "use_pip; python_project",
+        &[("add_wheel", true), ("break_module", false), ("drop_wheel", false)],
     );
 }
 

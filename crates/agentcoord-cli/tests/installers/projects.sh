@@ -123,6 +123,10 @@ use_uv() {
         uv lock
     }
 }
+use_pip() {
+    export PIP_NO_INDEX=1 PIP_FIND_LINKS="$TOP/repo" PIP_DISABLE_PIP_VERSION_CHECK=1 PYTHONPATH=src
+    describe() { put requirements.txt "$1" pytest; }
+}
 use_poetry() {
     export POETRY_KEYRING_ENABLED=false POETRY_VIRTUALENVS_OPTIONS_NO_PIP=true
     describe() {
@@ -136,7 +140,7 @@ use_poetry() {
 wheel() (
     info=$1-1.0.dist-info
     mkdir "$TOP/$1"; cd "$TOP/$1"
-    put "$1.py" "$2"
+    put "$1.py" "$2" 'if __name__ == "__main__": main()'
     put "$info/METADATA" 'Metadata-Version: 2.1' "Name: $1" 'Version: 1.0'
     put "$info/WHEEL" 'Wheel-Version: 1.0' 'Root-Is-Purelib: true' 'Tag: py3-none-any'
     put "$info/entry_points.txt" '[console_scripts]' "$1 = $1:main"
@@ -167,6 +171,7 @@ activate_environment() {
 assert_environment_is_empty() { test -z "$(find "$TOP"/env/lib/*/site-packages -type f)"; add_notes; }
 
 break_module() { put src/shop/__init__.py 'def renamed(): pass'; }
+add_wheel() { echo log >> requirements.txt; echo 'import log' >> src/shop/__init__.py; }
 drop_wheel() { describe log log-1.0-py3-none-any.whl; }
 break_local_library() { put core/src/core/__init__.py 'renamed = 1'; }
 

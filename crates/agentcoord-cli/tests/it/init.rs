@@ -215,7 +215,7 @@ fn init_asks_for_confirmation() {
 
     let output = terminal.typing("n", &["init", "--host", "codex"]);
     assert!(
-        output.exit == 5 && output.stderr.contains("Make these changes? [y/N]"),
+        output.exit == 5 && output.stderr.contains("Make these changes?"),
         "{}",
         output.stderr
     );

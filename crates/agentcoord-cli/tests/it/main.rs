@@ -25,6 +25,7 @@ mod hooks_prompts;
 mod http;
 mod inbox;
 mod init;
+mod init_proposal;
 mod land;
 mod land_histories;
 mod locks;

@@ -120,7 +120,13 @@ impl<'a> TreeCheck<'a> {
                 if options.output == OutputMode::Log {
                     options.reporter.report(&Notice::FailureLogged(log));
                 }
-                explain_failure(options.reporter, &worktree, step, failure);
+                let git = &self.checkout.git;
+                let notes = if tree == git.tree_of(&git.resolve_head()?)? {
+                    worktree.explain_failure_of_base()
+                } else {
+                    worktree.explain_failure()
+                };
+                explain_failure(options.reporter, notes, step, failure);
                 if let CheckFailure::ExitCode(_) = failure {
                     worktree.release();
                 }
@@ -169,15 +175,12 @@ impl<'a> TreeCheck<'a> {
     }
 }
 
-fn explain_failure(reporter: &dyn Reporter, worktree: &PreparedWorktree, step: Step, failure: CheckFailure) {
+fn explain_failure(reporter: &dyn Reporter, notes: Vec<String>, step: Step, failure: CheckFailure) {
     if step == Step::Setup {
         reporter.report(&Notice::SetupFailed(failure));
     }
 
-    report_worktree_notes(
-        reporter,
-        worktree.notes().into_iter().chain(worktree.describe_skipped()),
-    );
+    report_worktree_notes(reporter, notes);
 
     if let CheckFailure::TimedOut(limit) = failure {
         reporter.report(&Notice::TimedOut(limit));

@@ -82,10 +82,10 @@ async fn stage_and_commit(
     let update = after_hooks.and_then(|tree| baseline.update_checkout(git, &tree, committed));
     report_missing_hook_changes(request, update);
 
-    if let Ok(Outcome::Failed(_)) = outcome
-        && let Some(skipped) = worktree.describe_skipped()
-    {
-        request.reporter.report(&Notice::ScratchWorktree(skipped));
+    if let Ok(Outcome::Failed(_)) = outcome {
+        for note in worktree.describe_missing() {
+            request.reporter.report(&Notice::ScratchWorktree(note));
+        }
     }
     if has_exited {
         worktree.release();

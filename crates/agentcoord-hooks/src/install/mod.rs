@@ -15,8 +15,7 @@ mod git_hook;
 mod plan;
 mod planner;
 pub mod probe;
-mod project_check;
-mod project_setup;
+mod project_commands;
 
 pub use self::detect::detect_coding_agents;
 pub use self::edit::is_our_git_hook;
@@ -25,5 +24,4 @@ pub use self::file_change::{ChangeKind, Consumer, Edited, FileChange, Skipped};
 pub use self::gaps::{Gap, Protection, find_gaps};
 pub use self::plan::{Plan, Report};
 pub use self::planner::{plan_install, plan_removal};
-pub use self::project_check::{ProjectCommand, detect_check, propose_commands};
-pub use self::project_setup::detect_setup;
+pub use self::project_commands::{ProjectCommand, find_configured, propose_commands};

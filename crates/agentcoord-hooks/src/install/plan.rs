@@ -6,7 +6,7 @@ use agentcoord_caller::is_agent;
 use serde::Serialize;
 
 use super::file_change::{Consumer, Edited, FileChange, Skipped};
-use super::project_check::ProjectCommand;
+use super::project_commands::ProjectCommand;
 
 /// The changes that would install or remove AgentCoord's configuration. Nothing has been written yet.
 #[derive(Debug)]

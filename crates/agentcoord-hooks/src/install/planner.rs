@@ -11,7 +11,7 @@ use super::error::ConfigError;
 use super::file_change::{ChangeKind, Consumer, Edited, FileChange, Skipped, read_config};
 use super::git_hook::GitHook;
 use super::plan::Plan;
-use super::project_check::{ProjectCommand, find_installed_commands};
+use super::project_commands::{ProjectCommand, find_installed_commands};
 use crate::integrations::{HookConfig, Integration, JsonHookConfig, McpConfig};
 
 /// Plans to set up these coding agents and the git hook, and to add `commands` to the repository's settings.
@@ -78,7 +78,9 @@ impl<'a> Planner<'a> {
         match self.action {
             // The user has added this setting on their own.
             Action::Remove if !is_present() => {}
-            Action::Remove if !command.is_generated() => self.note_edited(REPOSITORY_FILE, Consumer::Try, &edit),
+            Action::Remove if !command.is_generated(self.root) => {
+                self.note_edited(REPOSITORY_FILE, Consumer::Try, &edit)
+            }
             _ => {
                 self.plan_edit(REPOSITORY_FILE, Consumer::Try, &edit);
             }

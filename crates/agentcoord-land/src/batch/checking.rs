@@ -64,19 +64,19 @@ impl Checker<'_> {
         Ok(result.ok())
     }
 
-    /// Finds out whether the target fails the check by itself, after `failed` has failed alone on top of it.
-    pub(super) async fn is_target_broken(&self, failed: &Stacked) -> Result<bool> {
+    /// Returns how the target fails the check by itself, if it does, after `failed` has failed alone on top of it.
+    pub(super) async fn check_target(&self, failed: &Stacked) -> Result<Option<FailedCheck>> {
         let context = self.environment.context;
         let tree = &context.checkout.git.tree_of(self.base)?;
         // The branch may be the one that adds the check.
         let Ok(recipe) = &context.recipe_for(tree.as_str()) else {
-            return Ok(false);
+            return Ok(None);
         };
 
         let key = recipe.key_for(tree);
         let known = context.queue.read()?;
         if known.has_passed(&key) {
-            return Ok(false);
+            return Ok(None);
         }
 
         let subject = Subject {
@@ -95,7 +95,7 @@ impl Checker<'_> {
             Err(failure) if !is_reported => self.tell_people(failure).await?,
             Err(_) => {}
         }
-        Ok(result.is_err())
+        Ok(result.err())
     }
 
     async fn tell_people(&self, failure: &FailedCheck) -> Result<()> {
@@ -241,8 +241,11 @@ impl Checker<'_> {
             .await?;
         tracing::info!("the check has finished: {verdict:?}");
 
-        let mut notes = worktree.notes();
-        let skipped = worktree.describe_skipped();
+        let notes = match verdict {
+            Verdict::Passed | Verdict::Stopped => worktree.notes(),
+            Verdict::Failed(..) if commit == self.base => worktree.explain_failure_of_base(),
+            Verdict::Failed(..) => worktree.explain_failure(),
+        };
         worktree.release();
 
         match verdict {
@@ -261,10 +264,7 @@ impl Checker<'_> {
                 let setup = recipe.command(Step::Setup);
                 Ok(Err(failure(setup, format!("setup: {how}"), notes)))
             }
-            Verdict::Failed(Step::Check, how) => {
-                notes.extend(skipped);
-                Ok(Err(failure(&recipe.check, how.to_string(), notes)))
-            }
+            Verdict::Failed(Step::Check, how) => Ok(Err(failure(&recipe.check, how.to_string(), notes))),
             Verdict::Stopped => Err(LandError::Cancelled),
         }
     }

@@ -101,7 +101,11 @@ impl Head<'_> {
             };
             (top, Ok(Some(Pass { run, notes: Vec::new() })))
         } else if let Some(mut failure) = failure_of(&stack[0]) {
-            failure.is_target_broken = checker.is_target_broken(&stack[0]).await?;
+            if let Some(of_target) = checker.check_target(&stack[0]).await? {
+                failure.is_target_broken = true;
+                failure.notes.retain(|note| !of_target.notes.contains(note));
+                failure.notes.splice(..0, of_target.notes);
+            }
             return Ok(Some(Event::Fail(LandingFailure::CheckFailed(failure))));
         } else {
             let top = next_to_check(stack.len(), stack.iter().position(|one| failure_of(one).is_some()));

@@ -49,7 +49,7 @@ impl Job<'_> {
         };
         // If the task's own changes have broken the setup, its agent has to repair that.
         if is_new {
-            team.require_pass(verdict, &team.target, log)
+            team.require_pass(verdict, &prepared, &team.target, log)
                 .inspect_err(|_| drop(git.update_refs([(name, None)])))?;
         }
 

@@ -29,7 +29,14 @@ impl Job<'_> {
         if !others.is_empty() {
             installed.extend(git.files_outside_index(&others)?);
         }
-        installed.extend(select(StatusEntry::is_untracked).chain([RepoPath::new(ATTACHMENTS_DIR)]));
+        // The same goes for dependencies that the project doesn't ignore, such as a new `.venv`.
+        let listing = git.command(["ls-files", "--others", "--directory", "--exclude-standard", "-z"]);
+        let mut unignored = listing.list_paths()?;
+        unignored.retain(|path| holds_installation(&path.under(&self.worktree.root)));
+        let is_loose = |path: &RepoPath| !unignored.iter().any(|dir| path.starts_with(dir));
+        let loose: Vec<RepoPath> = select(StatusEntry::is_untracked).filter(is_loose).collect();
+        installed.extend(unignored);
+        installed.extend(loose.iter().cloned().chain([RepoPath::new(ATTACHMENTS_DIR)]));
 
         self.record.submodules.clear();
         for path in prepared.submodules() {
@@ -39,9 +46,7 @@ impl Job<'_> {
 
         self.record.installed = installed.into_iter().collect();
         self.record.provided = prepared.provided_files().into_iter().collect();
-        self.record.loose = select(StatusEntry::is_untracked)
-            .map(|path| self.digest(path))
-            .collect();
+        self.record.loose = loose.into_iter().map(|path| self.digest(path)).collect();
         self.record.setup_edits = select(StatusEntry::is_only_edited)
             .map(|path| self.digest(path))
             .collect();
@@ -119,6 +124,10 @@ impl Job<'_> {
         let content = std::fs::read(path.under(&self.worktree.root)).unwrap_or_default();
         (path, short_digest([content]))
     }
+}
+
+fn holds_installation(dir: &Path) -> bool {
+    dir.ends_with("node_modules") || dir.join("pyvenv.cfg").is_file()
 }
 
 fn move_file(from: &Path, to: &Path) -> Result<()> {

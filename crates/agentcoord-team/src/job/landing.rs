@@ -159,6 +159,7 @@ impl Job<'_> {
         let task = self.task.clone();
         let outcome = describe_outcome(submission);
         let errors = run.landing_errors.swap(0, Ordering::SeqCst);
+        let remark = self.remark_on_dependencies(submission).await;
 
         match &submission.state {
             State::Landed { commit, .. } => {
@@ -169,7 +170,12 @@ impl Job<'_> {
                 run.complete(&task.id, result).await?;
                 run.report(Event::Landed { task, commit, seconds });
                 self.remark_on_uncommitted_work().await;
-                for text in submission.notes.iter().cloned() {
+                for text in submission
+                    .notes
+                    .iter()
+                    .filter(|note| remark.as_ref() != Some(note))
+                    .cloned()
+                {
                     run.report(Event::Note { text });
                 }
                 Ok(Next::Finish)
@@ -177,12 +183,15 @@ impl Job<'_> {
             State::Withdrawn(Withdrawal::NothingToLand) => self.finish_without_landing().await,
             // Submitting it again starts the rebase.
             State::Failed(LandingFailure::Conflict(_) | LandingFailure::Rewritten) => Ok(Next::Work),
-            State::Failed(_) if submission.has_broken_target() => {
+            State::Failed(LandingFailure::CheckFailed(failure)) if failure.is_target_broken => {
+                for text in failure.notes.iter().cloned() {
+                    run.report(Event::Note { text });
+                }
                 run.stop(Some(Stop::Outage(outcome)));
                 Ok(Next::Release(Release::Requeue))
             }
             State::Failed(LandingFailure::CheckFailed(failure)) if !submission.is_blameless() => {
-                self.reject_after(failure)
+                self.reject_after(submission, failure)
             }
             State::Failed(_) => {
                 run.landing_errors.store(errors, Ordering::SeqCst);
@@ -250,7 +259,7 @@ impl Job<'_> {
         }
     }
 
-    fn reject_after(&mut self, failure: &FailedCheck) -> Result<Next> {
+    fn reject_after(&mut self, submission: &Submission, failure: &FailedCheck) -> Result<Next> {
         let output = last_lines(&failure.log).join("\n");
         let log = Some(failure.log.clone());
         if failure.review.is_some() {
@@ -261,6 +270,7 @@ impl Job<'_> {
             "That's from `{}`, on your work merged with what others have landed.",
             failure.command
         );
+        advice.extend(self.advise_on_dependencies(submission)?.map(|text| format!(" {text}")));
         let ignored = self.list_uncommitted_work()?;
         if !ignored.is_empty() {
             let paths = quote(&summarize_paths(&ignored));

@@ -4,6 +4,7 @@ mod answer;
 mod branch;
 mod briefing;
 mod commit;
+mod dependencies;
 mod filling;
 mod foreign;
 mod landing;

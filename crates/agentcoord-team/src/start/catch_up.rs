@@ -1,6 +1,6 @@
 //! Brings the base into the target, and makes sure that the agents start from something that passes the check.
 
-use agentcoord_check::{Contents, PreparedWorktree, Purpose, ScratchSettings, Verdict, find_shell};
+use agentcoord_check::{Contents, PreparedWorktree, Purpose, ScratchSettings, find_shell};
 use agentcoord_git::{Attributes, CommitId, TreeEntry};
 
 use super::LockedTeam;
@@ -55,13 +55,16 @@ impl LockedTeam {
 
     async fn plan_merge(&mut self, survey: &Survey, base: &Base, tip: &CommitId) -> Result<CatchUp> {
         let TrialMerge { tip, merged } = self.team.try_merge(survey, base, tip)?;
-        if let Some(commit) = merged
-            && matches!(self.check(&commit).await?, Verdict::Passed)
-        {
-            return Ok(CatchUp {
-                commit,
-                needs_agent: false,
-            });
+        if let Some(commit) = merged {
+            match self.require_pass_on(&base.branch, &commit).await {
+                Err(TeamError::TargetFails { .. }) => {}
+                result => {
+                    return result.map(|()| CatchUp {
+                        commit,
+                        needs_agent: false,
+                    });
+                }
+            }
         }
 
         self.require_pass_on(&base.branch, &base.commit).await?;
@@ -72,16 +75,10 @@ impl LockedTeam {
     }
 
     async fn require_pass_on(&mut self, branch: &str, commit: &CommitId) -> Result<()> {
-        let verdict = self.check(commit).await?;
-        self.team
-            .require_pass(verdict, branch, self.team.log_dir().join("check.log"))
-    }
-
-    async fn check(&mut self, commit: &CommitId) -> Result<Verdict> {
         let team = &self.team;
         let tree = team.refs.git().tree_of(commit)?;
         if self.passed.contains(&tree) {
-            return Ok(Verdict::Passed);
+            return Ok(());
         }
 
         let mut worktree = team.open_scratch_worktree(commit)?;
@@ -89,12 +86,12 @@ impl LockedTeam {
         let log = team.log_dir().join("check.log");
         let runner = team.check_runner(&shell, &log);
         let verdict = runner.run(&mut worktree, &team.recipe, std::future::pending()).await?;
+        let result = team.require_pass(verdict, &worktree, branch, log);
         worktree.release();
 
-        if matches!(verdict, Verdict::Passed) {
-            self.passed.insert(tree);
-        }
-        Ok(verdict)
+        result?;
+        self.passed.insert(tree);
+        Ok(())
     }
 }
 

@@ -154,6 +154,13 @@ impl Team {
             ));
         }
 
+        if let Some((upstream, count @ 1..)) = git.count_behind_upstream(branch, &base.commit)? {
+            notes.push(format!(
+                "{branch} is {count} {} behind {upstream}, which agents won't see unless you pull first",
+                if count == 1 { "commit" } else { "commits" }
+            ));
+        }
+
         let own = revision.record.list_landed().count();
         let has_other_work = own == 0 || own < survey.record.list_landed().count();
         if survey.merge == Merge::Unmerged && has_other_work && !self.options.starts_over {

@@ -168,4 +168,6 @@ keys! {
         "how long an agent can go without progress before it's reported as stuck";
     TEAM_PROMPT = "team.prompt", NeedsApproval, Text("a text"),
         "instructions that `team` adds to every agent's prompt";
+    WORKTREE_DIR = "worktree_dir", UserFile, Text("a directory"),
+        "where checks and a team's agents get their worktrees, outside any repository; defaults to `~/.local/state`";
 }

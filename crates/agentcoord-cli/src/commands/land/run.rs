@@ -1,6 +1,5 @@
 //! `land BRANCH`: lands the branch of a team's run on its base, and cleans up after the run.
 
-use agentcoord_check::last_lines;
 use agentcoord_land::{AutoMergeScope, LandContext, LandingFailure, Options, State, describe_outcome};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_team::{Handover, Landing, PlanOutcome};
@@ -77,8 +76,11 @@ pub(super) async fn land_run(
                 view.map_err(|error| with_branch(error, branch))?
             }
             State::Failed(LandingFailure::CheckFailed(failure)) => {
-                let error = CliError::new(Exit::CheckFailed, "CHECK_FAILED", describe_outcome(submission));
-                return Err(advise(error.notes(last_lines(&failure.log))));
+                let error = CliError::check_failed(describe_outcome(submission), &failure.log, &failure.notes);
+                if failure.is_target_broken {
+                    return Err(error.with_broken_base(base).next("and then", again));
+                }
+                return Err(advise(error));
             }
             _ => {
                 return Err(

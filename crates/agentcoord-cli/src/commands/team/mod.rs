@@ -3,6 +3,7 @@
 mod args;
 mod consent;
 mod events;
+mod first_check;
 mod plan;
 mod proposal;
 mod view;
@@ -91,11 +92,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
 
     let mut locked = team.lock_run()?;
     if !was_over {
-        let _row = printer.announce(&format!(
-            "running the check before any agent starts: {}",
-            locked.team.recipe.check
-        ));
-        locked.check_start(land).await?;
+        first_check::run_first_check(&printer, &mut locked, land).await?;
     }
     import_tasks(context, &args, &mut locked.team).await?;
     if is_reviewed && awaits_split {

@@ -5,6 +5,7 @@ mod closing;
 mod commits;
 mod editing;
 mod everyday;
+mod first_run;
 pub(crate) mod fixture;
 mod guide;
 mod handover;

@@ -69,6 +69,16 @@ fn unfinished_work_follows_a_repository_that_was_moved_after_a_kill() {
 }
 
 #[test]
+fn unfinished_work_follows_the_setting_for_worktrees() {
+    let project = project(&["Once"], "touch work$turn; [ $turn != 1 ] || kill -9 $PPID");
+    run(&project, 137, "team || exit $?");
+
+    run(&project, 0, "export AGENTCOORD_WORKTREE_DIR=$TOP/trees; team");
+
+    assert_eq!(landed(&project), "work1 work2");
+}
+
+#[test]
 fn silent_agent_is_stopped_and_the_deadline_stops_the_run() {
     let project = project(&["Hang"], "echo $turn >> work; sleep 600");
 

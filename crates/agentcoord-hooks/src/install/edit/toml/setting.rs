@@ -50,7 +50,8 @@ impl<'a> CommandSetting<'a> {
     fn to_toml(&self) -> String {
         match self.key {
             SETUP_INPUTS => format!("{:?}", self.command.split(' ').collect::<Vec<_>>()),
-            _ => format!("{:?}", self.command),
+            // TOML accepts the escapes of JSON, but not all of those of Rust.
+            _ => serde_json::Value::from(self.command).to_string(),
         }
     }
 
@@ -125,6 +126,7 @@ mod tests {
         for text in SAMPLE_FILES {
             assert_round_trip(&MAKE_TEST, Some(text));
             assert_round_trip(&CommandSetting::new(SETUP, "npm ci"), Some(text));
+            assert_round_trip(&CommandSetting::new(CHECK, "grep \"it's\" a\\ b\u{7}"), Some(text));
             assert_round_trip(&CommandSetting::new(SETUP_INPUTS, "package.json .npmrc"), Some(text));
         }
     }

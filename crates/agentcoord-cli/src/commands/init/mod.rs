@@ -1,11 +1,19 @@
 //! `init`: sets up this repository for coding agents, or removes that setup.
 
+mod proposal;
+
 use agentcoord::Workspace;
+use agentcoord::settings::keys::CHECK;
 use agentcoord::settings::{Channel, REPOSITORY_FILE, Settings};
-use agentcoord_hooks::install::{self, ChangeKind, Consumer, Edited, FileChange, Gap, Plan, Protection, Report};
+use agentcoord_caller::is_agent;
+use agentcoord_check::{Detected, detect_commands};
+use agentcoord_hooks::install::{
+    self, ChangeKind, Consumer, Edited, FileChange, Gap, Plan, Protection, Report, find_configured,
+};
 use agentcoord_hooks::integrations::{INTEGRATIONS, Integration};
 use serde::Serialize;
 
+use self::proposal::{describe_choices, describe_proposal};
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -20,12 +28,16 @@ const PROMPTS_HINT: &str = "to answer permission prompts in the inbox or on your
 const NO_AGENT_STEP: &str = "Next: commit the new files. No coding agent was found, so add hooks for one later with \
                              --host, or use any command as an agent: agentcoord team PLAN.md -- COMMAND";
 
+const NO_CHECK_WARNING: &str = "No test command was found, and `team`, `land` and `try` need one. Add a line such as \
+                                check = \"make test\" to .agentcoord/config.toml, then run `agentcoord trust`.";
+
 /// What to write.
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "The hooks lock each file that an agent edits, and block edits to files that another agent has \
-        locked. The MCP server provides tools for tasks, messages and approvals. If the project has a test command \
-        (such as `make test`), it becomes the check that `agentcoord try` runs. Everything else in your config files \
+        locked. The MCP server provides tools for tasks, messages and approvals. The commands that install your \
+        dependencies and run your tests become the `setup` and `check` settings. On a terminal, you can edit and try \
+        them first. Everything else in your config files \
         is left as it is. It's safe to commit the hooks, because they do nothing on machines without `agentcoord`. \
         If it isn't on the PATH, they also look in ~/.cargo/bin, ~/.local/bin, /opt/homebrew/bin and /usr/local/bin. \
         Copilot CLI reads its hooks from Claude Code's settings file. \
@@ -54,8 +66,9 @@ fn parse_integration(name: &str) -> Result<&'static Integration, String> {
 
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let settings = context.settings();
-    let plan = make_plan(settings, &args)?;
-    let had_changes = plan.has_changes();
+    let workspace = Workspace::discover(&settings.cwd, Some(&settings.state_dir))?;
+    let own_check = find_configured(settings, CHECK);
+    let mut proposal = detect_commands(&workspace.root, own_check);
 
     // Nothing has connected yet, so this is the best time to opt out. The first command that does connect says it again.
     if let Some(adopted) = settings.adopted_redis()
@@ -65,18 +78,18 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         context.note(&adopted.to_string());
     }
 
+    let plan = choose_plan(context, &args, &workspace, &mut proposal)?;
+    let had_changes = plan.has_changes();
     let report = if args.dry_run {
         plan.preview()
     } else {
-        if had_changes && !args.yes {
-            confirm_plan(context, &plan)?;
-        }
         plan.apply(settings)
     };
 
     let mut view = View {
         was_listed: report.written && !args.yes,
         is_removal: args.remove,
+        lacks_check: !args.remove && own_check.is_none() && proposal.check.is_none(),
         report,
         gaps: Vec::new(),
         hint: None,
@@ -105,9 +118,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     Ok(view)
 }
 
-fn make_plan(settings: &Settings, args: &Args) -> Result<Plan, CliError> {
-    let workspace = Workspace::discover(&settings.cwd, Some(&settings.state_dir))?;
-
+/// Plans the changes, and has the user confirm them unless the flags say otherwise.
+fn choose_plan(
+    context: &Context,
+    args: &Args,
+    workspace: &Workspace,
+    proposal: &mut Detected,
+) -> Result<Plan, CliError> {
+    let settings = context.settings();
     let integrations = if !args.integrations.is_empty() {
         args.integrations.clone()
     } else if args.remove {
@@ -115,9 +133,16 @@ fn make_plan(settings: &Settings, args: &Args) -> Result<Plan, CliError> {
     } else {
         install::detect_coding_agents(&workspace.root, settings.environment())
     };
+    let asks = !args.yes && !args.dry_run;
+    // An existing check is never replaced, and only a person may choose a new one.
+    let is_editable = asks
+        && !args.remove
+        && find_configured(settings, CHECK).is_none()
+        && input::can_ask(context)
+        && !is_agent(settings);
+
     // `team` and `land` need the check whichever agents there are.
-    let commands = install::propose_commands(settings, &workspace.root);
-    if integrations.is_empty() && commands.is_empty() {
+    if integrations.is_empty() && install::propose_commands(settings, proposal).is_empty() && !is_editable {
         let names = Integration::list_names();
         let message = format!("no coding agent was found here; choose one with --host: {names}");
         return Err(CliError::new(Exit::NotFound, "NOT_FOUND", message).next(
@@ -126,22 +151,43 @@ fn make_plan(settings: &Settings, args: &Args) -> Result<Plan, CliError> {
         ));
     }
 
-    if args.remove {
-        return Ok(install::plan_removal(&workspace, &integrations));
+    loop {
+        let plan = if args.remove {
+            install::plan_removal(workspace, &integrations)
+        } else {
+            install::plan_install(workspace, &integrations, &install::propose_commands(settings, proposal))
+        };
+        if !asks || !plan.has_changes() && !is_editable {
+            return Ok(plan);
+        }
+
+        let mut question = describe_files(plan.files(), true);
+        if is_editable {
+            question += &describe_proposal(settings, proposal);
+        }
+        let choices = if is_editable {
+            describe_choices(proposal)
+        } else {
+            " [y/N]"
+        };
+
+        let message = match input::ask(context, &format!("{question}Make these changes?{choices}"))?.as_deref() {
+            Some("y" | "yes") => return Ok(plan),
+            Some("e") if is_editable => {
+                proposal::edit(context, proposal)?;
+                continue;
+            }
+            Some("t") if is_editable && proposal.check.is_some() => {
+                proposal::try_out(context, proposal)?;
+                continue;
+            }
+            Some(_) => "you declined, so nothing was written",
+            None => "`init` needs a terminal to ask for confirmation, so nothing was written",
+        };
+        return Err(
+            CliError::new(Exit::Refused, "REFUSED", message).next("skip the confirmation", "agentcoord init --yes")
+        );
     }
-    Ok(install::plan_install(&workspace, &integrations, &commands))
-}
-
-/// Shows the planned changes, and fails unless the user agrees to them.
-fn confirm_plan(context: &Context, plan: &Plan) -> Result<(), CliError> {
-    let question = format!("{}Make these changes?", describe_files(plan.files(), true));
-
-    let message = match input::confirm(context, &question)? {
-        Some(true) => return Ok(()),
-        Some(false) => "you declined, so nothing was written",
-        None => "`init` needs a terminal to ask for confirmation, so nothing was written",
-    };
-    Err(CliError::new(Exit::Refused, "REFUSED", message).next("skip the confirmation", "agentcoord init --yes"))
 }
 
 /// Suggests answering permission prompts remotely, if that would work and isn't set up yet.
@@ -167,6 +213,8 @@ pub(crate) struct View {
     was_listed: bool,
     #[serde(skip)]
     is_removal: bool,
+    #[serde(skip)]
+    lacks_check: bool,
     #[serde(skip)]
     next_step: Option<&'static str>,
 }
@@ -209,6 +257,10 @@ impl Render for View {
         let has_new_check = report.changed_files().any(|change| change.file == REPOSITORY_FILE);
         if has_new_check && report.written && !self.is_removal {
             page.line("To make sure that the check works in a fresh checkout, run `agentcoord try --head`.");
+        }
+
+        if self.lacks_check {
+            page.toned(Tone::Warn, NO_CHECK_WARNING);
         }
 
         for gap in &self.gaps {

@@ -1,0 +1,203 @@
+//! Works out from a project's files how it installs its dependencies and runs its tests.
+
+mod javascript;
+mod make;
+mod project;
+mod python;
+mod table;
+#[cfg(test)]
+mod tests;
+
+use std::path::Path;
+
+use agentcoord_system::programs::USES_POWERSHELL;
+
+use self::make::Makefile;
+use self::project::Project;
+use self::table::{LANGUAGES, Language, Sign, Tool};
+use crate::recipe::Setup;
+
+/// Where a project keeps a part that's in another language. Directories such as `docs` and `examples` are left alone.
+const PART_DIRS: [&str; 8] = ["api", "app", "backend", "client", "frontend", "server", "ui", "web"];
+
+/// The virtual environment that the setup for pip creates.
+const PIP_ENVIRONMENT: &str = ".venv";
+
+/// A check that was only proposed by earlier versions.
+const FORMER_CHECK: &str = "venv/bin/python -m pytest";
+
+/// The commands that a project's files suggest.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Detected {
+    /// Runs the tests of every language.
+    pub check: Option<String>,
+    /// Installs the dependencies. Its inputs are listed only if they're all that it reads.
+    pub setup: Option<Setup>,
+}
+
+/// The files in one language, and the tool that manages them.
+struct Part {
+    language: &'static Language,
+    tool: &'static Tool,
+    project: Project,
+}
+
+/// Detects the commands for the project at `root`. If it has a check already, the setup is one that suits it.
+pub fn detect_commands(root: &Path, own_check: Option<&str>) -> Detected {
+    let project = Project::open(root);
+    let parts = find_parts(&project);
+    let makefile = Makefile::read(&project);
+    let check = join(list_checks(&parts, &makefile));
+
+    // A manifest without tests or a lockfile may only be there for a linter, or for the documentation.
+    let is_needed = |part: &&Part| {
+        let programs = part.language.programs;
+        let is_called = makefile.mentions(programs) || own_check.is_some_and(|check| make::mentions(check, programs));
+        part.find_check().is_some() || part.has_lockfile() || is_called
+    };
+    // Nothing would use the new virtual environment, and the check would lose the one that it has now.
+    let is_unused = |part: &&Part| {
+        let is_elsewhere = |check: &str| !check.contains(PIP_ENVIRONMENT) && !makefile.mentions(&[PIP_ENVIRONMENT]);
+        part.tool.setup.contains(PIP_ENVIRONMENT) && own_check.is_some_and(is_elsewhere)
+    };
+    let installed = parts.iter().filter(|part| !part.tool.setup.is_empty());
+    let installed: Vec<&Part> = installed.filter(|part| is_needed(part) && !is_unused(part)).collect();
+
+    let inputs: Option<Vec<Vec<String>>> = installed.iter().map(|part| part.list_inputs()).collect();
+    let setup = join(installed.iter().map(|part| part.write_setup()).collect()).map(|command| Setup {
+        command,
+        inputs: inputs.unwrap_or_default().concat(),
+    });
+    Detected { check, setup }
+}
+
+/// Returns whether every step of a command is one that's detected for some project, whatever its options for extras.
+pub fn is_usual_command(command: &str) -> bool {
+    let tools = || LANGUAGES.iter().flat_map(|language| language.tools);
+    let checks = tools().flat_map(|tool| tool.checks).map(|(_, check)| *check);
+    let setups = tools().map(|tool| tool.setup);
+    let all = checks.chain(setups).chain([make::TEST, make::CHECK, FORMER_CHECK]);
+    let known: Vec<&str> = all.flat_map(|command| command.split(" && ")).collect();
+
+    command.split(" && ").all(|step| {
+        let options = [" --extra ", " --group ", " --extras ", " --with "];
+        let end = options.iter().filter_map(|option| step.find(option)).min();
+        known.contains(&step) || end.is_some_and(|end| known.contains(&&step[..end]))
+    })
+}
+
+/// Returns whether a file is listed as an input of the setup for some project.
+pub fn is_usual_input(name: &str) -> bool {
+    let is_listed = |language: &Language| language.list_files().any(|file| file == name);
+    LANGUAGES.iter().any(is_listed) || python::list_known_requirements().any(|file| file == name)
+}
+
+/// Finds each language in the root, or else in the usual directories below it.
+fn find_parts(root: &Project) -> Vec<Part> {
+    let mut parts = Vec::new();
+
+    for language in LANGUAGES {
+        let find = |project: Project| {
+            let is_present = |sign: &Sign| sign.is_present(&project, language);
+            let tool = language.tools.iter().find(|tool| tool.signs.iter().any(is_present))?;
+            Some(Part {
+                language,
+                tool,
+                project,
+            })
+        };
+
+        let top = find(root.clone());
+        // The root's tests are taken to cover the directories below it, as they do in a workspace.
+        if top.as_ref().is_some_and(|top| top.find_check().is_some()) {
+            parts.extend(top);
+            continue;
+        }
+        let below = PART_DIRS.iter().filter_map(|dir| find(root.enter(dir)));
+        parts.extend(top.into_iter().chain(below.filter(|part| part.find_check().is_some())));
+    }
+    parts
+}
+
+/// Starts with `make test`, which is the project's own choice, and adds the languages that it doesn't seem to test.
+fn list_checks(parts: &[Part], makefile: &Makefile) -> Vec<String> {
+    let in_environment = |command: &str| {
+        let top = parts.iter().filter(|part| part.project.dir.is_empty());
+        let used = top.filter(|part| makefile.mentions(part.language.programs));
+        used.map(|part| part.tool.activation)
+            .chain([command])
+            .collect::<String>()
+    };
+
+    let mut checks = Vec::new();
+    let has_test_target = makefile.has_target("test");
+    if has_test_target {
+        checks.push(in_environment(make::TEST));
+    }
+    for part in parts {
+        if has_test_target && makefile.runs_tests_with(part.language.programs) {
+            continue;
+        }
+        checks.extend(part.find_check().map(|check| part.in_directory(check)));
+    }
+
+    // This target often only runs linters, so it's the last resort.
+    if checks.is_empty() && makefile.has_target("check") {
+        checks.push(in_environment(make::CHECK));
+    }
+    checks
+}
+
+fn join(steps: Vec<String>) -> Option<String> {
+    if steps.is_empty() {
+        return None;
+    }
+
+    let command = steps.join(" && ");
+    // On Windows, Python has another name, and a virtual environment has another layout.
+    if USES_POWERSHELL {
+        return Some(
+            command
+                .replace(".venv/bin/", ".venv/Scripts/")
+                .replace("python3 ", "python "),
+        );
+    }
+    Some(command)
+}
+
+impl Part {
+    fn find_check(&self) -> Option<&'static str> {
+        let (_, check) = self.tool.checks.iter().find(|(applies, _)| applies(&self.project))?;
+        Some(check)
+    }
+
+    fn has_lockfile(&self) -> bool {
+        let is_lockfile = |sign: &Sign| matches!(sign, Sign::Lockfile(_));
+        let mut lockfiles = self.tool.signs.iter().filter(|sign| is_lockfile(sign));
+        lockfiles.any(|sign| sign.is_present(&self.project, self.language))
+    }
+
+    fn write_setup(&self) -> String {
+        self.in_directory(&format!(
+            "{}{}",
+            self.tool.setup,
+            (self.tool.extend_setup)(&self.project)
+        ))
+    }
+
+    /// Lists the files that the setup reads, or returns `None` if it may read sources too.
+    fn list_inputs(&self) -> Option<Vec<String>> {
+        if !self.project.dir.is_empty() {
+            return None;
+        }
+        (self.tool.list_inputs)(&self.project, self.language)
+    }
+
+    fn in_directory(&self, command: &str) -> String {
+        match self.project.dir {
+            "" => command.to_owned(),
+            // A coding agent is given permission for each step, which a subshell's parentheses would spoil.
+            dir => format!("cd {dir} && {command} && cd .."),
+        }
+    }
+}

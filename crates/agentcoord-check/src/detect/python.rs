@@ -1,0 +1,226 @@
+//! Finds a Python project's tests, and the extras, groups and requirements files that they need.
+
+use agentcoord_system::quote::shell_quote;
+use serde_json::Value;
+
+use super::project::Project;
+
+const EXTRAS: &str = "/project/optional-dependencies";
+const GROUPS: &str = "/dependency-groups";
+
+const PYTEST_CONFIG_FILES: [&str; 5] = ["pyproject.toml", "tox.ini", "setup.cfg", "pytest.ini", "Pipfile"];
+
+/// The usual names of an extra or a group for the tests.
+const TEST_SETS: [&str; 3] = ["test", "tests", "testing"];
+
+const REQUIREMENTS: [&str; 2] = ["requirements.txt", "requirements/base.txt"];
+const TEST_REQUIREMENTS: [&str; 8] = [
+    "requirements-test.txt",
+    "requirements-tests.txt",
+    "requirements_test.txt",
+    "test-requirements.txt",
+    "test_requirements.txt",
+    "requirements/test.txt",
+    "requirements/tests.txt",
+    "tests/requirements.txt",
+];
+/// These are the last resort, because they also have linters and documentation tools.
+const DEV_REQUIREMENTS: [&str; 5] = [
+    "requirements-dev.txt",
+    "requirements_dev.txt",
+    "dev-requirements.txt",
+    "dev_requirements.txt",
+    "requirements/dev.txt",
+];
+
+pub(super) fn uses_pytest(project: &Project) -> bool {
+    let requirements = list_requirements(project);
+    let mut files = PYTEST_CONFIG_FILES.into_iter().chain(requirements);
+    project.has("pytest.ini") || files.any(|name| project.contains(name, "pytest"))
+}
+
+/// Returns whether Django has to run the tests, which pytest can only do with a plugin.
+pub(super) fn uses_django(project: &Project) -> bool {
+    project.has("manage.py") && !uses_pytest(project)
+}
+
+/// Returns whether pytest would find tests, even if they were written for `unittest`.
+pub(super) fn suits_pytest(project: &Project) -> bool {
+    let is_test = |name: &str| name.starts_with("test_") && name.ends_with(".py") || name.ends_with("_test.py");
+    let mut names = project.list_files().filter_map(|path| path.rsplit('/').next());
+    uses_pytest(project) || names.any(is_test)
+}
+
+/// Returns whether `unittest` would find tests. If it finds none, it may still report success.
+pub(super) fn suits_unittest(project: &Project) -> bool {
+    let files = ["test.py", "tests.py", "test/__init__.py", "tests/__init__.py"];
+    files.iter().any(|name| project.has(name))
+}
+
+/// Returns whether the project installs commands, which its tests may expect on the `PATH`.
+pub(super) fn has_commands(project: &Project) -> bool {
+    let is_in_setup = |name: &str| project.contains(name, "console_scripts");
+    read_manifest(project).pointer("/project/scripts").is_some() || is_in_setup("setup.py") || is_in_setup("setup.cfg")
+}
+
+/// Returns the options for the extras and groups that contain pytest, which uv would otherwise leave out.
+pub(super) fn write_uv_options(project: &Project) -> String {
+    let mut groups = list_sets_with_pytest(project, GROUPS);
+    groups.retain(|name| name != "dev");
+    write_options("--extra", list_sets_with_pytest(project, EXTRAS)) + &write_options("--group", groups)
+}
+
+/// Does the same for Poetry.
+pub(super) fn write_poetry_options(project: &Project) -> String {
+    let tables = [
+        (EXTRAS, "--extras"),
+        ("/tool/poetry/extras", "--extras"),
+        ("/tool/poetry/group", "--with"),
+        (GROUPS, "--with"),
+    ];
+    let write = |(table, option)| write_options(option, list_sets_with_pytest(project, table));
+    tables.map(write).concat()
+}
+
+/// Returns the steps that fill a new virtual environment.
+pub(super) fn write_pip_steps(project: &Project) -> String {
+    const INSTALL: &str = " && .venv/bin/pip install";
+
+    let extra = choose_test_set(project, EXTRAS).or_else(|| find_setuptools_extra(project));
+    let group = choose_test_set(project, GROUPS);
+    let requirements = list_requirements(project);
+
+    let mut arguments = String::new();
+    if is_package(project) {
+        let package = extra.as_ref().map_or(".".to_owned(), |extra| format!(".[{extra}]"));
+        arguments += &write_options("-e", [package]);
+    }
+    arguments += &write_options("--group", &group);
+    arguments += &write_options("-r", &requirements);
+
+    let mut packages = Vec::new();
+    if extra.is_none() && group.is_none() && requirements.iter().all(|name| REQUIREMENTS.contains(name)) {
+        packages = list_tox_packages(project);
+    }
+    if suits_pytest(project) && !uses_django(project) && !packages.iter().any(|name| name == "pytest") {
+        packages.push("pytest".to_owned());
+    }
+    arguments.extend(packages.iter().map(|package| format!(" {}", shell_quote(package))));
+
+    match group {
+        // The pip that comes with Python may be too old for groups.
+        Some(_) => format!(" && .venv/bin/python -m pip install --upgrade pip{INSTALL}{arguments}"),
+        None if arguments.is_empty() => arguments,
+        None => format!("{INSTALL}{arguments}"),
+    }
+}
+
+/// Lists the requirements files, if they're all that pip reads.
+pub(super) fn list_pip_inputs(project: &Project) -> Option<Vec<String>> {
+    let requirements = list_requirements(project);
+    let refers_to_files = |name: &&str| {
+        let text = project.read(name);
+        let mut lines = text.lines().map(str::trim);
+        lines.any(|line| !line.starts_with('#') && (line.starts_with(['-', '.']) || line.contains('/')))
+    };
+
+    let has_others = is_package(project) || choose_test_set(project, GROUPS).is_some();
+    if has_others || requirements.is_empty() || requirements.iter().any(refers_to_files) {
+        return None;
+    }
+    Some(requirements.into_iter().map(str::to_owned).collect())
+}
+
+pub(super) fn list_known_requirements() -> impl Iterator<Item = &'static str> {
+    REQUIREMENTS
+        .into_iter()
+        .chain(TEST_REQUIREMENTS)
+        .chain(DEV_REQUIREMENTS)
+}
+
+fn list_requirements(project: &Project) -> Vec<&'static str> {
+    let find = |names: &[&'static str]| names.iter().copied().find(|name| project.has(name));
+    let in_tox = list_tox_dependencies(project);
+    let is_tox_enough = !list_tox_packages(project).is_empty() && !in_tox.iter().any(|line| line.starts_with("-r"));
+
+    let for_tests = match find(&TEST_REQUIREMENTS) {
+        None if !is_tox_enough => find(&DEV_REQUIREMENTS),
+        found => found,
+    };
+    find(&REQUIREMENTS).into_iter().chain(for_tests).collect()
+}
+
+fn is_package(project: &Project) -> bool {
+    let manifest = read_manifest(project);
+    project.has("setup.py") || manifest.get("project").is_some() || manifest.get("build-system").is_some()
+}
+
+fn choose_test_set(project: &Project, table: &str) -> Option<String> {
+    let manifest = read_manifest(project);
+    let sets = manifest.pointer(table)?;
+    let usual = TEST_SETS.into_iter().find(|name| sets.get(name).is_some());
+    usual
+        .map(str::to_owned)
+        .or_else(|| list_sets_with_pytest(project, table).into_iter().next())
+}
+
+/// Looks for the extra in `setup.py`, which is a program, and in `setup.cfg`. Pip only warns about a wrong guess.
+fn find_setuptools_extra(project: &Project) -> Option<String> {
+    let text = project.read("setup.py") + &project.read("setup.cfg");
+    let (_, extras) = text.split_once("extras_require")?;
+
+    let is_defined = |name: &&str| {
+        let spellings = [format!("\"{name}\":"), format!("'{name}':"), format!("\n{name} =")];
+        spellings.iter().any(|spelling| extras.contains(spelling))
+    };
+    TEST_SETS.into_iter().chain(["dev"]).find(is_defined).map(str::to_owned)
+}
+
+/// Lists the packages that tox installs in every test environment.
+fn list_tox_packages(project: &Project) -> Vec<String> {
+    // The other lines are options, comments, substitutions, or only meant for some environments.
+    let is_package = |line: &String| {
+        let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.[]<>=~!,".contains(letter);
+        line.starts_with(|letter: char| letter.is_ascii_alphabetic()) && line.chars().all(is_plain)
+    };
+    list_tox_dependencies(project).into_iter().filter(is_package).collect()
+}
+
+/// Lists the lines of `deps` in tox's test environment, without spaces.
+fn list_tox_dependencies(project: &Project) -> Vec<String> {
+    let text = project.read("tox.ini");
+    let lines = text.lines().skip_while(|line| line.trim_end() != "[testenv]").skip(1);
+    let mut section = lines.take_while(|line| !line.starts_with('['));
+    let Some(first) = section.find_map(|line| line.strip_prefix("deps")?.trim_start().strip_prefix('=')) else {
+        return Vec::new();
+    };
+
+    let rest = section.take_while(|line| line.starts_with([' ', '\t']));
+    std::iter::once(first)
+        .chain(rest)
+        .map(|line| line.replace([' ', '\t'], ""))
+        .collect()
+}
+
+fn list_sets_with_pytest(project: &Project, table: &str) -> Vec<String> {
+    let manifest = read_manifest(project);
+    let sets = manifest.pointer(table).and_then(Value::as_object).into_iter().flatten();
+    let is_valid = |name: &str| {
+        name.chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
+    };
+
+    sets.filter(|(name, set)| is_valid(name) && set.to_string().contains("\"pytest"))
+        .map(|(name, _)| name.clone())
+        .collect()
+}
+
+fn write_options(option: &str, values: impl IntoIterator<Item: AsRef<str>>) -> String {
+    let values = values.into_iter().map(|value| shell_quote(value.as_ref()));
+    values.fold(String::new(), |text, value| format!("{text} {option} {value}"))
+}
+
+/// A missing or invalid file declares nothing.
+fn read_manifest(project: &Project) -> Value {
+    toml::from_str(&project.read("pyproject.toml")).unwrap_or_default()
+}

@@ -1,0 +1,66 @@
+//! Says how a scratch worktree differs from the user's checkout, which may be why a command has failed there.
+
+use std::path::Path;
+
+use agentcoord::settings::keys::{SCRATCH_COPY, WORKTREE_DIR};
+use agentcoord_git::{Checkout, RepoPath};
+use agentcoord_util::text::summarize_paths;
+
+use super::ignored::{self, is_generated};
+use super::imports::Imports;
+use super::instructions::is_for_agents;
+use super::settings::{ScratchSettings, matches};
+
+/// Ignored files that belong to editors and desktops.
+const CLUTTER: [&str; 5] = [".DS_Store", ".idea", ".vscode", "*.swp", "Thumbs.db"];
+
+/// Says where the worktree is.
+pub(super) fn describe_place(root: &Path) -> Vec<String> {
+    let mut notes = vec![format!(
+        "the check ran in a fresh checkout, not in yours: {}",
+        root.display()
+    )];
+
+    let mut names = root.iter().map(|name| name.to_string_lossy());
+    if let Some(hidden) = names.find(|name| name.starts_with('.')) {
+        notes.push(format!(
+            "that's inside the hidden directory {hidden}, and some programs, such as Express, won't serve files from \
+             there. To move it, add `{WORKTREE_DIR} = \"~/worktrees\"` to ~/.config/agentcoord/config.toml"
+        ));
+    }
+    notes
+}
+
+/// Names the ignored files that `checkout` has, but the worktree at `root` wasn't given.
+pub(super) fn describe_missing(
+    checkout: &Checkout,
+    root: &Path,
+    imports: &Imports,
+    settings: &ScratchSettings,
+) -> Option<String> {
+    let provided = imports.provided_paths();
+    let is_missing = |path: &RepoPath| {
+        let is_provided = provided.iter().any(|other| path.starts_with(other));
+        let is_installation =
+            |dir: RepoPath| dir.under(root).exists() && ignored::is_dependency(&dir, &dir.under(root));
+        let is_installed = path.parents().chain([path.clone()]).any(is_installation);
+        let is_irrelevant = ignored::is_cache(settings, path) || matches(CLUTTER, path) || is_for_agents(path);
+        !is_provided && !is_installed && !is_irrelevant
+    };
+
+    // This is only a hint, and mustn't hide the failure itself.
+    let mut missing = ignored::list_units(&checkout.root, &RepoPath::default()).unwrap_or_default();
+    missing.extend(imports.skipped_paths());
+    let mut missing: Vec<RepoPath> = missing.into_iter().filter(is_missing).collect();
+    if missing.is_empty() {
+        return None;
+    }
+
+    // Only the first few are named, and a file such as `.env` is the likeliest cause.
+    missing.sort_by_key(|path| is_generated(settings, &checkout.root, path));
+    Some(format!(
+        "it ran without these ignored files from your checkout: {}. If it needs one, have it built there, or list it \
+         in the setting `{SCRATCH_COPY}`",
+        summarize_paths(&missing)
+    ))
+}
