@@ -242,7 +242,7 @@ fn review(checkout: &Checkout, submission: &Submission, landed: &CommitId) -> Re
     }
 
     let own = submission.changed_paths(git)?;
-    differing.retain(|path| own.contains(path));
+    differing.retain(|path| own.contains(path) && Some(path) != submission.options.plan_path());
     notes.extend(warn_of_moved_entries(git, &differing, [start, tip, landed]));
     Ok(notes)
 }

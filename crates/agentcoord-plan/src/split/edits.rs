@@ -19,20 +19,33 @@ pub enum Boxes {
 }
 
 impl PlanFile {
-    /// Like [`Self::tick`], for the parts of an `earlier` version. As long as all their text is still here, their
-    /// checkboxes are also found under other headings, and around new steps.
+    /// Like [`Self::tick`], for the parts of an `earlier` version. Their checkboxes are also found around new steps, and
+    /// under other headings.
     #[must_use]
     pub fn tick_edited(&self, parts: &[&Part], earlier: &Self) -> Option<Vec<u8>> {
-        let boxes: Option<Vec<_>> = parts.iter().map(|part| self.find_boxes(part, Some(earlier))).collect();
-        match boxes {
-            Some(boxes) => self.tick_boxes(boxes.into_iter().flatten()),
-            None => {
-                let unmoved = parts
-                    .iter()
-                    .filter_map(|part| self.find_unmoved_boxes(part, Some(earlier)));
-                self.tick_boxes(unmoved.flatten())
+        // Under another heading, and next to other work, "Update the changelog" may well be about that work.
+        let known: BTreeSet<String> = earlier.read_items().into_values().collect();
+        let mut items = self.read_items().into_iter();
+        let has_new_item = items.any(|(index, words)| self.lines[index].is_open && !known.contains(&words));
+        let is_safe = |part: &Part, boxes: &[usize]| {
+            let has_moved = earlier.find(part).is_none_or(|old| {
+                let mut pairs = earlier.list_boxes(&old).zip(boxes);
+                pairs.any(|(old, new)| earlier.lines[old].context != self.lines[*new].context)
+            });
+            !has_moved || !has_new_item
+        };
+
+        let found: Vec<Option<Vec<usize>>> = parts.iter().map(|part| self.find_boxes(part, Some(earlier))).collect();
+        let is_all_there = found.iter().all(Option::is_some);
+        let mut boxes = Vec::new();
+        for (part, found) in parts.iter().zip(found) {
+            match (self.find_unmoved_boxes(part, Some(earlier)), found) {
+                (Some(unmoved), _) => boxes.extend(unmoved),
+                (None, Some(followed)) if is_all_there && is_safe(part, &followed) => boxes.extend(followed),
+                (None, _) => {}
             }
         }
+        self.tick_boxes(boxes.into_iter())
     }
 
     /// Ticks the checkboxes that have been ticked between two other versions, unless they belong to one of `except`.
@@ -86,20 +99,31 @@ impl PlanFile {
             .or_else(|| self.follow_boxes(part, earlier?))
     }
 
-    /// A part is still found if lines have been added right after it, but under a checkbox, those ask for more.
+    /// A part is still found if lines have been added right after it, but under a checkbox, those ask for more. And if
+    /// a checkbox has gained a twin, it's unclear which of them is the part's.
     fn find_unmoved_boxes(&self, part: &Part, earlier: Option<&Self>) -> Option<Vec<usize>> {
-        let read = |version: &Self| -> Option<(Vec<usize>, Vec<String>)> {
+        let describe = |version: &Self| -> Option<Vec<(String, usize)>> {
             let (part, items) = (version.find(part)?, version.read_items());
+            let count_twins = |index: usize| {
+                let context = &version.lines[index].context;
+                let twins = items.iter().filter(|(_, words)| **words == items[&index]);
+                twins
+                    .filter(|(twin, _)| version.lines[**twin].context == *context)
+                    .count()
+            };
             Some(
                 version
                     .list_boxes(&part)
-                    .map(|index| (index, items[&index].clone()))
-                    .unzip(),
+                    .map(|index| (items[&index].clone(), count_twins(index)))
+                    .collect(),
             )
         };
-        let (boxes, words) = read(self)?;
-        let has_grown = earlier.and_then(read).is_some_and(|(_, old_words)| old_words != words);
-        (!has_grown).then_some(boxes)
+
+        let now = describe(self)?;
+        if earlier.and_then(describe).is_some_and(|before| before != now) {
+            return None;
+        }
+        Some(self.list_boxes(&self.find(part)?).collect())
     }
 
     /// Returns whether `part` has exactly the words that `old` had in the `earlier` version, apart from headings.

@@ -75,8 +75,7 @@ impl LandedPlan {
             update: None,
             overridden: None,
         };
-        plan.reopened = plan.find_reopened(&done, [tip, base])?;
-        plan.reopened.extend(plan.find_rejected(record, &done, tip)?);
+        plan.reopened = plan.find_reopened(record, &done, [tip, base])?;
         let wanted = done
             .into_iter()
             .filter(|entry| !plan.reopened.contains(&entry.part.key));
@@ -96,8 +95,13 @@ impl LandedPlan {
         }
     }
 
-    /// Lists the finished parts that the person has ticked and then opened again, to have them done once more.
-    fn find_reopened(&self, done: &[&Entry], [tip, base]: [&CommitId; 2]) -> Result<BTreeSet<PartKey>> {
+    /// Lists the finished parts that were ticked, and that the person has opened again to have them redone.
+    fn find_reopened(
+        &self,
+        record: &RunRecord,
+        done: &[&Entry],
+        [tip, base]: [&CommitId; 2],
+    ) -> Result<BTreeSet<PartKey>> {
         let Some(copy) = self.read_copy() else {
             return Ok(BTreeSet::new());
         };
@@ -113,27 +117,9 @@ impl LandedPlan {
             && let Some(tracked) = TrackedPlan::new(&self.refs, &self.name, &copy)
         {
             reopened.extend(tracked.find_ticked(open, &self.head)?);
+            reopened.extend(tracked.find_rejected(record, tip)?);
         }
         Ok(reopened)
-    }
-
-    /// Lists the finished parts whose ticks a reviewer has taken away on the run's branch, which is at `tip`.
-    fn find_rejected(&self, record: &RunRecord, done: &[&Entry], tip: &CommitId) -> Result<BTreeSet<PartKey>> {
-        let (Some(path), Some(left_at)) = (to_repo_path(&self.name), &record.tip) else {
-            return Ok(BTreeSet::new());
-        };
-        // If commits have been dropped, the ticks may simply have gone with them.
-        if left_at == tip || !self.refs.contains(tip, left_at)? {
-            return Ok(BTreeSet::new());
-        }
-
-        let [before, after] = [left_at, tip].map(|commit| self.refs.git().read_file(commit, &path));
-        let [before, after] = [before?, after?].map(|content| parse(content?, &self.name));
-        let read = |version: &Option<PlanFile>, part| version.as_ref()?.read_boxes(part, None);
-        let parts = done.iter().map(|entry| &entry.part);
-        let rejected =
-            parts.filter(|part| read(&before, part) == Some(Boxes::Ticked) && read(&after, part) == Some(Boxes::Open));
-        Ok(rejected.map(|part| part.key.clone()).collect())
     }
 
     fn prepare_update(&mut self, record: &RunRecord, old_path: RepoPath, [tip, base]: [&CommitId; 2]) -> Result<()> {

@@ -68,14 +68,32 @@ fn resolve_conflicts(diff3: &[u8]) -> Merged {
             return merged;
         }
 
-        merged.content.extend(persons.concat());
-        if ancestor.iter().all(|line| runs.contains(line)) {
-            // What both have added stays once, but a blank line is no duplicate.
-            let is_new =
-                |line: &&[u8]| !ancestor.contains(line) && (line.trim_ascii().is_empty() || !persons.contains(line));
-            merged.content.extend(runs.into_iter().filter(is_new).flatten());
+        let lines = if let Some([above, below]) = find_additions(&ancestor, &runs, &persons) {
+            // If both have added lines in the same place, the person's come first.
+            if ancestor.is_empty() {
+                [persons, above].concat()
+            } else {
+                [above, persons, below].concat()
+            }
+        } else if let Some([above, below]) = find_additions(&ancestor, &persons, &runs) {
+            [above, runs, below].concat()
         } else {
             merged.had_conflict = true;
-        }
+            persons
+        };
+        merged.content.extend(lines.concat());
     }
+}
+
+/// If one `side` of a conflict has only added lines, returns those above the `ancestor`'s lines, and the rest. What the
+/// `other` side has too is left out.
+fn find_additions<'a>(ancestor: &[&[u8]], side: &[&'a [u8]], other: &[&[u8]]) -> Option<[Vec<&'a [u8]>; 2]> {
+    if !ancestor.iter().all(|line| side.contains(line)) {
+        return None;
+    }
+    let start = side.iter().position(|line| ancestor.contains(line));
+    let (above, below) = side.split_at(start.unwrap_or(side.len()));
+
+    let is_new = |line: &&[u8]| !ancestor.contains(line) && (line.trim_ascii().is_empty() || !other.contains(line));
+    Some([above, below].map(|lines| lines.iter().copied().filter(is_new).collect()))
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord_git::{Checkout, CommitId, RepoPath, TreeEntry};
 use agentcoord_land::TICK_SUBJECT;
-use agentcoord_plan::{Part, PartKey, PlanFile};
+use agentcoord_plan::{Boxes, Part, PartKey, PlanFile};
 
 use super::{parse, to_repo_path};
 use crate::error::{Result, TeamError};
@@ -74,6 +74,40 @@ impl<'a> TrackedPlan<'a> {
             }
         }
         Ok(ticked)
+    }
+
+    /// Lists the keys of the entries whose ticks a reviewer has taken away on the run's branch, which is at `tip`.
+    pub(crate) fn find_rejected(&self, record: &RunRecord, tip: &CommitId) -> Result<BTreeSet<PartKey>> {
+        let git = self.refs.git();
+        let mut rejected = BTreeSet::new();
+        // If commits have been dropped, the ticks may simply have gone with them.
+        let Some(left_at) = &record.tip else {
+            return Ok(rejected);
+        };
+        if left_at == tip || !self.refs.contains(tip, left_at)? {
+            return Ok(rejected);
+        }
+
+        // A merge of the base loses ticks too, if its conflict is resolved in favor of the base.
+        let listing = git.command([
+            "rev-list",
+            "--first-parent",
+            "--no-merges",
+            &format!("{left_at}..{tip}"),
+        ]);
+        let latest = self.read(tip)?;
+        for commit in listing.paths([&self.path]).text()?.lines().take(MAX_VERSIONS) {
+            let commit = CommitId::parse(commit)?;
+            let (before, after) = (self.read(&git.parent_of(&commit)?)?, self.read(&commit)?);
+
+            for entry in record.list_items().filter(|entry| entry.is_done()) {
+                let boxes = [&before, &after, &latest].map(|version| version.as_ref()?.read_boxes(&entry.part, None));
+                if boxes == [Boxes::Ticked, Boxes::Open, Boxes::Open].map(Some) {
+                    rejected.insert(entry.part.key.clone());
+                }
+            }
+        }
+        Ok(rejected)
     }
 
     /// Returns whether a squash merge has brought the ticks of these entries from `tip` to `base`.

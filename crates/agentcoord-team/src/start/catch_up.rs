@@ -17,6 +17,8 @@ pub(super) struct CatchUp {
     commit: CommitId,
     /// Whether the base still has to be merged after that, which takes an agent.
     needs_agent: bool,
+    /// Whether the base's wording of the plan replaces the target's in some place.
+    overrides_plan: bool,
 }
 
 /// How far git gets with merging the base into the target.
@@ -25,6 +27,16 @@ struct TrialMerge {
     tip: CommitId,
     /// The merge commit, unless there are conflicts.
     merged: Option<CommitId>,
+    overrides_plan: bool,
+}
+
+/// What becomes of a plan that both the target and the base have changed.
+struct PlanMerge {
+    /// A version that merges cleanly with the base.
+    bases: TreeEntry,
+    /// The version to have afterwards. Our ticks are made again when the run stops.
+    result: TreeEntry,
+    had_conflict: bool,
 }
 
 impl LockedTeam {
@@ -50,11 +62,16 @@ impl LockedTeam {
         Ok(CatchUp {
             commit: commit.clone(),
             needs_agent: false,
+            overrides_plan: false,
         })
     }
 
     async fn plan_merge(&mut self, survey: &Survey, base: &Base, tip: &CommitId) -> Result<CatchUp> {
-        let TrialMerge { tip, merged } = self.team.try_merge(survey, base, tip)?;
+        let TrialMerge {
+            tip,
+            merged,
+            overrides_plan,
+        } = self.team.try_merge(survey, base, tip)?;
         if let Some(commit) = merged {
             match self.require_pass_on(&base.branch, &commit).await {
                 Err(TeamError::TargetFails { .. }) => {}
@@ -62,6 +79,7 @@ impl LockedTeam {
                     return result.map(|()| CatchUp {
                         commit,
                         needs_agent: false,
+                        overrides_plan,
                     });
                 }
             }
@@ -71,6 +89,7 @@ impl LockedTeam {
         Ok(CatchUp {
             commit: tip,
             needs_agent: true,
+            overrides_plan,
         })
     }
 
@@ -106,9 +125,9 @@ impl Team {
         let attributes = Attributes::load(&self.refs.checkout, &base.commit)?;
         let plan = self.merge_plan(survey, [&fork, tip, &base.commit])?;
         let side = match &plan {
-            Some([file, _]) => {
+            Some(plan) => {
                 let message = format!("chore: take the plan from {}", base.branch);
-                self.refs.commit_file(tip, file.clone(), &message)?
+                self.refs.commit_file(tip, plan.bases.clone(), &message)?
             }
             None => tip.clone(),
         };
@@ -118,12 +137,13 @@ impl Team {
             return Ok(TrialMerge {
                 tip: side,
                 merged: None,
+                overrides_plan: plan.is_some_and(|plan| plan.had_conflict || plan.result != plan.bases),
             });
         }
-        if let Some([bases, result]) = plan
-            && bases != result
+        if let Some(plan) = &plan
+            && plan.result != plan.bases
         {
-            merged.tree = attributes.replace_in_tree(&merged.tree, &[result])?;
+            merged.tree = attributes.replace_in_tree(&merged.tree, std::slice::from_ref(&plan.result))?;
         }
 
         let message = format!("Merge branch '{}' into {}", base.branch, self.target);
@@ -131,12 +151,11 @@ impl Team {
         Ok(TrialMerge {
             tip: side,
             merged: Some(commit),
+            overrides_plan: plan.is_some_and(|plan| plan.had_conflict),
         })
     }
 
-    /// If both the target and the base have changed the plan, returns a version that merges cleanly with the base, and
-    /// the one to have afterwards. Our ticks aren't in either, and are made again when the run stops.
-    fn merge_plan(&self, survey: &Survey, commits: [&CommitId; 3]) -> Result<Option<[TreeEntry; 2]>> {
+    fn merge_plan(&self, survey: &Survey, commits: [&CommitId; 3]) -> Result<Option<PlanMerge>> {
         let Some(plan) = self.tracked_plan() else {
             return Ok(None);
         };
@@ -148,7 +167,13 @@ impl Team {
 
         let (ancestor, runs, persons) = match (ancestor, runs, persons) {
             (Some(ancestor), Some(runs), Some(persons)) => (ancestor, runs, persons),
-            (ancestor, _, persons) => return Ok(persons.or(ancestor).map(|file| [file.clone(), file])),
+            (ancestor, _, persons) => {
+                return Ok(persons.or(ancestor).map(|file| PlanMerge {
+                    bases: file.clone(),
+                    result: file,
+                    had_conflict: false,
+                }));
+            }
         };
         let git = self.refs.git();
         let done = survey.record.list_items().filter(|entry| entry.is_done());
@@ -164,8 +189,15 @@ impl Team {
             runs: &git.read_blob(&runs.id)?,
         };
 
-        let id = git.write_blob(&ticker.merge(&self.refs.checkout, versions)?.content)?;
-        Ok(Some([persons.clone(), TreeEntry { id, ..persons }]))
+        let merged = ticker.merge(&self.refs.checkout, versions)?;
+        Ok(Some(PlanMerge {
+            result: TreeEntry {
+                id: git.write_blob(&merged.content)?,
+                ..persons.clone()
+            },
+            bases: persons,
+            had_conflict: merged.had_conflict,
+        }))
     }
 
     /// Moves the target, and adds the task that merges the base if that's needed. Returns what the person should know.
@@ -190,6 +222,14 @@ impl Team {
             self.refs.move_branch(position, &catch_up.commit)?;
         }
         record.tip = Some(catch_up.commit);
+        if catch_up.overrides_plan
+            && let (Some(old), Some(plan)) = (&position.tip, &record.plan)
+        {
+            notes.push(format!(
+                "your version of {plan} replaces edits that were made on {target}; commit {} still has those",
+                old.short()
+            ));
+        }
 
         if catch_up.needs_agent
             && let Some(base) = &survey.base

@@ -101,7 +101,7 @@ impl Team {
         }
     }
 
-    /// Lists the finished entries that were ticked in the person's own copy or its history, and are open again.
+    /// Lists the finished entries that were ticked in the person's own copy, its history or the target, and are open again.
     fn find_unticked(
         &self,
         file: &PlanFile,
@@ -132,6 +132,12 @@ impl Team {
 
         if let Some(plan) = self.tracked_plan() {
             unticked.extend(plan.find_ticked(candidates, &self.refs.git().resolve_head()?)?);
+            if let Some(tip) = &survey.target.tip {
+                let mut rejected = plan.find_rejected(&survey.record, tip)?;
+                // The person's own copy has the last word.
+                rejected.retain(|key| facts.parts.iter().all(|part| part.key != *key || !part.is_ticked));
+                unticked.extend(rejected);
+            }
         }
         Ok(unticked)
     }

@@ -13,6 +13,7 @@ use super::revision::Revision;
 use super::survey::{Merge, Role, Survey};
 use crate::error::{Result, TeamError};
 use crate::prompt::{ATTACHMENTS_DIR, Briefing, Prompt};
+use crate::record::Records;
 use crate::summary::{LeftOutItem, list_left_out};
 use crate::team::Team;
 
@@ -159,6 +160,20 @@ impl Team {
                 "{branch} is {count} {} behind {upstream}, which agents won't see unless you pull first",
                 if count == 1 { "commit" } else { "commits" }
             ));
+        }
+
+        // A plan that has been both moved and edited looks like a new one.
+        for other in Records(&self.refs).list()? {
+            if let Some(plan) = &other.plan
+                && other.name != self.name
+                && !self.settings.root.join(plan).exists()
+                && self.refs.awaits_review(&other)?
+            {
+                notes.push(format!(
+                    "{} has unmerged work for {plan}, which is gone; if this is the same plan, land that first",
+                    other.target
+                ));
+            }
         }
 
         let own = revision.record.list_landed().count();

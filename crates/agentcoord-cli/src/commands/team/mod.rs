@@ -151,6 +151,7 @@ async fn follow_to_end(context: &Context, args: &Args, started: StartedRun) -> R
     let team = started.team();
     let logs = team.log_dir();
     let report = team.dir().join("report.md");
+    let is_split_by_agent = team.splits_with_agent();
     let digest = team.work.file().map(|file| file.digest.clone());
     let (summary, signal) = follow(context, started).await?;
 
@@ -162,9 +163,10 @@ async fn follow_to_end(context: &Context, args: &Args, started: StartedRun) -> R
     // If the plan is gone, nothing has been added to it.
     let latest = read_plan(context, args).ok();
     Ok(Ended {
-        has_open_boxes: latest
-            .as_ref()
-            .is_some_and(|plan| plan.items().iter().any(|item| plan.has_open_box(item))),
+        has_boxes_to_tick: is_split_by_agent
+            && latest
+                .as_ref()
+                .is_some_and(|plan| plan.items().iter().any(|item| plan.has_open_box(item))),
         has_plan_changed: digest
             .zip(latest)
             .is_some_and(|(digest, latest)| digest != latest.digest),

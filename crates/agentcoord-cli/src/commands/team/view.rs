@@ -31,9 +31,9 @@ pub(crate) struct Ended {
     pub(super) has_plan_changed: bool,
     #[serde(skip)]
     pub(super) signal: Option<Exit>,
-    /// Whether the plan has checkboxes that aren't ticked.
+    /// Whether the plan has open checkboxes, and an agent has judged which are done.
     #[serde(skip)]
-    pub(super) has_open_boxes: bool,
+    pub(super) has_boxes_to_tick: bool,
     #[serde(skip)]
     pub(super) was_fresh: bool,
 }
@@ -46,7 +46,7 @@ impl Ended {
 
         if self.summary.had_ended && !tasks.is_empty() {
             // There's nothing left to land, so nothing else would tick them.
-            if self.has_open_boxes && !self.summary.done_earlier.is_empty() {
+            if self.has_boxes_to_tick && !self.summary.done_earlier.is_empty() {
                 page.line("To tick what was done earlier, run `agentcoord tasks tick`.");
             }
             return page.line("That run has ended, and the plan has nothing new. To do it all again, add --fresh.");

@@ -240,11 +240,29 @@ fn land_leaves_open_what_the_person_still_wants_and_the_next_run_does_only_that(
 }
 
 #[test]
+fn next_run_respects_a_reviewers_edits_on_its_branch() {
+    let project = project(&["A", "B", "C"], "echo $turn > $task");
+    let review = r"sed 's/] A/] A (see 4)/; s/\[x\] C/[ ] C/' PLAN.md > p; mv p PLAN.md; save review";
+    let edit = "change PLAN.md '- [ ] New' '- [ ] A' '- [ ] B' '- [ ] C'";
+
+    run(
+        &project,
+        0,
+        &format!("team; git switch -q team/plan; {review}; git switch -q main; {edit}; team"),
+    );
+
+    assert_eq!(project.sh("repo", "git show team/plan:A team/plan:C | xargs"), "1 2");
+    project.sh("repo", "git show team/plan:PLAN.md | grep -F 'A (see 4)'");
+}
+
+#[test]
 fn plan_that_has_been_moved_continues_its_run() {
     let project = project(&["A", "B"], "[ ! -e $TOP/stop-$task ] || exit 77; touch $task");
     run(&project, 1, "touch ../stop-B; team");
 
     let team = "agentcoord team NEXT.md --yes -- sh $TOP/agent";
+    let edited = "mv PLAN.md OTHER.md; echo '- [ ] C' >> OTHER.md; agentcoord team OTHER.md --dry-run -- true";
+    run(&project, 0, &format!("{edited}; rm OTHER.md; git checkout -q PLAN.md")).assert_mentions(&["land that first"]);
     run(
         &project,
         0,

@@ -60,9 +60,14 @@ fn plan_that_is_not_committed_is_ticked_in_place() {
 fn committed_edit_is_ticked_again_unless_it_may_be_a_new_plan() {
     for (edit, expected) in [
         ("echo '- [ ] C' >> PLAN.md", "# Shop - [x] A - [x] B - [ ] C"),
+        ("put PLAN.md '# Store' '- [ ] A' '- [ ] B'", "# Store - [x] A - [x] B"),
         (
-            "put PLAN.md '# Store' '- [ ] A' '- [ ] C' '- [ ] B'",
-            "# Store - [x] A - [ ] C - [x] B",
+            "put PLAN.md '# Store' '- [ ] C' '- [ ] A' '- [ ] B'",
+            "# Store - [ ] C - [ ] A - [ ] B",
+        ),
+        (
+            "put PLAN.md '# Shop' '- [ ] A' '- [ ] B' '- [ ] A'",
+            "# Shop - [ ] A - [x] B - [ ] A",
         ),
         ("put PLAN.md '# Shop' '- [ ] A2' '- [ ] B'", "# Shop - [ ] A2 - [x] B"),
         (
@@ -86,7 +91,7 @@ fn committed_edit_is_ticked_again_unless_it_may_be_a_new_plan() {
 
         let show = "git status --short --branch; git rev-list --merges main; cat A B *.md | xargs";
         assert_eq!(project.sh("repo", show), format!("## main\n{expected}"));
-        assert_eq!(output.stderr.contains("stay open: B"), expected.ends_with("[ ] B"));
+        assert_eq!(output.stderr.contains("stay open: "), expected.ends_with("[ ] B"));
     }
 }
 

@@ -95,7 +95,7 @@ impl Person {
             project: project(&[], &format!("{SPLITTER}{AGENT}")),
             random: Random::new(seed),
             journal: format!("AGENTCOORD_TEST_SEED={seed}\n"),
-            is_split_by_agent: seed % 4 != 0,
+            is_split_by_agent: !seed.is_multiple_of(4),
             is_tracked: seed % 3 != 2,
             plan: Plan::default(),
             unmerged: BTreeSet::new(),
