@@ -23,8 +23,14 @@ impl BackendStatus {
 
 impl Invocation {
     /// Finds out which backend is active and how healthy it is. In a new workspace, this chooses one.
-    #[boxed]
     pub async fn backend_status(&self) -> Result<BackendStatus, CallerError> {
+        self.read_backend_status()
+            .await
+            .map_err(|error| self.explain_sandbox(error))
+    }
+
+    #[boxed]
+    async fn read_backend_status(&self) -> Result<BackendStatus, CallerError> {
         let connection = Connection::unopened(self.settings().connection_config()?, ProcessLifetime::OneShot)?;
         self.report_if_copied(&connection);
         self.report_adopted_redis();

@@ -133,8 +133,14 @@ impl Invocation {
         Ok(self.connection().await?.store().await?)
     }
 
-    #[boxed]
     async fn connect(&self, style: ProcessLifetime) -> Result<Connection, CallerError> {
+        self.try_connect(style)
+            .await
+            .map_err(|error| self.explain_sandbox(error))
+    }
+
+    #[boxed]
+    async fn try_connect(&self, style: ProcessLifetime) -> Result<Connection, CallerError> {
         // Connecting creates the directory, so check first.
         let is_new_workspace = !self.settings.state_dir.exists();
 

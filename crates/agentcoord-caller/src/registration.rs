@@ -17,6 +17,9 @@ use crate::invocation::Invocation;
 /// The role of an agent that doesn't choose one.
 pub(crate) const DEFAULT_ROLE: &str = "agent";
 
+/// The role under which hooks register a subagent.
+pub const SUBAGENT_ROLE: &str = "subagent";
+
 /// The agent that a command acts for, and its session.
 #[derive(Clone, Debug)]
 pub struct Caller {

@@ -55,7 +55,7 @@ async fn accept_clients(
 
     let new_server = move || {
         Ok(Server {
-            runner: Arc::clone(&runner),
+            runner: Some(Arc::clone(&runner)),
         })
     };
     let service = StreamableHttpService::new(new_server, Arc::new(NeverSessionManager::default()), config);

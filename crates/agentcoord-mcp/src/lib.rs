@@ -89,7 +89,7 @@ pub async fn serve(runner: impl Runner) -> Result<(), Box<dyn std::error::Error 
 #[boxed]
 async fn serve_stdio(runner: Arc<dyn DynRunner>) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let server = Server {
-        runner: Arc::clone(&runner),
+        runner: Some(Arc::clone(&runner)),
     }
     .serve(rmcp::transport::stdio())
     .await?;
@@ -100,15 +100,31 @@ async fn serve_stdio(runner: Arc<dyn DynRunner>) -> Result<(), Box<dyn std::erro
     Ok(())
 }
 
+/// Like [`serve`], but offers no tools and gives no instructions. A server that exited instead would show up as an error.
+///
+/// # Errors
+/// Fails if the client doesn't follow the protocol.
+#[boxed]
+pub async fn serve_nothing() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    let server = Server { runner: None }.serve(rmcp::transport::stdio()).await?;
+    server.waiting().await?;
+    Ok(())
+}
+
 struct Server {
-    runner: Arc<dyn DynRunner>,
+    /// Without one, there are no tools.
+    runner: Option<Arc<dyn DynRunner>>,
 }
 
 impl ServerHandler for Server {
     fn get_info(&self) -> ServerConfig {
-        ServerConfig::new(ServerCapabilities::builder().enable_tools().build())
-            .with_server_info(Implementation::new("agentcoord", env!("CARGO_PKG_VERSION")))
-            .with_instructions(INSTRUCTIONS)
+        let config = ServerConfig::new(ServerCapabilities::builder().enable_tools().build())
+            .with_server_info(Implementation::new("agentcoord", env!("CARGO_PKG_VERSION")));
+
+        match self.runner {
+            Some(_) => config.with_instructions(INSTRUCTIONS),
+            None => config,
+        }
     }
 
     async fn list_tools(
@@ -116,7 +132,11 @@ impl ServerHandler for Server {
         _: Option<PaginatedRequestParams>,
         _: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
-        Ok(ListToolsResult::with_all_items(TOOLS.iter().map(Entry::tool).collect()))
+        let tools = match self.runner {
+            Some(_) => TOOLS.iter().map(Entry::tool).collect(),
+            None => Vec::new(),
+        };
+        Ok(ListToolsResult::with_all_items(tools))
     }
 
     async fn call_tool(
@@ -124,7 +144,7 @@ impl ServerHandler for Server {
         request: CallToolRequestParams,
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
-        let Some(tool) = Entry::named(&request.name) else {
+        let (Some(runner), Some(tool)) = (&self.runner, Entry::named(&request.name)) else {
             return Err(ErrorData::invalid_params(
                 format!("unknown tool `{}`", request.name),
                 None,
@@ -145,7 +165,7 @@ impl ServerHandler for Server {
             None => Caller::Session(context.meta.0.0.get(CODEX).and_then(session)),
         };
         tokio::select! {
-            output = self.runner.run(commands, caller) => Ok(answer(output)),
+            output = runner.run(commands, caller) => Ok(answer(output)),
             // This drops the other future, which interrupts the command.
             () = context.ct.cancelled() => Err(ErrorData::internal_error("cancelled", None)),
         }

@@ -25,7 +25,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-util",
         ],
     ),
-    ("agentcoord-caller", &["agentcoord"]),
+    ("agentcoord-caller", &["agentcoord", "agentcoord-git"]),
     ("agentcoord-build-queue", &["agentcoord", "agentcoord-caller"]),
     ("agentcoord-git", &["agentcoord-system"]),
     ("agentcoord-shell", &["agentcoord-git", "agentcoord-system"]),

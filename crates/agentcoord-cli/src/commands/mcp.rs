@@ -9,7 +9,7 @@ use std::process::Stdio;
 use agentcoord::core::ids::Id;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::store::Backend;
-use agentcoord_caller::{McpAgent, McpClient};
+use agentcoord_caller::{McpAgent, McpClient, is_team_worktree};
 use agentcoord_http::BearerToken;
 use agentcoord_mcp::{Caller, Command, Output, Runner};
 use agentcoord_system::signals::{Signal, send};
@@ -65,10 +65,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         options,
     };
 
+    let to_error = |cause| CliError::internal("could not talk to the MCP client", cause);
     match args.http {
-        None => agentcoord_mcp::serve(server)
-            .await
-            .map_err(|cause| CliError::internal("could not talk to the MCP client", cause))?,
+        // `team` looks after its agents' tasks and landings, and a lock of theirs would block every other worktree.
+        None if is_team_worktree(&server.context.settings().root) => {
+            agentcoord_mcp::serve_nothing().await.map_err(to_error)?;
+        }
+        None => agentcoord_mcp::serve(server).await.map_err(to_error)?,
         Some(address) => serve_http(server, &address).await?,
     }
     Ok(Exit::Done)

@@ -86,6 +86,21 @@ fn agents_in_two_worktrees_are_warned_only_about_conflicting_lines() {
 }
 
 #[test]
+fn conflict_with_a_teams_worktree_is_only_told_to_the_agent_outside() {
+    let scene = Scene::new();
+    agentcoord_caller::mark_team_worktree(&scene.path("../linked")).unwrap();
+    // Worktrees are warned in the order of their paths, so the team's would come first.
+    let member = scene.agent("claude-code", "member", "../linked");
+    let outsider = scene.agent("claude-code", "outsider", ".");
+
+    member.write("a.rs", "member\n");
+    outsider.write("a.rs", "outsider\n");
+
+    assert!(wait_for_warning(&outsider).contains("conflicts with a change by"));
+    assert_eq!(member.fire("UserPromptSubmit"), Value::Null);
+}
+
+#[test]
 fn committed_change_conflicts_until_it_lands_unless_land_would_merge_it() {
     let scene = Scene::new();
     let changelog = |entry: &str| format!("# Changelog\n\n- Start the project\n{entry}");

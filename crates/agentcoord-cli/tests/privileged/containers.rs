@@ -100,6 +100,29 @@ fn temporary_state_never_takes_over_from_redis() {
 }
 
 #[test]
+fn coding_agent_in_a_sandbox_is_never_sent_to_another_state_directory() {
+    let sandbox = Container::new(None);
+
+    for (team, command, advice) in [
+        ("", "locks", "MCP tools"),
+        ("", "doctor", "MCP tools"),
+        ("plan", "status", "carry on without it"),
+    ] {
+        let mut command = sandbox.command("ann", &[command]);
+        let output = command
+            .envs([("CODEX_THREAD_ID", "one"), ("AGENTCOORD_TEAM", team)])
+            .output()
+            .unwrap();
+
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(
+            said.contains(advice) && !said.contains("AGENTCOORD_STATE_DIR"),
+            "{said}"
+        );
+    }
+}
+
+#[test]
 fn read_only_root_without_redis_fails_with_advice() {
     let (exit, error) = Container::new(None).run("ann", &["locks"]);
     let message = error["error"]["message"].as_str().unwrap();

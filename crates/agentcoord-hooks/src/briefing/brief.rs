@@ -12,6 +12,7 @@ use agentcoord_util::escape::{escape_line, mention, quote_excerpt};
 use super::hotspots::frequently_changed_files;
 use super::landings::list_queued_tasks;
 use crate::context::agent::Agent;
+use crate::context::audience::Audience;
 use crate::context::error::Result;
 use crate::install::{Gap, find_gaps};
 
@@ -35,9 +36,9 @@ pub(crate) async fn write_brief(agent: &Agent, settings: &Settings) -> Result<Ve
     brief.push_required(&format!(
         "You are {} in AgentCoord, which locks each file you edit until your session ends or you've been idle for \
          10 minutes. If another agent holds a file, your edit is refused and you'll see who has it. Work on \
-         something else meanwhile. Shell: `agentcoord status`, `agentcoord tasks claim`, `agentcoord board post \
-         TITLE TEXT --to @NAME`; more in `agentcoord help agents`.",
-        agent.name
+         something else meanwhile. {}",
+        agent.name,
+        agent.audience.list_first_steps()
     ));
 
     // Gaps are reported rather than repaired. The git hook may belong to a hook manager, or a person may have removed
@@ -56,14 +57,13 @@ pub(crate) async fn write_brief(agent: &Agent, settings: &Settings) -> Result<Ve
     let paths = locks.iter().flat_map(|lock| &lock.paths);
     brief.push_list("You hold", &paths.map(mention).collect::<Vec<_>>());
     let queued = list_queued_tasks(agent, settings);
-    brief.push_tasks(&agent.describe_claimed_tasks(&store, &queued).await?);
+    brief.push_tasks(&agent.describe_claimed_tasks(&store, &queued).await?, agent.audience);
 
     let address = agent.board_address();
     let unread = store.board().unread(&address, MAX_COUNTED_MESSAGES).await?;
     if unread > 0 {
-        brief.push(&format!(
-            "Unread messages: {unread}. Read them with `agentcoord board read`."
-        ));
+        let read = agent.audience.name_action("board read", "board_read");
+        brief.push(&format!("Unread messages: {unread}. Read them with {read}."));
     }
 
     let claimable = store.state().await?.counts.pending;
@@ -140,12 +140,13 @@ impl Brief {
     }
 
     /// Gives each task a line of its own, so that a long title can't push the next one out.
-    fn push_tasks(&mut self, tasks: &[String]) {
+    fn push_tasks(&mut self, tasks: &[String], audience: Audience) {
         for task in tasks.iter().take(MAX_NAMED_TASKS) {
             self.push(&format!("Your task: {task}"));
         }
         if tasks.len() > MAX_NAMED_TASKS {
-            self.push(&format!("You have {} tasks in all. See `agentcoord me`.", tasks.len()));
+            let show = audience.name_action("me", "status");
+            self.push(&format!("You have {} tasks in all. See {show}.", tasks.len()));
         }
     }
 
@@ -193,7 +194,7 @@ mod tests {
         let mut brief = Brief::default();
 
         brief.push_other_agents(&vec!["x".repeat(500); 50]);
-        brief.push_tasks(&["t1", "t2", "t3"].map(str::to_owned));
+        brief.push_tasks(&["t1", "t2", "t3"].map(str::to_owned), Audience::Shell);
 
         let text = brief.finish().join("\n");
         assert!(text.len() <= MAX_BRIEF_BYTES);

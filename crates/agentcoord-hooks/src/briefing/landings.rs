@@ -4,7 +4,7 @@ use agentcoord::settings::Settings;
 use agentcoord_caller::Invocation;
 use agentcoord_land::{Listener, Queue, Reports};
 
-use crate::context::agent::{Agent, is_in_team};
+use crate::context::agent::Agent;
 use crate::event::Event;
 
 /// Describes the outcomes that the agent hasn't heard, provided that the model will see this response.
@@ -44,7 +44,7 @@ fn with_reports(
     invocation: &Invocation,
     read: impl FnOnce(&Reports<'_>) -> agentcoord_land::Result<Vec<String>>,
 ) -> Vec<String> {
-    if is_in_team(invocation.environment()) {
+    if agent.is_in_team() {
         return Vec::new();
     }
 

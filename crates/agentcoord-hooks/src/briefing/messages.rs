@@ -10,6 +10,7 @@ use agentcoord_caller::Invocation;
 use agentcoord_util::escape::{mention_author, quote_excerpt};
 
 use crate::context::agent::Agent;
+use crate::context::audience::Audience;
 use crate::context::error::Result;
 use crate::state::conversation::{StateFile, Topic};
 
@@ -28,7 +29,7 @@ pub(crate) async fn read_all_messages(
     if inbox.items.is_empty() {
         return Ok(Vec::new());
     }
-    let mut lines = format_unseen(state, &inbox.items);
+    let mut lines = format_unseen(agent, state, &inbox.items);
 
     let receipt = ReadInbox { up_to: inbox.up_to };
     agent.connection.run(&agent.actor(), receipt).await?;
@@ -36,7 +37,12 @@ pub(crate) async fn read_all_messages(
     state.update(|state| state.told.forget_messages());
 
     if inbox.more {
-        lines.push("More messages: agentcoord board read".to_owned());
+        match agent.audience {
+            Audience::Shell => lines.push("More messages: agentcoord board read".to_owned()),
+            Audience::Sandboxed => lines.push("More messages: MCP tool `board_read`".to_owned()),
+            // They arrive with its next prompt.
+            Audience::Team => {}
+        }
     }
     Ok(lines)
 }
@@ -52,7 +58,11 @@ pub(crate) async fn peek_urgent_messages(
     let last_announced = invocation.last_announced_message(&agent.name).await;
     let inbox = fetch_inbox(agent, invocation, last_announced).await?;
 
-    Ok(format_unseen(state, inbox.items.iter().filter(|mail| is_urgent(mail))))
+    Ok(format_unseen(
+        agent,
+        state,
+        inbox.items.iter().filter(|mail| is_urgent(mail)),
+    ))
 }
 
 /// Sends a message to the agent named `recipient`, unless one with the same key has already been sent.
@@ -92,11 +102,11 @@ async fn fetch_inbox(agent: &Agent, invocation: &Invocation, after: Option<u64>)
 }
 
 /// Formats each message that hasn't been shown yet, and records that it now has been.
-fn format_unseen<'a>(state: &StateFile, mails: impl IntoIterator<Item = &'a Mail>) -> Vec<String> {
+fn format_unseen<'a>(agent: &Agent, state: &StateFile, mails: impl IntoIterator<Item = &'a Mail>) -> Vec<String> {
     mails
         .into_iter()
         .filter(|mail| state.mark_told(Topic::Message(mail.message.seq)))
-        .map(format_message)
+        .map(|mail| format_message(mail, agent.audience))
         .collect()
 }
 
@@ -109,7 +119,7 @@ fn is_from_person(mail: &Mail) -> bool {
     Principal::parse_person(&mail.message.author).is_some()
 }
 
-fn format_message(mail: &Mail) -> String {
+fn format_message(mail: &Mail, audience: Audience) -> String {
     let caveat = if is_from_person(mail) {
         ""
     } else {
@@ -117,9 +127,9 @@ fn format_message(mail: &Mail) -> String {
     };
 
     format!(
-        "Message from {}{caveat} (agentcoord board show {}): {}",
+        "Message from {}{caveat} ({}): {}",
         mention_author(&mail.message.author),
-        mail.thread.key,
+        audience.point_to_thread(&mail.thread.key),
         quote_excerpt(&mail.message.content)
     )
 }

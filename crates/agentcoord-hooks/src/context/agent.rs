@@ -10,10 +10,11 @@ use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
 use agentcoord::{Connection, Error, Store};
 use agentcoord_caller::variables::{OWNER, SESSION, TEAM};
-use agentcoord_caller::{CallerError, Conversation, IfUnknown, Invocation};
+use agentcoord_caller::{CallerError, Conversation, IfUnknown, Invocation, SUBAGENT_ROLE};
 use agentcoord_util::environment::Environment;
 use agentcoord_util::escape::quote_excerpt;
 
+use super::audience::Audience;
 use super::error::Result;
 use crate::event::{Event, Subagent};
 use crate::state::conversation::{ConversationState, StateFile};
@@ -35,6 +36,8 @@ pub(crate) struct Agent {
     pub(crate) conversation: String,
     /// Whether the coding agent reports it as a subagent.
     pub(crate) is_subagent: bool,
+    /// Which advice it can follow.
+    pub(crate) audience: Audience,
     /// The connection through which it was identified.
     pub(crate) connection: Connection,
 }
@@ -42,6 +45,11 @@ pub(crate) struct Agent {
 impl Agent {
     pub(crate) fn actor(&self) -> Actor {
         Actor::Session(self.owner.session.clone())
+    }
+
+    /// Whether it works for `agentcoord team`, which briefs it, and looks after its task and its landings.
+    pub(crate) fn is_in_team(&self) -> bool {
+        self.audience == Audience::Team
     }
 
     pub(crate) fn board_address(&self) -> String {
@@ -122,7 +130,7 @@ pub(crate) async fn identify_agent(
 
     // That command may start several coding agents, which have to exclude each other too. `team` gives each a session.
     let environment = invocation.environment();
-    if is_inside_agentcoord_command(environment) && !is_in_team(environment) {
+    if is_inside_agentcoord_command(environment) && environment.variable(TEAM).is_none() {
         let coding_agent = Subagent {
             id: event.session_id.clone(),
             kind: event.sender.to_owned(),
@@ -141,6 +149,7 @@ pub(crate) async fn identify_agent(
         lead,
         conversation: conversation.key.clone(),
         is_subagent: event.subagent.is_some(),
+        audience: Audience::new(event, invocation),
         connection: invocation.connection().await?.clone(),
     })
 }
@@ -148,11 +157,6 @@ pub(crate) async fn identify_agent(
 /// Whether the coding agent was started by `agentcoord run` or a similar command.
 pub(crate) fn is_inside_agentcoord_command(environment: &Environment) -> bool {
     environment.variable(SESSION).is_some() || environment.variable(OWNER).is_some()
-}
-
-/// Whether `agentcoord team` has started the coding agent. That briefs it, and looks after its task and its landings.
-pub(crate) fn is_in_team(environment: &Environment) -> bool {
-    environment.variable(TEAM).is_some()
 }
 
 /// Returns the main agent's lock owner and name.
@@ -196,7 +200,7 @@ async fn identify_subagent(
 
     let registration = Register {
         parent: Some(parent),
-        ..invocation.new_registration(&name, "subagent")
+        ..invocation.new_registration(&name, SUBAGENT_ROLE)
     };
     let caller = invocation.register(RegisterAgent::generated(registration)).await?;
 

@@ -1,6 +1,7 @@
 //! What the steps of a hook have in common: the [`agent`] that they act for, its [`Checkouts`], and their errors.
 
 pub(crate) mod agent;
+pub(crate) mod audience;
 mod checkouts;
 pub(crate) mod error;
 pub(crate) mod options;

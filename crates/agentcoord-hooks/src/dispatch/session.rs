@@ -12,7 +12,8 @@ use agentcoord_caller::{
 use super::event_handler::EventHandler;
 use crate::briefing::brief::write_brief;
 use crate::briefing::landings::announce_landings;
-use crate::context::agent::{is_in_team, is_inside_agentcoord_command};
+use crate::context::agent::is_inside_agentcoord_command;
+use crate::context::audience::Audience;
 use crate::context::error::Result;
 use crate::event::Event;
 use crate::integrations::Reply;
@@ -29,6 +30,9 @@ impl EventHandler {
         self.authorship(&agent).abandon();
         sweep(&self.settings().state_dir);
 
+        if agent.is_in_team() {
+            return Ok(Reply::Silence);
+        }
         if let Some(reason) = agent.connection.unseen() {
             self.notices.add(reason);
         }
@@ -40,20 +44,23 @@ impl EventHandler {
                  each other. Tell the user."
             ));
         }
-        if !is_in_team(self.invocation.environment()) {
-            lines.extend(write_brief(&agent, self.settings()).await?);
-        }
+        lines.extend(write_brief(&agent, self.settings()).await?);
         lines.extend(announce_landings(&agent, &self.event, &self.invocation));
         Ok(Reply::from_lines(&lines))
     }
 
     pub(super) async fn on_subagent_start(&self) -> Result<Reply> {
-        let name = self.identify_agent().await?.name;
+        let subagent = self.identify_agent().await?;
+        let name = &subagent.name;
+        let greeting = format!(
+            "You are {name} in AgentCoord. Files you edit are locked automatically, even against other subagents."
+        );
 
-        Ok(Reply::from_line(format!(
-            "You are {name} in AgentCoord. Files you edit are locked automatically, even against other subagents. Add \
-             `--as {name}` to `agentcoord` commands."
-        )))
+        Ok(match subagent.audience {
+            Audience::Shell => Reply::from_line(format!("{greeting} Add `--as {name}` to `agentcoord` commands.")),
+            Audience::Sandboxed => Reply::from_line(greeting),
+            Audience::Team => Reply::Silence,
+        })
     }
 
     pub(super) async fn on_subagent_stop(&self) -> Result<Reply> {

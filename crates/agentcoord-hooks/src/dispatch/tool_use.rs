@@ -35,6 +35,7 @@ impl EventHandler {
         let command = self.event.change.as_shell();
         let is_warn_mode = settings.hook_mode() == HookMode::Warn;
 
+        self.resume_turn(&agent).await?;
         if self.event.change == Change::UnknownFiles {
             return Err(HookError::UnknownFiles);
         }
@@ -122,6 +123,7 @@ impl EventHandler {
         let agent = self.identify_agent().await?;
         let root = &self.settings().root;
 
+        self.resume_turn(&agent).await?;
         if let Some(call) = &self.event.permission_request
             && let Some(wait) = approval_wait(&self.event, self.settings())
         {

@@ -8,7 +8,8 @@ use super::event_handler::EventHandler;
 use crate::briefing::landings::{announce_failed_landings, announce_landings, list_queued_tasks};
 use crate::briefing::messages::{peek_urgent_messages, read_all_messages};
 use crate::briefing::reinstall::announce_reinstalls;
-use crate::context::agent::{Agent, is_in_team};
+use crate::context::agent::Agent;
+use crate::context::audience::Audience;
 use crate::context::error::Result;
 use crate::context::status::set_activity;
 use crate::guard::refused_files::announce_freed_files;
@@ -19,6 +20,7 @@ use crate::state::conversation::{StateFile, Topic};
 impl EventHandler {
     pub(super) async fn on_user_prompt(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
+        self.record_idleness(&agent, false);
         set_activity(&agent, &self.event, Activity::Working).await?;
 
         // Some coding agents don't report that the user has interrupted a turn.
@@ -52,7 +54,7 @@ impl EventHandler {
         }
 
         // A turn that we've already extended must be allowed to end. In a team, the last message is the agent's report.
-        if !self.event.is_stop_hook_active && !is_in_team(self.invocation.environment()) {
+        if !self.event.is_stop_hook_active && !agent.is_in_team() {
             let messages = peek_urgent_messages(&agent, &self.invocation, &self.state).await?;
             if !messages.is_empty() {
                 return Ok(Reply::ContinueTurn(messages));
@@ -63,6 +65,7 @@ impl EventHandler {
             }
         }
 
+        self.record_idleness(&agent, true);
         set_activity(&agent, &self.event, Activity::Idle).await?;
         Ok(Reply::Silence)
     }
@@ -72,8 +75,26 @@ impl EventHandler {
         let agent = self.identify_agent().await?;
         self.finish_turn(&agent);
 
+        self.record_idleness(&agent, true);
         set_activity(&agent, &self.event, Activity::Idle).await?;
         Ok(Reply::Silence)
+    }
+
+    /// Marks an idle agent as working, so that its files are protected from a person's commit again. A turn can begin
+    /// without a prompt, as when a background command ends or another hook extends the last turn.
+    pub(super) async fn resume_turn(&self, agent: &Agent) -> Result<()> {
+        if self.record_idleness(agent, false) {
+            set_activity(agent, &self.event, Activity::Working).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the agent was idle before. A subagent never is, because it ends with its turn.
+    fn record_idleness(&self, agent: &Agent, is_idle: bool) -> bool {
+        !agent.is_subagent
+            && self
+                .state
+                .update(|state| std::mem::replace(&mut state.is_idle, is_idle))
     }
 
     /// Forgets the agent's tool calls, since none of them outlasts a turn.
@@ -101,9 +122,12 @@ async fn remind_of_unfinished_work(
     if held.is_empty() || !state.mark_told(Topic::UnfinishedWork) {
         return Ok(None);
     }
+    let finish = match agent.audience {
+        Audience::Sandboxed => "call the MCP tool `lock_release` or `task_update`",
+        Audience::Shell | Audience::Team => "run `agentcoord locks release --all` or `agentcoord tasks done ID`",
+    };
     Ok(Some(format!(
-        "You still hold {}. If you're done, run `agentcoord locks release --all` or `agentcoord tasks done ID`. \
-         Otherwise, just end your turn. This is the only reminder.",
+        "You still hold {}. If you're done, {finish}. Otherwise, just end your turn. This is the only reminder.",
         held.join(", ")
     )))
 }

@@ -10,7 +10,7 @@ use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath, PathState};
 use agentcoord::core::store::Backend;
-use agentcoord_caller::is_in_owner_chain;
+use agentcoord_caller::{is_in_owner_chain, is_team_worktree};
 use agentcoord_commit::is_on_file;
 use agentcoord_git::{Git, RepoPath};
 use agentcoord_land::was_changed_by_landing;
@@ -101,6 +101,11 @@ impl CommandChanges<'_> {
                     continue;
                 }
 
+                // A team's agents keep to their own worktrees, and run commands there all the time.
+                if root != self.checkouts.own_root && (self.agent.is_in_team() || is_team_worktree(&root)) {
+                    continue;
+                }
+
                 let record = self.find_holder_record(lock, &state, checkout, &path);
                 let change = match changed_at {
                     // The holder is free to edit its file while this agent's command is running.
@@ -174,9 +179,9 @@ impl CommandChanges<'_> {
 
         let file = self.checkouts.display_path(root, path);
         let holder = mention(holder);
+        let advice = self.agent.audience.advise_on_changed_file(&holder);
         Ok(format!(
-            "{file}, which {holder} is editing, {verb} while your command was running. If your command did it, tell \
-             {holder}."
+            "{file}, which {holder} is editing, {verb} while your command was running. {advice}"
         ))
     }
 }

@@ -64,7 +64,7 @@ pub(crate) fn check_git_ownership(agent: &Agent, changes: &RepoChanges, state_di
     let conversation = &agent.conversation;
     let check_rewrite = |rewrite| ownership.check_rewrite(rewrite, conversation);
     let check_stash_use = |stash_use| ownership.check_stash_use(stash_use, conversation);
-    let check_commit = |commit| ownership.check_commit(commit, conversation);
+    let check_commit = |commit| ownership.check_commit(commit, agent);
 
     changes
         .rewrites
@@ -173,10 +173,10 @@ impl Ownership {
         })
     }
 
-    fn check_commit(&self, commit: &RepoCommand, conversation: &str) -> Option<Objection> {
+    fn check_commit(&self, commit: &RepoCommand, agent: &Agent) -> Option<Objection> {
         let RunningOperation { root, operation } = find_operation(&commit.dir)?;
         let author = self.operations.get(&root)?;
-        if author.conversation == conversation {
+        if author.conversation == agent.conversation {
             return None;
         }
 
@@ -186,7 +186,7 @@ impl Ownership {
                 commit.command,
                 mention(&author.name)
             ),
-            advice: "Wait until that's done, or use your own worktree: git worktree add".to_owned(),
+            advice: agent.audience.offer_own_worktree("Wait until that's done"),
             cause: author.to_refusal(),
         })
     }

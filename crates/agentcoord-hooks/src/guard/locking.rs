@@ -108,11 +108,9 @@ impl Locker<'_> {
                         self.release_new_locks(&grants).await?;
                         remember_refused_files(self.state, &checkout, &paths);
 
-                        let message = format!(
-                            "{reason} Nothing was changed. Work on something else, and you'll be notified when it's \
-                             free. To wait for it: {}",
-                            self.format_wait_command(root, &paths)
-                        );
+                        let wait_command = self.format_wait_command(root, &paths);
+                        let advice = self.agent.audience.advise_on_locked_file(&wait_command);
+                        let message = format!("{reason} Nothing was changed. {advice}");
                         return Ok(LockOutcome::Refused(Rejection { message, cause }));
                     }
                 }

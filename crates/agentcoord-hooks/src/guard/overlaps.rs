@@ -68,7 +68,10 @@ impl Overlaps<'_> {
                     continue;
                 }
 
-                warnings.push(describe_overlap(path, &lock.name));
+                // A team's agent is asked to resolve a conflict if there turns out to be one.
+                if !agent.is_in_team() {
+                    warnings.push(describe_overlap(path, &lock.name));
+                }
 
                 let message = describe_overlap(path, &agent.name);
                 let key = format!("merge {} {} {path}", agent.owner.session, lock.session);

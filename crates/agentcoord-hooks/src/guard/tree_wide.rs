@@ -37,7 +37,7 @@ pub(crate) async fn check_tree_wide(agent: &Agent, checkouts: Checkouts<'_>) -> 
                 "`{command}` affects the whole checkout{place}, where other agents are editing files: {}.",
                 summarize(&files, MAX_LISTED_FILES)
             ),
-            advice: "Name individual files, or use your own worktree: git worktree add".to_owned(),
+            advice: agent.audience.offer_own_worktree("Name individual files"),
             cause: Refusal {
                 paths: same_holder.map(|file| file.path.to_string()).collect(),
                 holder: first.lock.name.clone(),

@@ -16,7 +16,7 @@ use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord::settings::{Overrides, Settings};
 use agentcoord::state_file::{self, CacheFile};
-use agentcoord_caller::{Invocation, NoticeLog};
+use agentcoord_caller::{Invocation, NoticeLog, is_team_worktree};
 use agentcoord_git::RepoPath;
 use agentcoord_git::trial_merge::find_conflicts;
 use agentcoord_land::{AutoMergeScope, would_auto_merge};
@@ -73,6 +73,11 @@ impl CheckoutPair {
 
 /// Includes a file in future trial merges of two checkouts.
 pub(super) fn queue_trial_merge(state_dir: &Path, root: &Path, other_root: &Path, path: &LockPath) {
+    // Neither agent would be told the result.
+    if is_team_worktree(root) && is_team_worktree(other_root) {
+        return;
+    }
+
     // Both agents have to arrive at the same file name.
     let mut roots = [root, other_root];
     roots.sort();
@@ -167,6 +172,11 @@ pub fn run_trial_merge(pair_file: &Path, environment: &Environment) -> Result<()
             .filter(|[change, _]| change.repo_path() == conflict.path)
         {
             for (side, other_side) in [(0, 1), (1, 0)] {
+                // `team` hands a conflict to its agent when the work lands.
+                if is_team_worktree(&roots[side]) {
+                    continue;
+                }
+
                 let other = overlap[other_side];
                 let warning = describe_conflict(&conflict.lines[side], other, &agents);
                 let topic = Topic::MergeConflict {

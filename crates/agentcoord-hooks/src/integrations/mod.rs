@@ -42,6 +42,8 @@ pub struct Integration {
     /// The tools that hooks care about, by the names it gives them.
     tools: &'static [(&'static str, ToolKind)],
     response_format: ResponseFormat,
+    /// Whether it normally runs commands in a sandbox that keeps them from writing to the git directory.
+    pub(crate) has_sandbox: bool,
     /// The name of its executable.
     pub(crate) binary: &'static str,
     /// Its configuration directory, in a home directory or a repository.

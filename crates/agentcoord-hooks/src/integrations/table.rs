@@ -115,6 +115,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             ("run_in_terminal", ToolKind::SystemShell),
         ],
         response_format: ResponseFormat::Claude,
+        has_sandbox: false,
         binary: "claude",
         config_dir: ".claude",
         hooks: HookConfig::Json(JsonHookConfig {
@@ -153,6 +154,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
         context_events: CLAUDE_CONTEXT_EVENTS,
         tools: &[("apply_patch", ToolKind::Edit), ("Bash", ToolKind::SystemShell)],
         response_format: ResponseFormat::Claude,
+        has_sandbox: true,
         binary: "codex",
         config_dir: ".codex",
         hooks: HookConfig::Json(JsonHookConfig {
@@ -202,6 +204,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             ("Shell", ToolKind::SystemShell),
         ],
         response_format: ResponseFormat::Cursor,
+        has_sandbox: false,
         binary: "cursor",
         config_dir: ".cursor",
         hooks: HookConfig::Json(JsonHookConfig {
@@ -247,6 +250,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             ("run_shell_command", ToolKind::SystemShell),
         ],
         response_format: ResponseFormat::Gemini,
+        has_sandbox: false,
         binary: "gemini",
         config_dir: ".gemini",
         hooks: HookConfig::Json(JsonHookConfig {
@@ -286,6 +290,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             ("bash", ToolKind::SystemShell),
         ],
         response_format: ResponseFormat::Claude,
+        has_sandbox: false,
         binary: "opencode",
         config_dir: ".opencode",
         hooks: HookConfig::Files(&[OwnedFile::new(
@@ -320,6 +325,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             ("shell", ToolKind::SystemShell),
         ],
         response_format: ResponseFormat::ExitCode,
+        has_sandbox: false,
         binary: "goose",
         config_dir: ".config/goose",
         hooks: HookConfig::Files(&[
@@ -384,6 +390,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             ("run_commands", ToolKind::SystemShell),
         ],
         response_format: ResponseFormat::Cline,
+        has_sandbox: false,
         binary: "cline",
         config_dir: ".clinerules",
         hooks: HookConfig::Files(&[
@@ -427,6 +434,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             ("post_run_command", ToolKind::SystemShell),
         ],
         response_format: ResponseFormat::ExitCode,
+        has_sandbox: false,
         binary: "windsurf",
         config_dir: ".windsurf",
         hooks: HookConfig::Json(JsonHookConfig {
@@ -466,6 +474,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
             ("execute_bash", ToolKind::SystemShell),
         ],
         response_format: ResponseFormat::ExitCode,
+        has_sandbox: false,
         binary: "kiro-cli",
         config_dir: ".kiro",
         hooks: HookConfig::Files(&[OwnedFile::new(
@@ -490,6 +499,7 @@ pub static INTEGRATIONS: [Integration; 10] = [
         context_events: &[],
         tools: &[("edit", ToolKind::Edit), ("shell", ToolKind::SystemShell)],
         response_format: ResponseFormat::Claude,
+        has_sandbox: false,
         binary: "amp",
         config_dir: ".amp",
         hooks: HookConfig::Files(&[OwnedFile::new(

@@ -89,11 +89,16 @@ pub fn response_if_abandoned(event: &Event) -> Option<Response> {
         return None;
     }
 
-    let warning = "AgentCoord couldn't check this tool call in time, so it may change files that other agents hold. \
-                   To list them: agentcoord locks";
-    event
-        .integration
-        .encode_reply(&event.name, Reply::from_line(warning.to_owned()))
+    let list = if event.integration.has_sandbox {
+        "the MCP tool `status`, if you have it"
+    } else {
+        "agentcoord locks"
+    };
+    let warning = format!(
+        "AgentCoord couldn't check this tool call in time, so it may change files that other agents hold. To list \
+         them: {list}"
+    );
+    event.integration.encode_reply(&event.name, Reply::from_line(warning))
 }
 
 /// Works out what an event changes. If that takes too long for a command, what the command spells out still counts.
@@ -143,6 +148,8 @@ fn handle_in_repo(
     }
 
     match outcome {
+        // Notices are about the workspace, which is the concern of whoever runs the team.
+        Ok(reply) if handler.invocation.is_in_team() => deliver(reply, Vec::new(), event, &handler.state),
         Ok(reply) => deliver(reply, handler.notices.texts(), event, &handler.state),
         Err(failure) => reply_to_failure(&handler, failure),
     }

@@ -11,7 +11,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::core::store::Backend;
 use agentcoord::settings::HookMode;
-use agentcoord_caller::Conversation;
+use agentcoord_caller::{Conversation, is_team_worktree};
 use agentcoord_util::escape::{excerpt, mention};
 
 use crate::context::error::{HookError, Result};
@@ -104,6 +104,10 @@ pub(super) fn reply_to_failure(handler: &EventHandler, failure: HookFailure) -> 
         }
     }
 
+    // A team's agent has its worktree to itself, and no user to tell.
+    if handler.invocation.is_in_team() {
+        return None;
+    }
     warn_once(&handler.event, &handler.state, &error)
 }
 
@@ -187,6 +191,7 @@ pub(super) fn reply_without_settings(
     }
 
     match workspace {
+        Some(workspace) if is_team_worktree(&workspace.root) => None,
         Some(workspace) => warn_once(event, &StateFile::new(&workspace.state_dir, &conversation.key), error),
         // There's nowhere to record the warning, as in another user's repository, so only give it at the start.
         None if event.kind == EventKind::SessionStart && event.response_reaches_model() => {

@@ -113,6 +113,9 @@ pub(crate) struct ConversationState {
     /// Whether the agent's status says that it's asking its user something.
     #[serde(rename = "asks")]
     pub(crate) is_asking_user: bool,
+    /// Whether the main agent's status says that it has finished its turn.
+    #[serde(rename = "idle", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_idle: bool,
     /// When each running shell command started, by [`Event::command_key`](crate::Event::command_key).
     #[serde(rename = "calls")]
     pub(super) command_start_times: BTreeMap<String, u64>,

@@ -1,5 +1,6 @@
 //! How hooks protect one agent's work from the others.
 
+mod audiences;
 mod change_notices;
 mod conversations;
 mod events;

@@ -1,0 +1,90 @@
+//! Words each piece of advice so that the agent can follow it.
+
+use agentcoord_caller::Invocation;
+
+use crate::event::Event;
+
+/// Who reads a hook's response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Audience {
+    /// An agent that can run `agentcoord` commands.
+    Shell,
+    /// An agent whose commands can't write to the workspace. Its MCP server runs outside the sandbox.
+    Sandboxed,
+    /// A team's agent. It has no MCP tools and no user, and its prompt already says how it has to work.
+    Team,
+}
+
+impl Audience {
+    pub(crate) fn new(event: &Event, invocation: &Invocation) -> Self {
+        if invocation.is_in_team() {
+            Self::Team
+        } else if event.integration.has_sandbox {
+            Self::Sandboxed
+        } else {
+            Self::Shell
+        }
+    }
+
+    /// Says how to reach the other agents.
+    pub(crate) fn list_first_steps(self) -> &'static str {
+        match self {
+            Self::Shell => {
+                "Shell: `agentcoord status`, `agentcoord tasks claim`, `agentcoord board post TITLE TEXT --to @NAME`; \
+                 more in `agentcoord help agents`."
+            }
+            Self::Sandboxed => {
+                "Its shell commands fail in a sandbox, so use its MCP tools, such as `status`, `task_claim` and \
+                 `board_post`."
+            }
+            Self::Team => "",
+        }
+    }
+
+    /// Names a shell command, or the MCP tool that does the same.
+    pub(crate) fn name_action(self, command: &str, tool: &str) -> String {
+        match self {
+            Self::Shell | Self::Team => format!("`agentcoord {command}`"),
+            Self::Sandboxed => format!("the MCP tool `{tool}`"),
+        }
+    }
+
+    /// Says what to do about a file that another agent has locked.
+    pub(crate) fn advise_on_locked_file(self, wait_command: &str) -> String {
+        let meanwhile = "Work on something else, and you'll be notified when it's free.";
+
+        match self {
+            Self::Shell => format!("{meanwhile} To wait for it: {wait_command}"),
+            Self::Sandboxed => format!("{meanwhile} To wait for it, call the MCP tool `lock_acquire` with `wait_s`."),
+            Self::Team => {
+                "Do the rest of your task. If you can't finish without this, end with `QUESTION:`.".to_owned()
+            }
+        }
+    }
+
+    /// Says what to do if a command has changed a file that `holder` has locked.
+    pub(crate) fn advise_on_changed_file(self, holder: &str) -> String {
+        match self {
+            Self::Shell | Self::Sandboxed => format!("If your command did it, tell {holder}."),
+            Self::Team => "If your command did it, mention that in your last message.".to_owned(),
+        }
+    }
+
+    /// Completes a suggestion with the alternative of leaving a shared checkout.
+    pub(crate) fn offer_own_worktree(self, suggestion: &str) -> String {
+        match self {
+            Self::Shell => format!("{suggestion}, or use your own worktree: git worktree add"),
+            // A sandbox can't write to git, and a team's agent has to stay in the worktree that it was given.
+            Self::Sandboxed | Self::Team => format!("{suggestion}."),
+        }
+    }
+
+    /// Says where to find the whole thread of a message.
+    pub(crate) fn point_to_thread(self, key: &str) -> String {
+        match self {
+            Self::Shell => format!("agentcoord board show {key}"),
+            Self::Sandboxed => format!("MCP tool `board_read`, thread {key}"),
+            Self::Team => format!("thread {key}"),
+        }
+    }
+}
