@@ -1,6 +1,7 @@
 //! The exit codes and next steps for errors from committing or checking an agent's files.
 
 use agentcoord_commit::{CommitError, GitExit};
+use agentcoord_system::quote::shell_quote;
 use serde_json::{Value, json};
 
 use super::CliError;
@@ -32,21 +33,31 @@ impl From<CommitError> for CliError {
                     "agentcoord commit -m MESSAGE --include PATH",
                 ),
             CommitError::LockedByOthers { conflicts, is_agent } => {
+                let holder = conflicts
+                    .first()
+                    .map(|conflict| shell_quote(&conflict.holder).to_string());
                 let conflicts: Vec<Value> = conflicts
                     .iter()
                     .map(|conflict| json!({"path": conflict.path, "holder": conflict.holder}))
                     .collect();
                 let error = Self::new(Exit::Held, "LOCK_HELD", message)
                     .details(json!({"conflicts": conflicts}))
-                    .retryable()
-                    .next("commit only your files", "agentcoord commit -m MESSAGE");
+                    .retryable();
 
                 // Only people learn how to get around the guard.
                 if is_agent {
-                    error
-                } else {
-                    error.next("commit anyway", "git commit --no-verify")
+                    return error.next("commit only your files", "agentcoord commit -m MESSAGE");
                 }
+                let when =
+                    "You can commit an agent's edits once it has finished its turn, unless it has asked for a lock.";
+                error
+                    .notes(vec![when.to_owned()])
+                    .next(
+                        "see what it's doing",
+                        format!("agentcoord agents show {}", holder.unwrap_or_default()),
+                    )
+                    .next("take its lock away", "agentcoord locks revoke PATH -m REASON")
+                    .next("commit anyway", "git commit --no-verify")
             }
 
             CommitError::OperationInProgress(operation) => refused

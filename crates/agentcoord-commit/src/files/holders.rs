@@ -7,9 +7,10 @@ use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{LockMode, LockPath};
 use agentcoord::core::store::Backend;
-use agentcoord_caller::{Invocation, LockOwner, is_in_owner_chain};
+use agentcoord_caller::{Invocation, LockOwner, is_agent, is_in_owner_chain};
 
 use super::agent_locks::applies_in_checkout;
+use super::finished_turns::FinishedTurns;
 use crate::error::Result;
 
 /// An agent that holds a lock.
@@ -19,7 +20,8 @@ pub(super) struct Holder {
     pub(super) lock: Token,
 }
 
-/// The holders of the locks in one checkout, apart from the caller.
+/// The holders of the locks in one checkout, apart from the caller. For a person, they also exclude the agents that
+/// have finished their turn.
 pub(super) struct Holders {
     others: BTreeMap<LockPath, Holder>,
     /// An agent may commit for its subagents, and a subagent for its agent.
@@ -38,6 +40,12 @@ impl Holders {
         };
         let checkout_id = agentcoord::checkout(&settings.root, &settings.state_dir)?;
 
+        let finished_turns = if is_agent(settings) {
+            FinishedTurns::default()
+        } else {
+            FinishedTurns::read(&store).await?
+        };
+
         let mut others = BTreeMap::new();
         let mut relatives = BTreeMap::new();
         for (path, state) in store.locks().list().await? {
@@ -47,6 +55,7 @@ impl Holders {
                 let holders = match &owner_path {
                     Some(own) if own.starts_with(&lock.owner) => continue,
                     Some(own) if is_in_owner_chain(&lock, own) => &mut relatives,
+                    _ if finished_turns.includes(&lock) => continue,
                     _ => &mut others,
                 };
                 holders.entry(path.clone()).or_insert(Holder {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use agentcoord::core::store::Backend;
-use agentcoord_caller::{Invocation, LockOwner};
+use agentcoord_caller::{Invocation, LockOwner, is_agent};
 use agentcoord_git::{Git, RepoPath};
 
 use super::holders::Holders;
@@ -39,9 +39,11 @@ pub async fn check_staged_files(invocation: &Invocation, owner: Option<&LockOwne
     let staged = git.staged_paths()?;
     check_locks(invocation, owner, &mapper.to_workspace_paths(&staged)).await?;
 
-    // People often commit what an idle agent has done.
     if let Some(owner) = owner {
-        check_paused_work(invocation, owner, &Journal::of(&root), &staged).await?;
+        // People often commit what an idle agent has done, even from a shell that has a name for its own locks.
+        if is_agent(settings) {
+            check_paused_work(invocation, owner, &Journal::of(&root), &staged).await?;
+        }
         CommitCredits::announce(&settings.state_dir, git.write_tree()?, &owner.name);
     }
     Ok(())

@@ -2,6 +2,7 @@
 
 mod agent_locks;
 mod endangered;
+mod finished_turns;
 mod holders;
 pub mod lock_conflicts;
 mod ownership;

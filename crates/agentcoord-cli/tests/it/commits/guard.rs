@@ -1,6 +1,7 @@
 //! Our git hook, which stops a plain `git commit` of another agent's files.
 
 use super::fixture::{append, hook, repository};
+use crate::conversation::Conversation;
 use crate::terminal::{Repository, Terminal};
 
 /// Commits a change of a file with git alone, and returns its messages, or none when it has committed.
@@ -28,6 +29,50 @@ fn git_refuses_to_commit_files_that_another_agent_holds() {
     assert_eq!(refused(&repository, &away, "a.rs"), None);
     let missing = terminal.clone().variable("PATH", "/usr/bin:/bin");
     assert_eq!(refused(&repository, &missing, "a.rs"), None);
+}
+
+#[test]
+fn person_can_commit_the_work_of_an_agent_that_has_finished_its_turn() {
+    let (repository, person) = repository();
+    person.data(&["init", "--host", "claude-code", "--yes"]);
+    let agent = Conversation {
+        terminal: person.clone(),
+        root: repository.root(),
+        program: "claude-code",
+        session: "one",
+        subagent: None,
+    };
+    let subagent = agent.subagent("helper");
+    let assert_refused = |committer: &Terminal, when: &str| {
+        let said = refused(&repository, committer, "a.rs").expect(when);
+        assert!(said.contains("a.rs (claude-"), "{when}: {said}");
+    };
+
+    agent.fire("UserPromptSubmit");
+    agent.write("a.rs", "one\n");
+    assert_refused(&person, "in the middle of a turn");
+    agent.shell("PermissionRequest", "make");
+    assert_refused(&person, "at a permission prompt");
+    subagent.fire("SubagentStart");
+    agent.fire("Stop");
+    assert_refused(&person, "while a subagent is running");
+    subagent.fire("SubagentStop");
+    assert_refused(&person.agent("heron"), "for another agent");
+    assert_eq!(refused(&repository, &person, "a.rs"), None);
+
+    agent.edit("a.rs");
+    assert_refused(&person, "in a turn that began without a prompt");
+    let itself = person.agent(&agent.name());
+    itself.data(&["locks", "acquire", "a.rs"]);
+    // The first one is answered with a reminder.
+    agent.fire("Stop");
+    agent.fire("Stop");
+    assert_refused(&person, "under an explicit lock");
+
+    person.data(&["locks", "revoke", "a.rs", "-m", "to commit it"]);
+    agent.edit("a.rs");
+    agent.fire("Stop");
+    person.data(&["commit", "-m", "by name", "a.rs"]);
 }
 
 #[test]
