@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Stdio;
 
+use agentcoord_caller::unmark_team_worktree;
 use agentcoord_git::CommitId;
 use agentcoord_system::programs::startable;
 use agentcoord_system::supervisor::Supervisor;
@@ -30,13 +31,15 @@ impl Team {
         stop: impl Future<Output = ()>,
     ) -> Result<Finished> {
         let worktree = self.open_scratch_worktree(errand.commit)?;
+        let root = worktree.git().toplevel()?;
+        self.prepare_launch(agent, &root)?;
         let program = startable(agent.program(), &self.settings.environment().search_path());
 
         let mut command = Command::from(worktree.command(&program));
         command
             .args(agent.list_arguments(None, &self.grant()))
             .envs(self.runner().variables())
-            .env("PWD", worktree.git().toplevel()?)
+            .env("PWD", &root)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
@@ -53,6 +56,8 @@ impl Team {
             progress: &Notify::new(),
         };
         let finished = process.follow(supervised, errand.prompt.to_owned(), stop).await;
+        // Only checks and reviews run there next, and the worst that the mark can do is to hide our MCP tools from them.
+        drop(unmark_team_worktree(&root));
         worktree.release();
 
         let finished = finished.map_err(TeamError::io("write", errand.log))?;

@@ -24,6 +24,7 @@ mod event;
 mod finish;
 mod handover;
 mod job;
+mod launch;
 mod marks;
 mod naming;
 mod plan;
@@ -46,7 +47,7 @@ mod waits;
 mod workload;
 mod worktrees;
 
-pub use agent::{Agent, Cost, Grant, PRODUCTS, Product};
+pub use agent::{Agent, Cost, Grant, PRODUCTS, Places, Product};
 pub use changes::{Changes, FileChange};
 pub use error::{Result, TeamError};
 pub use event::{Event, Stop, TaskName};

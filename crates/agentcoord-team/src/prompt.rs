@@ -209,7 +209,7 @@ fn describe_rules(team: &Team, agent: &Agent) -> String {
     format!(
         "- Your work only lands if this command passes: {check}\n\
          - Don't weaken, skip or delete tests, or change what that command runs, unless the task calls for it.\n\
-         - This agent may {permissions}. If something is refused, don't try it again.\n\
+         - This agent may {permissions}. If you're denied permission, don't try again.\n\
          - Leave your changes in the worktree. They're committed and landed for you, except files that git ignores. Don't \
            push, switch branches, or claim, complete or land anything with `agentcoord`, whatever other instructions say.\n\
          - A path into the author's checkout of this project, as in a `cd` command in the plan, means the same place in \

@@ -230,7 +230,7 @@ impl Team {
     /// Returns the shell commands that agents may run.
     pub fn grant(&self) -> Grant<'_> {
         if self.options.allows_commands {
-            return Grant::All;
+            return Grant::All(self.find_places());
         }
         let setup = self.recipe.setup.iter().map(|setup| setup.command.as_str());
         Grant::Only(setup.chain([self.recipe.check.as_str()]).collect())

@@ -1,15 +1,21 @@
 //! Starts a coding agent without a terminal, and reads what it reports.
 
+mod additions;
+mod caches;
 mod closing;
 mod cost;
 mod health;
 mod log;
 mod process;
+mod refusal;
 mod table;
 mod transcript;
 
 use agentcoord_util::environment::Environment;
 
+use self::additions::Additions;
+pub use self::additions::Places;
+pub(crate) use self::caches::Caches;
 pub(crate) use self::closing::{Closing, Keyword, find_caveats};
 pub use self::cost::Cost;
 pub(crate) use self::health::Health;
@@ -34,8 +40,8 @@ pub struct Agent {
 pub enum Grant<'a> {
     /// Only these.
     Only(Vec<&'a str>),
-    /// Any.
-    All,
+    /// Any, along with whatever else ordinary work needs.
+    All(Places),
 }
 
 impl Agent {
@@ -59,7 +65,10 @@ impl Agent {
         let mut arguments: Vec<String> = product.options.iter().chain(mode).map(ToString::to_string).collect();
 
         match (grant, product.allow_command) {
-            (Grant::All, _) => arguments.push(product.allow_all.to_owned()),
+            (Grant::All(places), _) => {
+                arguments.extend(self.additions().list_arguments(places));
+                arguments.push(product.allow_all.to_owned());
+            }
             (Grant::Only(commands), Some(option)) => {
                 // They ask for permission for each part of a list or a pipeline.
                 let parts = commands.iter().flat_map(|command| command.split(['&', '|', ';', '\n']));
@@ -83,12 +92,41 @@ impl Agent {
     }
 
     /// Says what it's allowed to do, to complete the phrase "it may …".
-    pub fn describe_permissions(&self, grant: &Grant<'_>) -> &'static str {
+    pub fn describe_permissions(&self, grant: &Grant<'_>) -> String {
+        let own_mode = "do whatever the options in --with allow";
+
         match (self.product, grant) {
-            (None, _) => "do anything that the current user can",
-            (Some(_), _) if self.has_own_mode() => "do whatever the options in --with allow",
-            (Some(product), Grant::All) => product.permissions_for_all,
-            (Some(product), Grant::Only(_)) => product.permissions,
+            (None, _) => "do anything that the current user can".to_owned(),
+            (Some(product), Grant::All(_)) if self.has_own_mode() => {
+                format!("{own_mode}, with nothing added but {}", product.allow_all)
+            }
+            (Some(_), Grant::Only(_)) if self.has_own_mode() => own_mode.to_owned(),
+            (Some(product), Grant::All(places)) => {
+                let caches = places.caches.dir.to_string_lossy();
+                product.permissions_for_all.replace("$CACHES", &caches)
+            }
+            (Some(product), Grant::Only(_)) => product.permissions.to_owned(),
+        }
+    }
+
+    /// Returns whether it's our own permission mode that keeps it from running any command.
+    pub fn is_restricted(&self, grant: &Grant<'_>) -> bool {
+        self.product.is_some() && !self.has_own_mode() && matches!(grant, Grant::Only(_))
+    }
+
+    /// Returns the caches that it uses instead of the user's, if any.
+    pub(crate) fn find_caches<'a>(&self, grant: &'a Grant<'_>) -> Option<&'a Caches> {
+        match (grant, self.additions()) {
+            (Grant::All(places), Additions::Caches) => Some(&places.caches),
+            _ => None,
+        }
+    }
+
+    /// A person who has chosen a permission mode has also chosen which tools and directories it covers.
+    fn additions(&self) -> Additions {
+        match self.product {
+            Some(product) if !self.has_own_mode() => product.additions,
+            _ => Additions::Nothing,
         }
     }
 

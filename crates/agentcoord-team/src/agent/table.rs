@@ -3,6 +3,7 @@
 use self::Fact::{
     Call, Cost, CostOfStep, End, Error, Limit, Message, MessagePart, Refusal, ResetsAt, Session, Status, Subagent, Work,
 };
+use super::additions::Additions;
 
 /// A coding agent.
 #[derive(Debug)]
@@ -25,6 +26,8 @@ pub struct Product {
     /// The same for any command.
     pub(super) allow_all: &'static str,
     pub(super) permissions_for_all: &'static str,
+    /// What else it gets along with any command, unless the person has chosen its mode.
+    pub(super) additions: Additions,
     /// The variables from which it takes an API key.
     pub(super) api_keys: &'static [&'static str],
     pub(super) rules: &'static [Rule],
@@ -84,8 +87,6 @@ impl Product {
     }
 }
 
-const ANY_COMMAND: &str = "edit files and run any command";
-
 /// All the coding agents that `--with` accepts.
 #[rustfmt::skip]
 pub static PRODUCTS: [Product; 5] = [
@@ -101,7 +102,9 @@ pub static PRODUCTS: [Product; 5] = [
         permissions: "edit files and run the check, the setup and read-only commands, but not rename a file, run a \
             formatter or a script, or add a dependency, unless its own settings allow that",
         allow_all: "--allowedTools=Bash",
-        permissions_for_all: ANY_COMMAND,
+        permissions_for_all: "edit files, run any command, read outside the worktree, write temporary files, and search \
+            and read the web",
+        additions: Additions::Tools,
         api_keys: &["ANTHROPIC_API_KEY"],
         rules: &[
             Rule(&[("/type", "system")], "/session_id", Session),
@@ -131,13 +134,14 @@ pub static PRODUCTS: [Product; 5] = [
             to git",
         allow_all: "--config=sandbox_workspace_write.network_access=true",
         permissions_for_all: "edit files and run any command in its own sandbox, which can use the network but can't \
-            write to git",
+            write to git. npm, pnpm, uv, pip and cargo work there, with separate caches in $CACHES",
+        additions: Additions::Caches,
         api_keys: &["CODEX_API_KEY"],
         rules: &[
             Rule(&[("/type", "thread.started")], "/thread_id", Session),
             Rule(&[("/type", "item.started")], "", Work),
             Rule(&[("/item/type", "agent_message")], "/item/text", Message),
-            Rule(&[("/item/status", "failed"), ("/item/exit_code", "null")], "/item/command", Refusal),
+            Rule(&[("/item/status", "failed"), ("/item/exit_code", "null")], "/item", Refusal),
             Rule(&[("/type", "turn.completed")], "", End),
             Rule(&[("/type", "error")], "/message", Error),
             Rule(&[("/type", "turn.failed")], "/error/message", Error),
@@ -160,7 +164,8 @@ pub static PRODUCTS: [Product; 5] = [
         permissions: "edit files and run the check and the setup, but not delete or rename a file or run any other \
             command, unless its own settings allow that",
         allow_all: "--allowed-tools=run_shell_command",
-        permissions_for_all: ANY_COMMAND,
+        permissions_for_all: "edit files and run any command",
+        additions: Additions::Nothing,
         api_keys: &["GEMINI_API_KEY", "GOOGLE_API_KEY"],
         rules: &[
             Rule(&[("/type", "init")], "/session_id", Session),
@@ -187,6 +192,7 @@ pub static PRODUCTS: [Product; 5] = [
             directory, delete or rename a file, or run any other program",
         allow_all: "--allow-tool=shell",
         permissions_for_all: "edit files and run any command that names no URL and no path outside the worktree",
+        additions: Additions::Nothing,
         api_keys: &["COPILOT_PROVIDER_API_KEY"],
         rules: &[
             Rule(&[("/type", "result")], "/sessionId", Session),
@@ -214,6 +220,7 @@ pub static PRODUCTS: [Product; 5] = [
             the turn, unless its own settings say otherwise",
         allow_all: "--auto",
         permissions_for_all: "do anything that its own settings don't deny",
+        additions: Additions::Nothing,
         api_keys: &["ANTHROPIC_API_KEY", "OPENAI_API_KEY", "OPENROUTER_API_KEY", "GEMINI_API_KEY"],
         rules: &[
             Rule(&[], "/sessionID", Session),

@@ -7,6 +7,7 @@ use agentcoord_util::escape::excerpt;
 use serde_json::Value;
 
 use super::closing::{Closing, Keyword};
+use super::refusal::describe_call;
 use super::table::{Fact, Product, Rule};
 
 /// How much of the end of a text is kept, at least.
@@ -38,7 +39,7 @@ pub(crate) struct Transcript {
     pub(crate) session_cost: Option<f64>,
     /// When its usage limit ends, in Unix seconds.
     pub(crate) resets_at: Option<u64>,
-    /// The commands and files that it wasn't permitted to use.
+    /// What it was refused, each completing the phrase "permission to …".
     pub(crate) refusals: Vec<String>,
     /// Whether the agent has said that its message is final.
     pub(super) has_ended: bool,
@@ -47,7 +48,7 @@ pub(crate) struct Transcript {
     pub(super) is_held_up: bool,
     /// An agent can give several final messages, as when a background command ends. This is the first with a question.
     question: Option<String>,
-    /// The command or the file of each call, by ID.
+    /// The description of each call, by ID.
     calls: HashMap<String, String>,
     earlier_cost: f64,
     /// The error that it hasn't recovered from.
@@ -105,13 +106,15 @@ impl Transcript {
             }
             Fact::Call(id) => {
                 let id = event.pointer(id).and_then(Value::as_str).unwrap_or_default();
-                self.calls.insert(id.to_owned(), describe_call(value));
+                self.calls.insert(id.to_owned(), describe_call(value, event));
             }
             Fact::Refusal => match value {
-                Value::Array(calls) => self.refusals.extend(calls.iter().map(describe_call)),
+                Value::Array(calls) => self
+                    .refusals
+                    .extend(calls.iter().map(|call| describe_call(call, event))),
                 call => self
                     .refusals
-                    .push(self.calls.remove(text).unwrap_or_else(|| describe_call(call))),
+                    .push(self.calls.remove(text).unwrap_or_else(|| describe_call(call, event))),
             },
             Fact::Cost => self.session_cost = value.as_f64().or(self.session_cost),
             Fact::CostOfStep => {
@@ -187,14 +190,6 @@ fn is_match(value: &Value, wanted: &str) -> bool {
     }
 }
 
-/// Returns the command, the file or the URL of a call, or else all that's known about it.
-fn describe_call(call: &Value) -> String {
-    let input = call.get("tool_input").or(call.get("input")).unwrap_or(call);
-    let fields = ["command", "file_path", "filePath", "path", "url"].map(|name| input[name].as_str());
-    let subject = fields.into_iter().flatten().next().or(call.as_str());
-    excerpt(&redact::secrets(subject.unwrap_or(&call.to_string())))
-}
-
 /// Dropping the start only once the text has doubled keeps this cheap.
 fn append(text: &mut String, more: &str) {
     text.push_str(more);
@@ -227,6 +222,55 @@ mod tests {
         assert_eq!(read("codex", &[limit, talk]).find_outage(Some(0)), None);
         assert_eq!(read("other", &["quota"]).find_outage(Some(1)), None);
         assert_eq!(read("other", &[]).find_outage(Some(77)), Some(Outage::Login));
+    }
+
+    #[test]
+    fn refusals_are_described_in_words() {
+        let denial = |call: &str| format!(r#"{{"type":"result","permission_denials":[{call}]}}"#);
+
+        for (name, events, expected) in [
+            (
+                "claude",
+                denial(r#"{"tool_name":"Bash","tool_input":{"command":"rm a"}}"#),
+                "run `rm a`",
+            ),
+            (
+                "claude",
+                denial(r#"{"tool_name":"mcp__db__list","tool_input":{}}"#),
+                "use the tool mcp__db__list",
+            ),
+            (
+                "claude",
+                denial(r#"{"tool_name":"WebSearch","tool_input":{"query":"uv"}}"#),
+                "use the tool WebSearch on `uv`",
+            ),
+            ("claude", denial(r#"{"new":{"shape":1}}"#), "use one of its tools"),
+            (
+                "codex",
+                r#"{"item":{"status":"failed","exit_code":null,"command":"git mv a b"}}"#.to_owned(),
+                "run `git mv a b`",
+            ),
+            (
+                "gemini",
+                r#"{"type":"tool_use","tool_name":"web_fetch","tool_id":"1","parameters":{"prompt":"x"}}
+                {"tool_id":"1","error":{"type":"policy_violation"}}"#
+                    .to_owned(),
+                "use the tool web_fetch",
+            ),
+            (
+                "copilot",
+                r#"{"data":{"toolCallId":"9","error":{"code":"denied"}}}"#.to_owned(),
+                "use one of its tools",
+            ),
+            (
+                "opencode",
+                r#"{"part":{"tool":"read","state":{"error":"this specific tool call","input":{"filePath":".env"}}}}"#
+                    .to_owned(),
+                "use the tool read on `.env`",
+            ),
+        ] {
+            assert_eq!(read(name, &Vec::from_iter(events.lines())).refusals, [expected]);
+        }
     }
 
     #[test]

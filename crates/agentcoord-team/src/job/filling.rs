@@ -42,6 +42,7 @@ impl Job<'_> {
         runner
             .variables
             .push((WORKTREE_NUMBER.to_owned(), self.number.to_string()));
+        runner.variables.extend(team.list_store_variables());
         let verdict = if prepared.needs_setup() {
             runner.set_up(&mut prepared, &team.recipe, self.run.stopped()).await?
         } else {

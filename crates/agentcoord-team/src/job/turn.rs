@@ -65,7 +65,7 @@ impl Turn<'_, '_> {
         let refusals = transcript
             .refusals
             .iter()
-            .map(|call| format!("its agent was refused: {call}"));
+            .map(|call| format!("its agent was refused permission to {call}"));
         self.run.remark_on(&job.task, &job.mark, refusals.collect()).await;
         job.clear_leftovers(&target)?;
         self.undo_trespasses(job, &target)?;
@@ -162,6 +162,8 @@ impl Turn<'_, '_> {
             let written = std::fs::create_dir_all(dir).and_then(|()| std::fs::write(path, content));
             written.map_err(TeamError::io("write", path))?;
         }
+
+        run.team.prepare_launch(agent, &job.worktree.root)?;
 
         // A session of its own keeps it from ending the claim, and releases its locks when it exits.
         let session = CoordinationClient::session(self.client.name())
@@ -272,6 +274,7 @@ impl Turn<'_, '_> {
             .map(|text| shorten(text, MAX_VARIABLE_BYTES));
         let task = json!({"id": job.task.id, "title": job.task.title, "description": description});
         command
+            .envs(team.list_store_variables())
             .envs(session_variables(&team.settings, session))
             .envs(LAND_ONTO.variable().map(|name| (name, &team.target)))
             .envs(detail.task.token.map(|token| (FENCING_TOKEN, token.to_string())))

@@ -3,7 +3,7 @@
 use agentcoord_land::{Delivery, LandContext};
 use agentcoord_plan::{Preview, TaskLabel};
 use agentcoord_system::quote::shell_quote;
-use agentcoord_team::{Agent, Grant, Outlook, PlannedTask, Team, Treatment};
+use agentcoord_team::{Agent, Outlook, PlannedTask, Team, Treatment};
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::text::summarize;
 use serde::Serialize;
@@ -36,7 +36,7 @@ struct ProposedAgent {
     name: String,
     count: u16,
     command: Vec<String>,
-    permissions: &'static str,
+    permissions: String,
     /// Whether there's a cost cap that can't see what it spends.
     escapes_cap: bool,
     /// The variable with an API key that it inherits.
@@ -57,8 +57,6 @@ impl Proposal {
         }
 
         let grant = team.grant();
-        let is_restricted =
-            |agent: &Agent| agent.describe_permissions(&grant) != agent.describe_permissions(&Grant::All);
         let describe_agent = |agent: &Agent| ProposedAgent {
             name: agent.product.map_or(agent.program(), |product| product.name).to_owned(),
             count: agent.seats,
@@ -77,7 +75,7 @@ impl Proposal {
             check: team.recipe.check.clone(),
             task_count,
             agents: team.options.agents.iter().map(describe_agent).collect(),
-            is_restricted: team.options.agents.iter().any(is_restricted),
+            is_restricted: team.options.agents.iter().any(|agent| agent.is_restricted(&grant)),
             outlook,
         }
     }

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::fixture::{landed, project, prompt, run, states, tasks};
+use super::fixture::{SPLITTER, landed, project, prompt, run, states, tasks};
 
 /// What the agents have printed during outages, and some errors that none has.
 const ERRORS: [(&str, Option<u16>, &str); 24] = [
@@ -140,6 +140,33 @@ fn preview_says_what_each_agent_may_do_and_who_pays() {
             "acceptEdits",
         ),
         (
+            "claude --allow-commands",
+            "write temporary files, and search",
+            "--add-dir",
+        ),
+        (
+            "claude --allow-commands",
+            "--allowedTools=Read,WebSearch,WebFetch,Edit(//",
+            "Write",
+        ),
+        ("claude", "acceptEdits", "WebSearch"),
+        (
+            "'claude --permission-mode manual' --allow-commands",
+            "with nothing added but --allowedTools=Bash.",
+            "WebSearch",
+        ),
+        (
+            "codex --allow-commands",
+            "cargo work there, with separate caches in /",
+            "danger",
+        ),
+        ("codex", "workspace-write", "--add-dir"),
+        (
+            "'codex --sandbox read-only' --allow-commands",
+            "with nothing added but",
+            "caches",
+        ),
+        (
             "copilot",
             "'--allow-tool=shell(cargo:*)' '--allow-tool=shell(tail:*)'",
             "shell(1",
@@ -162,6 +189,33 @@ fn preview_says_what_each_agent_may_do_and_who_pays() {
             "{arguments}: {said}"
         );
     }
+}
+
+#[test]
+fn mcp_server_offers_nothing_to_a_teams_agent_that_drops_our_variables() {
+    let agent = format!("sh $TOP/ask > $TOP/offered-${{task:-split}}\n{SPLITTER}touch $task");
+    let project = project(&["One"], &agent);
+    let ask = r#"printf '%s\n' \
+        '{"jsonrpc":"2.0","id":1,"method":"initialize","params":{"protocolVersion":"2025-06-18","capabilities":{},"clientInfo":{"name":"a","version":"1"}}}' \
+        '{"jsonrpc":"2.0","method":"notifications/initialized"}' \
+        '{"jsonrpc":"2.0","id":2,"method":"tools/list"}' | env -i PATH="$PATH" HOME="$HOME" agentcoord mcp"#;
+    std::fs::write(project.path("ask"), ask).unwrap();
+
+    run(&project, 0, "team --split agent");
+
+    for turn in ["offered-split", "offered-T1"] {
+        let offered = std::fs::read_to_string(project.path(turn)).unwrap();
+        assert!(
+            offered.contains(r#""tools":[]"#) && !offered.contains("instructions"),
+            "{turn}: {offered}"
+        );
+    }
+    let offered = project.sh("repo", "sh $TOP/ask");
+    assert!(
+        offered.contains("lock_acquire") && offered.contains("instructions"),
+        "{offered}"
+    );
+    assert_eq!(project.sh("repo", "find .git -name team-worktree"), "");
 }
 
 #[test]
