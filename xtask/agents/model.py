@@ -13,6 +13,9 @@ import threading
 import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
+# The request that this thread is answering, and the server's `split`.
+current = threading.local()
+
 
 def text_of(value):
     """Returns all text inside a content value."""
@@ -66,8 +69,10 @@ def next_step(scripts, first, calls):
 
 
 def final_text(body):
-    """Returns what the model says at the end. Asked to split a plan, it makes two tasks of the first two lines."""
+    """Returns what the model says at the end. Asked to split a plan, it makes two tasks of the first two lines, unless the
+    server has a `split`."""
     tasks = [{"id": n, "title": "Change a file", "lines": [[n, n]], "after": list(range(1, n))} for n in (1, 2)]
+    tasks = current.split or tasks
     if "Divide the plan into tasks" in json.dumps(body):
         return json.dumps({"tasks": tasks})
     return "I changed a file.\n\n**DONE:** Change a file" if "# How to end" in json.dumps(body) else "done"
@@ -225,6 +230,7 @@ class Handler(BaseHTTPRequestHandler):
         if self.server.refusal:
             status, headers, error = self.server.refusal
             return self.answer(json.dumps({"type": "error", "error": error}).encode(), status=status, headers=headers)
+        current.request, current.split = body, self.server.split
         first, calls, results = history(body)
         # Requests without tools ask for a title or a summary.
         step = next_step(self.server.scripts, first, calls) if body.get("tools") else []
@@ -246,6 +252,6 @@ def serve(port):
     server = ThreadingHTTPServer(("127.0.0.1", port), Handler)
     server.daemon_threads, server.scripts, server.results = True, {}, {}
     # A refusal has the status, the headers and the error with which every request is answered.
-    server.tools, server.refusal = {}, None
+    server.tools, server.refusal, server.split = {}, None, None
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return server

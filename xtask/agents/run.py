@@ -187,8 +187,8 @@ class Opencode:
 class Scene:
     """A fresh repository, set up by one command."""
 
-    def __init__(self, name, agents, server):
-        self.dir, self.server = f"{ROOT}/runs/{name}", server
+    def __init__(self, name, agents, server, runs=f"{ROOT}/runs"):
+        self.dir, self.server = f"{runs}/{name}", server
         shutil.rmtree(self.dir, ignore_errors=True)
         self.project, self.home = f"{self.dir}/project", f"{self.dir}/home"
         self.env = {"PATH": os.environ["PATH"], "HOME": self.home, "LANG": "C.UTF-8", "TERM": "xterm"}

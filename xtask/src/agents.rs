@@ -12,6 +12,8 @@ use crate::{command, report};
 
 const NEEDED: [&str; 3] = ["npm", "python3", "unshare"];
 
+const UV: &str = "uv==0.14.0";
+
 /// Which coding agents to test.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Which {
@@ -38,6 +40,7 @@ pub(crate) fn prepare(which: Which) -> Result<()> {
         }
     }
     install(which).context("could not install the coding agents from npm")?;
+    install_package_managers().context("could not install uv and Cargo for the coding agents")?;
     boxed(&["true"]).context("could not create a sandbox on this machine")
 }
 
@@ -50,12 +53,12 @@ pub(crate) fn meet() -> Result<()> {
         command::root().join("target/debug/agentcoord"),
         place.join("bin/agentcoord"),
     )?;
-    for file in ["contracts.py", "model.py", "run.py", "team.py"] {
+    for file in ["contracts.py", "journeys.py", "model.py", "run.py", "team.py"] {
         fs::copy(sources().join(file), place.join(file))?;
     }
     let plugin = command::root().join("packaging/claude-code/.");
     command::run(Command::new("cp").arg("-r").arg(plugin).arg(place.join("plugin")))?;
-    for script in ["contracts.py", "team.py", "run.py"] {
+    for script in ["contracts.py", "journeys.py", "team.py", "run.py"] {
         boxed(&["/usr/bin/python3", script])?;
     }
     Ok(())
@@ -78,6 +81,23 @@ fn boxed(words: &[&str]) -> Result<()> {
         boxed.arg("sh");
     }
     command::run(boxed.arg(sources().join("box.sh")).arg(place()).args(words))
+}
+
+/// Adds the package managers that come neither from npm nor with the system. The sandbox hides the user's own.
+fn install_package_managers() -> Result<()> {
+    let bin = place().join("bin");
+    fs::create_dir_all(&bin)?;
+
+    if !bin.join("uv").exists() {
+        let python = place().join("python");
+        command::run(Command::new("python3").args(["-m", "venv"]).arg(&python))?;
+        command::run(Command::new(python.join("bin/pip")).args(["install", "--quiet", UV]))?;
+        fs::copy(python.join("bin/uv"), bin.join("uv"))?;
+    }
+
+    // This is the real program rather than rustup's proxy. It can fetch dependencies without the rest of the toolchain.
+    fs::copy(env!("CARGO"), bin.join("cargo"))?;
+    Ok(())
 }
 
 /// Installs the versions listed in `package.json`, unless they're already installed. The slow agents are listed as dev
