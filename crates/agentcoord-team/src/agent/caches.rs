@@ -60,8 +60,6 @@ impl Caches {
         let settings = [
             ("store_dir", self.locate("pnpm-store")),
             ("cache_dir", self.locate("pnpm")),
-            // Without a terminal, it would refuse to replace a `node_modules` that came from another store.
-            ("confirm_modules_purge", "false".to_owned()),
         ];
         let mut variables = Vec::new();
         for prefix in prefixes {
