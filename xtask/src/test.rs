@@ -17,7 +17,7 @@ pub(crate) const FULL_SIZE: (&str, &str) = ("AGENTCOORD_TEST_SIZE", "full");
 const MODELS: &str = "_model::";
 
 /// The slowest tests, which the README's command leaves to the check tier. It still runs others of each kind.
-const SLOW: [&str; 35] = [
+const SLOW: [&str; 36] = [
     "commits::authorship::",
     "crashes::matrix::",
     "crashes::stopped::",
