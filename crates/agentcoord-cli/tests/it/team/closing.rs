@@ -10,9 +10,13 @@ fn half_a_task_never_lands_however_the_turn_is_cut_off() {
     let blocked = r#"{"type":"result","result":"I could not finish.","permission_denials":[{"tool_input":{"command":"npm install zod"}}]}"#;
 
     for (agent, events, remark) in [
-        ("opencode", refused, "refused: .env"),
+        (
+            "opencode",
+            refused,
+            "refused permission to use one of its tools on `.env`",
+        ),
         ("gemini", looping, "without saying that it was done"),
-        ("claude", blocked, "refused: npm install zod"),
+        ("claude", blocked, "refused permission to run `npm install zod`"),
     ] {
         let project = project(&["Half"], &format!("echo $turn > half; echo '{events}'"));
 

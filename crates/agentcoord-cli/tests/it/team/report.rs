@@ -36,7 +36,7 @@ fn report_leads_with_what_needs_attention_and_fits_on_a_screen() {
         "| FAILED test_price: 1 == 2",
         "log: /",
         "deleted the test file tests/old_test.py",
-        "refused: npm install zod",
+        "refused permission to run `npm install zod`",
         "is not crash-safe",
     ] {
         assert!(concerns.contains(expected), "{expected}: {ended}");
