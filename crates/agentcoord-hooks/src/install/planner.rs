@@ -79,7 +79,7 @@ impl<'a> Planner<'a> {
             // The user has added this setting on their own.
             Action::Remove if !is_present() => {}
             Action::Remove if !command.is_generated(self.root) => {
-                self.note_edited(REPOSITORY_FILE, Consumer::Try, &edit)
+                self.note_edited(REPOSITORY_FILE, Consumer::Try, &edit);
             }
             _ => {
                 self.plan_edit(REPOSITORY_FILE, Consumer::Try, &edit);

@@ -70,7 +70,8 @@ fn answer_is_held_against_the_earlier_tasks() {
 }
 
 fn read(plan: &str, answer: &Value) -> String {
-    let parse = |text: &str| PlanFile::parse(text.replace('|', "\n").into(), "PLAN.md", Phases::InOrder).unwrap();
+    let parse =
+        |text: &str| PlanFile::parse(text.replace('|', "\n").into(), "PLAN.md", Phases::InOrder).expect("a plan");
     let before = parse(BEFORE);
     let tasks = before.items().iter().zip(STANDINGS);
     let earlier = EarlierRun {

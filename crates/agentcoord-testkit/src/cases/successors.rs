@@ -113,9 +113,10 @@ pub async fn a_pruned_name_still_reaches_its_successor(scene: Scene) {
     assert_eq!(inherit(&third, 0).await, [REVIEWER, "agent:reviewer-2"]);
     assert_eq!(count_unread(&scene).await, 1);
 
-    // That also holds if no process is running during the prune.
+    // If no process is running during the prune, the next one returns under the name that was kept, and has both inboxes.
     third.deregister().await;
     scene.system().await.run(prune).await.expect("accepted");
     let fourth = scene.agent("reviewer").await;
-    assert_eq!(inherit(&fourth, 0).await, ["agent:reviewer-2"]);
+    assert_eq!(fourth.name(), "reviewer-2");
+    assert_eq!(inherit(&fourth, 0).await, [REVIEWER]);
 }

@@ -67,7 +67,7 @@ fn ask_for_command(context: &Context, purpose: &str, current: Option<&str>) -> R
 
 /// Runs the commands on the last commit, and shows the result.
 ///
-/// That takes another process, because a check catches Ctrl-C for good, and the next question couldn't be interrupted.
+/// That takes another process, because a check catches Ctrl-C permanently, and the next question couldn't be interrupted.
 pub(super) fn try_out(context: &Context, proposal: &Detected) -> Result<(), CliError> {
     let settings = context.settings();
     let program = std::env::current_exe().context("could not find the agentcoord executable")?;

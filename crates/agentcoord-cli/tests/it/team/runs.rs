@@ -241,7 +241,7 @@ fn run_onto_an_existing_branch_ticks_nothing_and_ends_with_its_tasks() {
     let added = run(&project, 0, "echo '- [ ] C' >> PLAN.md; save more; team --onto main");
     added.assert_mentions(&["1 landed", "Done earlier: A, B"]);
 
-    run(&project, 0, "change PLAN.md '- [ ] A' '- [ ] D'; team --onto main").assert_mentions(&["run again unless"]);
+    run(&project, 0, "change PLAN.md '- [ ] A' '- [ ] D'; team --onto main").assert_mentions(&["will be done again"]);
     assert_eq!([project.show("A"), project.show("B")], ["1\n2", "1"]);
     assert_eq!(project.show("PLAN.md"), "- [ ] A\n- [ ] D");
 }

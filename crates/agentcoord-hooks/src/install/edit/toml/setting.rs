@@ -50,7 +50,7 @@ impl<'a> CommandSetting<'a> {
     fn to_toml(&self) -> String {
         match self.key {
             SETUP_INPUTS => format!("{:?}", self.command.split(' ').collect::<Vec<_>>()),
-            // TOML accepts the escapes of JSON, but not all of those of Rust.
+            // TOML accepts JSON's escapes, but not all of Rust's.
             _ => serde_json::Value::from(self.command).to_string(),
         }
     }
