@@ -81,7 +81,7 @@ impl Lock {
         wait: Duration,
         within: Option<Within>,
     ) -> Result<Self, CallError> {
-        // A task's locks end with its claim, which has a hold of its own.
+        // A task's locks are released with its claim, which has a hold of its own.
         let description = match within {
             Some(Within::Task(_)) => None,
             _ => Some(format!("the lock on {}", terms.paths.join(", "))),

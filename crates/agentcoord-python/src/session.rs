@@ -123,7 +123,7 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Fails if the session has ended for good.
+    /// Fails if the session has ended permanently.
     pub(crate) fn usable(&self, py: Python<'_>) -> PyResult<&Arc<OpenSession>> {
         let open = self.open.get(py)?;
         if open.sessions.has_ended() {

@@ -69,7 +69,7 @@ pub(crate) struct Entry {
     pub(crate) is_earlier: bool,
     /// The finished entry whose work it does again.
     pub(crate) repeats: Option<Mark>,
-    /// What the person had checked out when it was added, or when its ticks so far stopped counting.
+    /// The commit after which a tick in the person's history counts. At first, that's their HEAD when it was added.
     pub(crate) added_at: Option<CommitId>,
     /// The copy of the plan that was seen to have its tick, from [`Refs::name_copy`](crate::refs::Refs::name_copy).
     pub(crate) ticked_in: Option<String>,

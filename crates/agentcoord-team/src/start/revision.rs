@@ -193,7 +193,7 @@ fn set_earlier_work_aside(entries: &mut Vec<Entry>, has_ended: bool, absent: &BT
     entries.retain(|entry| !(entry.is_earlier && entry.part.is_ticked));
 }
 
-/// Lists the latest retired entries, including those of `old` that aren't among `entries` any more.
+/// Lists the latest retired entries, including any that `old` has and `entries` lacks.
 fn list_retired(old: &RunRecord, entries: &[Entry]) -> Vec<Entry> {
     let marks: BTreeSet<&Mark> = entries.iter().map(|entry| &entry.mark).collect();
     let dropped = old.entries.iter().filter(|entry| !marks.contains(&entry.mark));

@@ -41,7 +41,7 @@ impl ReopeningClient {
     /// Waits for a session to be replaced, and returns the latest one.
     ///
     /// # Errors
-    /// `Stale` if it has ended for good.
+    /// `Stale` if it has ended permanently.
     pub async fn wait_for_successor(&self, client: &CoordinationClient) -> Result<CoordinationClient> {
         let mut current = self.current.clone();
         match current
@@ -53,13 +53,13 @@ impl ReopeningClient {
         }
     }
 
-    /// Returns whether the last session has ended for good.
+    /// Returns whether the last session has ended permanently.
     #[must_use]
     pub fn has_ended(&self) -> bool {
         self.current.has_changed().is_err()
     }
 
-    /// Waits until the last session has ended for good.
+    /// Waits until the last session has ended permanently.
     pub async fn ended(&self) {
         let mut current = self.current.clone();
         while current.changed().await.is_ok() {}

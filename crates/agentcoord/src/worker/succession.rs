@@ -26,8 +26,8 @@ impl Succession {
         }
     }
 
-    /// Fails if the slots' session has ended for good. That can end their last tasks, which would otherwise look like a
-    /// clean shutdown.
+    /// Fails if the slots' session has ended permanently. That can end their last tasks, which would otherwise look
+    /// like a clean shutdown.
     pub(super) async fn check_session(&self, slots: &Slots) -> Result<()> {
         let client = slots.client();
         if !client.is_lost() {

@@ -141,7 +141,7 @@ impl Render for View {
 /// Runs the worker.
 ///
 /// # Errors
-/// `STALE` if the session has ended for good, or `INVALID` for an invalid tag.
+/// `STALE` if the session has ended permanently, or `INVALID` for an invalid tag.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     // Checked before anything registers an agent.
     let exit_codes = ExitCodes::new(args.fatal, args.snoozes).map_err(|error| CliError::invalid(error.to_string()))?;
