@@ -20,7 +20,7 @@ use crate::commands::mcp;
 use crate::commands::{
     Running, agents, approvals, audit, board, commands, commit, completions, config, demo, doctor, export, help, hook,
     hung, inbox, init, land, land_worker, locks, log, me, queue, report, run, slot_keeper, status, store, switch,
-    tasks, team, trust, r#try, version, watch,
+    tasks, team, tell, trust, r#try, version, watch,
 };
 use crate::context::Context;
 use crate::error::CliError;
@@ -39,6 +39,8 @@ commands! {
         Init(init),
         /// Have coding agents work through a plan until it has landed
         Team(team, dispatch),
+        /// Redirect a team's task, or ask for a change to its result
+        Tell(tell),
         /// Show what needs your attention and what each agent is doing
         #[command(aliases = ["ls"])]
         Status(status),
@@ -99,7 +101,7 @@ commands! {
         /// Show recent activity or a file's history
         #[command(alias = "history")]
         Log(log),
-        /// Summarize what finished, what failed and where the time went
+        /// Show the report on a team's run, or sum up recent activity
         Report(report),
         /// Stream events as they happen
         Watch(watch),

@@ -84,11 +84,7 @@ const TIPS: &[(&[&str], &str, &str)] = &[
 ];
 
 /// Shorthands, and the noun and verb that each one expands to.
-const SHORTHANDS: &[(&str, [&str; 2])] = &[
-    ("unlock", ["locks", "release"]),
-    ("message", ["agents", "tell"]),
-    ("tell", ["agents", "tell"]),
-];
+const SHORTHANDS: &[(&str, [&str; 2])] = &[("unlock", ["locks", "release"]), ("message", ["agents", "tell"])];
 
 /// Expands a shorthand, such as `lock PATH`, into the full command line. If `lock` is followed by a verb, it's left
 /// alone.

@@ -11,6 +11,8 @@ use agentcoord_land::{LandError, Returning};
 use agentcoord_plan::PlanError;
 use agentcoord_util::text::summarize;
 
+use crate::event::TaskName;
+
 /// The result of a step of a run.
 pub type Result<T, E = TeamError> = std::result::Result<T, E>;
 
@@ -35,6 +37,35 @@ pub enum TeamError {
 
     #[error("{0} has been landed or deleted")]
     BranchGone(String),
+
+    #[error("{0} is being landed, or one of its tasks is being dropped")]
+    BranchBusy(String),
+
+    #[error("task {} doesn't belong to a team's run", .0.id)]
+    NotInRun(TaskName),
+
+    #[error("{branch} has been merged or deleted, so its work can no longer be changed there")]
+    AlreadyMerged { branch: String, plan: Option<String> },
+
+    #[error("this run lands its tasks straight on {branch}, so it has no branch of its own to drop them from")]
+    AlreadyOnBranch { branch: String, commit: Option<CommitId> },
+
+    #[error("task {} has no finished work to drop; it may have been dropped already", .0.id)]
+    NothingToRevert(TaskName),
+
+    #[error("nothing was dropped: {0}")]
+    NotReverted(String),
+
+    /// `command` continues the run.
+    #[error(
+        "{branch} is still waiting for a change that was asked for: {}",
+        summarize(tasks.iter().map(|task| &task.title), 5)
+    )]
+    FollowUpOpen {
+        branch: String,
+        tasks: Vec<TaskName>,
+        command: String,
+    },
 
     #[error("{remote} has commits on {branch} that your copy of the branch lacks")]
     RemoteDiffers { branch: String, remote: String },
@@ -132,7 +163,7 @@ pub enum TeamError {
     #[error("the record of a run can't be read from {0}")]
     DamagedRecord(String),
 
-    #[error("the run was changed from elsewhere while it was starting")]
+    #[error("the run has just been changed from elsewhere")]
     Overtaken,
 
     #[error("{0} was saved just as it was being ticked")]

@@ -18,6 +18,8 @@ pub struct TaskName {
 pub enum Event {
     /// An agent has started on a task, or on fixing it.
     Started { task: TaskName, agent: String },
+    /// An agent is about to read what has been sent to its task.
+    Told { task: TaskName },
     /// A task's branch has joined the merge queue.
     Queued { task: TaskName },
     /// A task's work has been sent back to its agent.

@@ -8,7 +8,7 @@ use agentcoord_plan::Part;
 use crate::error::Result;
 use crate::event::{Event, TaskName};
 use crate::marks::Mark;
-use crate::plan::Ticked;
+use crate::plan::{Ticked, untick_dropped};
 use crate::record::{Entry, Records, RunRecord};
 use crate::run::Run;
 use crate::summary::Summary;
@@ -32,7 +32,7 @@ impl Run {
             let text = format!("the run's branch and its record may not be up to date: {error}");
             self.report(Event::Note { text });
         }
-        self.locks.release_presence().await;
+        self.stop_listening(&mut record).await?;
 
         let summary = Summary {
             stopped: self.stop.borrow().clone().flatten(),
@@ -45,6 +45,25 @@ impl Run {
             self.report(Event::Note { text });
         }
         Ok(summary)
+    }
+
+    /// From here on, `tell` says that the team has stopped. Whatever it has accepted until now has to be in the summary.
+    async fn stop_listening(&self, record: &mut RunRecord) -> Result<()> {
+        // Once this process has exited, others notice that anyway.
+        if let Err(error) = self.team.announce_stop() {
+            tracing::info!("could not announce the end of the run: {error}");
+        }
+        self.locks.release_presence().await;
+        if self.baseline.is_over {
+            return Ok(());
+        }
+
+        self.fetch_feedback().await;
+        *record = RunRecord {
+            tip: record.tip.take(),
+            ..RunRecord::clone(&*self.read_record()?)
+        };
+        Ok(())
     }
 
     /// Records an outcome that has no trailer, in case the runner is killed and the task is then pruned.
@@ -90,6 +109,9 @@ impl Run {
         let position = team.refs.locate(&team.target)?;
         *record = self.update_record(position.tip.as_ref()).await?;
         team.refs.pull(&position)?;
+        if let Some(commit) = untick_dropped(&team.refs, &team.dir(), record)? {
+            *record = self.update_record(Some(&commit)).await?;
+        }
 
         // Ticks would only conflict with the base that's still to be merged.
         let is_own_branch = team.options.onto.is_none() && record.find_catch_up().is_none();
@@ -98,7 +120,7 @@ impl Run {
         };
         let absent = team.refs.list_absent(record.list_landed().collect(), tip)?;
         let is_done = |entry: &&Entry| entry.is_done() && absent.iter().all(|(other, _)| other.mark != entry.mark);
-        let done: Vec<&Part> = record.entries.iter().filter(is_done).map(|entry| &entry.part).collect();
+        let done: Vec<&Part> = record.list_items().filter(is_done).map(|entry| &entry.part).collect();
 
         match plan.tick(&team.target, &done)? {
             Ticked::At(commit) => *record = self.update_record(Some(&commit)).await?,
@@ -114,7 +136,7 @@ impl Run {
         Ok(())
     }
 
-    async fn update_record(&self, tip: Option<&CommitId>) -> Result<RunRecord> {
+    pub(crate) async fn update_record(&self, tip: Option<&CommitId>) -> Result<RunRecord> {
         let refs = &self.team.refs;
         let store = self.connection.store().await?;
 

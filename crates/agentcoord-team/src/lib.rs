@@ -11,16 +11,20 @@
 //! Whenever a task can't continue, it's *parked*: its work is committed to its branch, and its worktree is freed. That
 //! one step covers questions, waits, outages, failures and Ctrl-C, and a new runner takes it for a runner that was killed.
 //!
+//! A person's `feedback` goes into the record too, where a runner looks for it.
+//!
 //! Calls to git block, so every seat and every landing has a thread of its own.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod agent;
+mod amendment;
 mod changes;
 mod crew;
 mod errand;
 mod error;
 mod event;
+mod feedback;
 mod finish;
 mod handover;
 mod job;
@@ -37,6 +41,7 @@ mod run;
 mod runner;
 pub mod scripted;
 mod seat;
+mod standing;
 mod start;
 mod started;
 mod summary;
@@ -48,14 +53,18 @@ mod workload;
 mod worktrees;
 
 pub use agent::{Agent, Cost, Grant, PRODUCTS, Places, Product};
+pub use amendment::save_outcomes;
 pub use changes::{Changes, FileChange};
 pub use error::{Result, TeamError};
 pub use event::{Event, Stop, TaskName};
+pub use feedback::{Addressee, Dropped, Effect, MAX_MESSAGE_BYTES, Told, drop_result, find_run_name, tell};
 pub use handover::{Handover, Landing, PlanOutcome};
 pub use marks::{is_mark_tag, is_part_of_run};
-pub use record::{Effort, list_tracked_parts, save_outcomes};
+pub use record::{Effort, is_follow_up, list_tracked_parts};
 pub use review::{close_review, find_reviewed_branch, is_awaiting_review, list_summaries};
+pub use run::SEAT_ROLE;
 pub use runner::run;
+pub use standing::{RunStanding, has_runs, list_unfinished_runs};
 pub use start::{EarlierWork, LockedTeam, Outlook, PlannedTask, Treatment};
 pub use started::StartedRun;
 pub use summary::{LeftOutItem, Summary, TaskState, TaskSummary};

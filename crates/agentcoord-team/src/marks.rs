@@ -1,17 +1,20 @@
 //! Ties a task, its questions and its commits to an entry of the run's record, by the entry's *mark*.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use agentcoord::core::ids::Id;
 use agentcoord::core::task::Task;
 use agentcoord_git::{CommitId, Git};
+use agentcoord_util::digest::short_digest;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Result;
 
 /// The trailer that the last of a task's commits has.
 const TRAILER: &str = "AgentCoord-Task: ";
+/// The trailer of a commit that takes a task's work off its run's branch for good.
+const DROP_TRAILER: &str = "AgentCoord-Drops: ";
 /// How `git revert` names a commit.
 const REVERT: &str = "This reverts commit ";
 const TAG_PREFIX: &str = "item:";
@@ -30,6 +33,11 @@ impl Mark {
 
     pub(crate) fn random() -> Self {
         Self::new(&Id::random().as_str()[..Self::DIGITS])
+    }
+
+    /// Returns a new mark that everyone who starts from `seed` agrees on.
+    pub(crate) fn derive(seed: &str) -> Self {
+        Self::new(&short_digest([seed])[..Self::DIGITS])
     }
 
     /// Wraps a mark that was read from a tag or a file's name, or a task's ID that serves as one.
@@ -56,9 +64,17 @@ impl Mark {
 
     /// Returns a new ID that starts with the mark, so that a task and its branch go by the same name.
     pub(crate) fn generate_task_id(&self) -> Id {
-        let random = Id::random();
-        let id = format!("{}{}", &self.0[..Self::DIGITS], &random.as_str()[Self::DIGITS..]);
-        id.parse().unwrap_or(random)
+        self.fill_id(Id::random().as_str())
+    }
+
+    /// Like [`Self::generate_task_id`], but always the same, so that the queue refuses a second task.
+    pub(crate) fn derive_task_id(&self) -> Id {
+        self.fill_id(&short_digest([&self.0]))
+    }
+
+    fn fill_id(&self, digits: &str) -> Id {
+        let id = format!("{}{}", &self.0[..Self::DIGITS], &digits[Self::DIGITS..]);
+        id.parse().unwrap_or_else(|_| Id::random())
     }
 
     pub(crate) fn to_tag(&self) -> String {
@@ -67,6 +83,10 @@ impl Mark {
 
     pub(crate) fn to_trailer(&self) -> String {
         format!("{TRAILER}{self}")
+    }
+
+    pub(crate) fn to_drop_trailer(&self) -> String {
+        format!("{DROP_TRAILER}{self}")
     }
 
     pub(crate) fn as_str(&self) -> &str {
@@ -81,7 +101,7 @@ impl fmt::Display for Mark {
 }
 
 pub(crate) fn is_trailer(line: &str) -> bool {
-    line.contains(TRAILER)
+    line.contains(TRAILER) || line.contains(DROP_TRAILER)
 }
 
 /// Returns whether a tag ties a task or a question to a run.
@@ -101,6 +121,7 @@ pub(crate) struct Trailers {
     commits: BTreeMap<Mark, CommitId>,
     /// For each commit that has been reverted, the one that did so.
     reverts: BTreeMap<String, CommitId>,
+    dropped: BTreeSet<Mark>,
 }
 
 impl Trailers {
@@ -128,7 +149,7 @@ impl Trailers {
                 "--format=%H%n%B",
                 tip.as_str(),
             ])
-            .args([format!("--grep={TRAILER}"), format!("--grep={REVERT}")])
+            .args([TRAILER, DROP_TRAILER, REVERT].map(|text| format!("--grep={text}")))
             .args(self.scanned.iter().map(|scanned| format!("^{scanned}")));
 
         for entry in log.text()?.split('\0') {
@@ -138,6 +159,10 @@ impl Trailers {
             let commit = CommitId::parse(commit.as_bytes())?;
             let marks = message.lines().filter_map(|line| line.trim().strip_prefix(TRAILER));
             self.commits.extend(marks.map(|mark| (Mark::new(mark), commit.clone())));
+            let dropped = message
+                .lines()
+                .filter_map(|line| line.trim().strip_prefix(DROP_TRAILER));
+            self.dropped.extend(dropped.map(Mark::new));
 
             let reverted = message
                 .lines()
@@ -159,6 +184,10 @@ impl Trailers {
         let reverts = std::iter::successors(first, |commit| self.reverts.get(commit.as_str()));
         let (index, last) = reverts.enumerate().last()?;
         (index % 2 == 0).then_some(last)
+    }
+
+    pub(crate) fn is_dropped(&self, mark: &Mark) -> bool {
+        self.dropped.contains(mark)
     }
 
     pub(crate) fn marks(&self) -> impl Iterator<Item = &Mark> {

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::core::task::TaskDetail;
 use agentcoord_git::CommitId;
-use agentcoord_util::escape::escape_line;
+use agentcoord_util::escape::{escape_line, mention_author};
 
 use crate::agent::Agent;
 use crate::plan::Sibling;
-use crate::record::RunRecord;
+use crate::record::{Message, RunRecord, Sender};
 use crate::tasks::quote;
 use crate::team::Team;
 
@@ -42,6 +42,12 @@ pub(crate) struct Briefing {
     /// Where attachments go.
     pub(crate) dir: PathBuf,
 
+    /// Whether the task is a person's request for a change, and what it's to change.
+    pub(crate) is_follow_up: bool,
+    pub(crate) earlier_work: String,
+
+    /// What has been sent to the task.
+    pub(crate) received: Vec<Message>,
     /// Each question, with its answer.
     pub(crate) answers: Vec<(String, String)>,
     /// What has to be done next, unless that's simply the task.
@@ -60,6 +66,8 @@ pub(crate) struct Briefing {
     pub(crate) others: Vec<String>,
     /// The commit with which a task of the same text has landed before.
     pub(crate) earlier_commit: Option<CommitId>,
+    /// Whether a person has dropped that.
+    pub(crate) was_dropped: bool,
     /// The subjects of some recent commits.
     pub(crate) subjects: String,
 }
@@ -86,6 +94,9 @@ impl Prompt {
     pub(crate) fn write(team: &Team, record: &RunRecord, agent: &Agent, briefing: &Briefing) -> Self {
         let opening = if briefing.is_resumed {
             "Continue with your task."
+        } else if briefing.is_follow_up {
+            "Several agents are working through a plan, and its author has asked for a change to their work. Make that \
+             change, in the current directory. Nobody is watching."
         } else {
             "You're one of several agents working through a plan, with nobody watching. Do this one task, in the current \
              directory."
@@ -98,6 +109,7 @@ impl Prompt {
 
         prompt.add_news(briefing);
         if !briefing.is_resumed {
+            prompt.add("The work that this is about", &briefing.earlier_work);
             prompt.add_background(team, record, briefing);
         }
         prompt.add_siblings(team, &briefing.dir);
@@ -120,6 +132,10 @@ impl Prompt {
             self.add("An answer", &format!("{answer}\n\nYou had asked:\n{}", quote(question)));
         }
 
+        for message in &briefing.received {
+            self.add_message(message);
+        }
+
         self.add("What's left to do", &briefing.feedback.join("\n\n"));
         if let Some(log) = &briefing.log {
             self.attach("output.log", log, "The whole output");
@@ -127,12 +143,38 @@ impl Prompt {
         self.add("The conflict", &quote(&briefing.conflict));
     }
 
+    fn add_message(&mut self, message: &Message) {
+        let (heading, preface) = match (&message.sender, message.is_delivered) {
+            (Sender::Person, false) => (
+                "A new message from the plan's author",
+                "Act on this now. Where it differs from your task, it takes precedence.".to_owned(),
+            ),
+            (Sender::Person, true) => (
+                "An earlier message from the plan's author",
+                "This still applies, unless a later one says otherwise.".to_owned(),
+            ),
+            (Sender::Mail(author), false) => (
+                "A new message for you",
+                format!(
+                    "{} wrote this. It may bear on your task, but doesn't replace it.",
+                    mention_author(author)
+                ),
+            ),
+            (Sender::Mail(_), true) => return,
+        };
+        self.add(heading, &format!("{preface}\n\n{}", quote(&message.text)));
+    }
+
     fn add_background(&mut self, team: &Team, record: &RunRecord, briefing: &Briefing) {
         if let Some(commit) = &briefing.earlier_commit {
             let commit = commit.short();
-            let text = format!(
-                "A task like this one was done in commit {commit}. The plan asks for it again, perhaps with changes."
-            );
+            let text = if briefing.was_dropped {
+                format!("This task was done in commit {commit}, but the plan's author has had that reverted.")
+            } else {
+                format!(
+                    "A task like this one was done in commit {commit}. The plan asks for it again, perhaps with changes."
+                )
+            };
             self.add("An earlier run", &text);
         }
         let messages: Vec<String> = briefing.messages.iter().map(|message| quote(message)).collect();

@@ -4,8 +4,7 @@ use std::fs::DirEntry;
 use std::path::Path;
 
 use agentcoord::Connection;
-use agentcoord::attention::{Need, Reason};
-use agentcoord::core::board::{OpenThread, ThreadStatus, UpdateThread};
+use agentcoord::core::board::{Mail, OpenThread, Thread, ThreadStatus, UpdateThread};
 use agentcoord::core::op::Actor;
 use agentcoord::core::principal::Principal;
 use agentcoord::state_file::DurableFile;
@@ -21,16 +20,21 @@ use crate::summary::{Summary, TaskState};
 use crate::team::RUNS_DIR;
 
 /// Inside a run's directory.
-const SUMMARY_FILE: &str = "summary.json";
-/// Follows the branch in the title of its thread.
-const TITLE_END: &str = " is ready for your review";
+pub(crate) const SUMMARY_FILE: &str = "summary.json";
+/// The tag of a thread that asks for a review. Its link is the run's branch.
+const REVIEW_TAG: &str = "team-review";
+/// Earlier releases only had the branch in the thread's title, followed by this.
+const RELEASED_TITLE_END: &str = " is ready for your review";
 
-/// Returns the branch that a need is about, if that's waiting for a review.
-pub fn find_reviewed_branch(need: &Need) -> Option<&str> {
-    match &need.reason {
-        Reason::Question { title, .. } if need.agent.as_deref() == Some("system") => title.strip_suffix(TITLE_END),
-        _ => None,
+/// Returns the branch that a thread is about, if it asks for the review of a run.
+pub fn find_reviewed_branch(thread: &Thread) -> Option<&str> {
+    if thread.posted_by != "system" {
+        return None;
     }
+    if thread.tags.iter().any(|tag| tag == REVIEW_TAG) {
+        return thread.link.as_deref();
+    }
+    thread.title.strip_suffix(RELEASED_TITLE_END)
 }
 
 /// Lists the latest summary of each run in a repository, newest first.
@@ -57,11 +61,10 @@ pub fn is_awaiting_review(context: LandContext<'_>, branch: &str) -> Result<Opti
 
 /// Takes a branch out of the inbox.
 pub async fn close_review(connection: &Connection, branch: &str) -> Result<()> {
-    for mail in connection.store().await?.questions().await? {
-        let need = Need::from(mail);
-        if find_reviewed_branch(&need) == Some(branch) {
+    for Mail { thread, .. } in connection.store().await?.questions().await? {
+        if find_reviewed_branch(&thread) == Some(branch) {
             connection
-                .run(&Actor::System, UpdateThread::to(need.id, ThreadStatus::Resolved))
+                .run(&Actor::System, UpdateThread::to(thread.key, ThreadStatus::Resolved))
                 .await?;
         }
     }
@@ -71,20 +74,25 @@ pub async fn close_review(connection: &Connection, branch: &str) -> Result<()> {
 impl Refs {
     /// This doesn't fetch, because it's asked whenever someone looks at the inbox.
     pub(crate) fn awaits_review(&self, record: &RunRecord) -> Result<bool> {
-        let git = self.git();
-        let (Some(base), Some(tip)) = (&record.base, git.find_commit(&branch_ref(&record.target))?) else {
-            return Ok(false);
-        };
+        match self.git().find_commit(&branch_ref(&record.target))? {
+            Some(tip) if record.base.is_some() => Ok(!self.is_in_base(record, &tip)?),
+            _ => Ok(false),
+        }
+    }
+
+    /// Returns whether the run's base has its work, here or on the remote. Its target is at `tip`.
+    pub(crate) fn is_in_base(&self, record: &RunRecord, tip: &CommitId) -> Result<bool> {
+        let Some(base) = &record.base else { return Ok(false) };
         let tracking = self.remote.iter().map(|remote| format!("refs/remotes/{remote}/{base}"));
 
         for name in tracking.chain([branch_ref(base)]) {
-            if let Some(base) = git.find_commit(&name)?
-                && self.has_work_of(record, &tip, &base)?
+            if let Some(base) = self.git().find_commit(&name)?
+                && self.has_work_of(record, tip, &base)?
             {
-                return Ok(false);
+                return Ok(true);
             }
         }
-        Ok(true)
+        Ok(false)
     }
 
     /// A review may have changed the commits, but not their trailers.
@@ -118,7 +126,9 @@ impl Run {
         let thread = OpenThread {
             to: vec![Principal::ANY_PERSON.to_string()],
             mentions: Vec::new(),
-            ..OpenThread::new(format!("{}{TITLE_END}", summary.target), Some(text))
+            tags: vec![REVIEW_TAG.to_owned()],
+            link: Some(summary.target.clone()),
+            ..OpenThread::new(format!("{} is ready for your review", summary.target), Some(text))
         };
         self.connection.run(&Actor::System, thread.seal()).await?;
         Ok(())

@@ -1,6 +1,7 @@
 //! What the seats and the landings of one run share.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
@@ -22,14 +23,14 @@ use tokio::sync::{Notify, mpsc, watch};
 use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop, TaskName};
 use crate::marks::{Mark, Trailers};
-use crate::record::Effort;
+use crate::record::{Effort, RunRecord};
 use crate::started::{Baseline, RunLocks, StartedRun};
 use crate::tasks::{list_tasks, to_note};
 use crate::team::Team;
 use crate::worktrees::Pool;
 
 /// The role of the seats' sessions.
-pub(crate) const SEAT_ROLE: &str = "team";
+pub const SEAT_ROLE: &str = "team";
 /// How long to wait after the backend has failed.
 pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -62,6 +63,8 @@ pub(crate) struct Run {
     pub(crate) changed: Notify,
     /// The tag that seats claim tasks by. While the base has to be merged, it's that one task's.
     pub(crate) tag: watch::Sender<String>,
+    /// The version of the record that was read last.
+    pub(crate) latest: Mutex<Arc<RunRecord>>,
     /// Held while the record is being updated.
     pub(crate) recording: tokio::sync::Mutex<()>,
     /// What each task has taken since the record was last updated, by mark.
@@ -94,6 +97,7 @@ impl Run {
             efforts: Mutex::default(),
             landed: Mutex::default(),
             tag: watch::Sender::new(catch_up.unwrap_or_else(|| baseline.record.tags().swap_remove(0))),
+            latest: Mutex::new(Arc::new(baseline.record.clone())),
             recording: tokio::sync::Mutex::default(),
             landing_errors: AtomicU32::default(),
             sessions: Mutex::default(),

@@ -114,6 +114,7 @@ async fn lead<'scope, 'run>(
         () = tokio::time::sleep(run.team.options.limits.run.unwrap_or(Duration::MAX)) => Some(Stop::Deadline),
         () = run.stopped() => None,
         stop = watch.until_over() => stop,
+        never = run.keep_fetching_feedback() => match never {},
     })
 }
 
@@ -203,6 +204,7 @@ impl Watch<'_, '_> {
         wake_answered(run, &client).await?;
         run.wake_waiting(&client).await?;
         self.revive_crashed(&client).await?;
+        run.queue_follow_ups().await?;
 
         let idle_looks = std::mem::take(&mut self.idle_looks) + 1;
         if run.has_jobs() {
@@ -244,7 +246,14 @@ impl Watch<'_, '_> {
             run.report(Event::WaitingForAnswers);
         }
         let is_complete = tasks.iter().all(is_done) && tasks.len() >= self.task_count;
-        Ok((is_complete || idle_looks >= MIN_IDLE_LOOKS && !is_waiting).then_some(None))
+        let is_idle = is_complete || idle_looks >= MIN_IDLE_LOOKS && !is_waiting;
+        Ok((is_idle && !self.has_late_feedback().await?).then_some(None))
+    }
+
+    /// Looks for messages once more, now that the last task is over, and returns whether they make for more work.
+    async fn has_late_feedback(&self) -> Result<bool> {
+        self.run.fetch_feedback().await;
+        self.run.queue_follow_ups().await
     }
 
     /// Retries the tasks that only died because their runners did.

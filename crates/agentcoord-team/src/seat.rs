@@ -146,6 +146,9 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         let Some((holder, token, task)) = self.run.find_claim(&job.task.id).await? else {
             return Ok(Next::Release(Release::Requeue));
         };
+        if !self.run.is_stopping() {
+            job.check_for_messages(&self.client).await?;
+        }
         let needs_agent = job.state() != State::Ready;
         if self.run.is_stopping() || needs_agent && !self.crew.is_available() {
             return Ok(Next::Release(Release::Requeue));

@@ -173,8 +173,9 @@ impl Run {
             .record
             .entries
             .iter()
-            .filter(|entry| !marks.contains(&entry.mark));
-        record.entries.extend(removed.cloned());
+            .filter(|entry| !marks.contains(&entry.mark) && !record.has_dropped(&entry.mark));
+        let removed: Vec<Entry> = removed.cloned().collect();
+        record.entries.extend(removed);
 
         let tip = record.tip.clone().filter(|_| !self.baseline.is_over);
         let tasks = record.copy_outcomes(store, team.refs.git(), tip.as_ref()).await?;
@@ -203,7 +204,7 @@ impl Run {
                 unlanded: team.measure_branch(branches.first(), tip.as_ref())?,
                 branches,
                 worktree: job.worktree.map(|number| self.pool.root_of(number)),
-                remarks: entry.remarks.clone(),
+                remarks: entry.list_remarks(),
                 summary: entry.summary().map(str::to_owned),
                 effort: entry.effort,
                 changes: entry.commit().and_then(|commit| changes.by_commit.get(commit).cloned()),
@@ -214,7 +215,7 @@ impl Run {
 
         let repeats = record
             .list_items()
-            .filter(|entry| entry.repeats.is_some() && !entry.is_earlier);
+            .filter(|entry| entry.repeats.is_some() && !entry.is_earlier && record.find_dropped(entry).is_none());
         let mut summary = Summary {
             target: team.target.clone(),
             base: record.base.clone(),
@@ -289,6 +290,8 @@ impl Run {
             (Some(Outcome::Failed { reason }), _) => TaskState::Failed { reason },
             (Some(Outcome::Cancelled), _) => TaskState::Cancelled,
             (None, None) if self.baseline.unqueued.contains(&entry.mark) => TaskState::Blocked,
+            // It has only just been asked for.
+            (None, None) if entry.request.is_some() => TaskState::Unfinished,
             (None, None) => TaskState::Lost,
             (None, Some(task)) if task.status == TaskStatus::Blocked || is_waiting_for_others(task, tasks.values()) => {
                 TaskState::Blocked

@@ -36,6 +36,8 @@ pub(crate) const LANDING_DIR: &str = "landing";
 /// What the caller wants.
 #[derive(Clone, Debug)]
 pub struct Options {
+    /// The arguments of the `agentcoord` command that continues the run.
+    pub arguments: Vec<String>,
     /// The path of the plan, relative to the root. Without one, the run takes the tasks that are in the queue.
     pub plan: Option<String>,
     /// The start of the plan, which every agent is shown.
@@ -236,6 +238,11 @@ impl Team {
         Grant::Only(setup.chain([self.recipe.check.as_str()]).collect())
     }
 
+    /// Returns whether other machines may be working on the run.
+    pub(crate) fn is_shared(&self) -> bool {
+        is_shared(&self.settings)
+    }
+
     pub(crate) fn tracked_plan(&self) -> Option<TrackedPlan<'_>> {
         TrackedPlan::new(&self.refs, self.options.plan.as_deref()?, self.work.file()?)
     }
@@ -346,7 +353,7 @@ pub fn find_log(common_dir: &Path, key: &str) -> Option<(PathBuf, PathBuf)> {
 }
 
 /// Clones share a workspace by giving it a name on the same Redis server.
-fn is_shared(settings: &Settings) -> bool {
+pub(crate) fn is_shared(settings: &Settings) -> bool {
     let may_use_any_server = matches!(settings.backend, BackendChoice::Auto | BackendChoice::Redis);
     may_use_any_server && settings.value(REDIS_URL).is_some() && settings.value(NAMESPACE).is_some()
 }

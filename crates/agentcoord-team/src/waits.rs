@@ -34,7 +34,7 @@ pub(crate) fn is_open(task: &Task) -> bool {
     !matches!(task.status, TaskStatus::Completed | TaskStatus::Cancelled)
 }
 
-fn waits_for(task: &Task, other: &Task) -> bool {
+pub(crate) fn waits_for(task: &Task, other: &Task) -> bool {
     list_awaited_marks(task).any(|mark| mark == Mark::of_task(other))
 }
 

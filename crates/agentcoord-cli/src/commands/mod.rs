@@ -37,6 +37,7 @@ pub(crate) mod store;
 pub(crate) mod switch;
 pub(crate) mod tasks;
 pub(crate) mod team;
+pub(crate) mod tell;
 pub(crate) mod trust;
 pub(crate) mod r#try;
 pub(crate) mod version;

@@ -16,6 +16,7 @@ use agentcoord_history::narration::Detail;
 use agentcoord_hooks::install::{Gap, find_gaps};
 use agentcoord_plan::GraphProgress;
 use agentcoord_system::signals::Signal;
+use agentcoord_team::RunStanding;
 use indexmap::IndexMap;
 use serde::Serialize;
 
@@ -28,9 +29,9 @@ use crate::events::{self};
 use crate::exit::Exit;
 use crate::operations::agents::is_merge_queue;
 use crate::operations::blocked::{find_blocks, view_needs};
-use crate::operations::runs::settle_reviews;
+use crate::operations::runs::{list_unfinished_runs, settle_reviews};
 use crate::output::needs::{self, NeedView};
-use crate::output::text::{brief_list, join_nonempty};
+use crate::output::text::{brief_list, count, join_nonempty};
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, render, stdout_is_terminal, write};
 use crate::process::{Signals, StopConditions};
 
@@ -62,6 +63,9 @@ pub(crate) struct View {
     /// The branches in the merge queue, in queue order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     landing: Vec<Landing>,
+    /// The team's runs that have work left.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    runs: Vec<RunStanding>,
     /// Which commands hold or are waiting for this machine's build slots.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     machine: Vec<SlotUsage>,
@@ -105,7 +109,8 @@ struct Locks {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         // The totals take six rows. Items that need a person get at most half of what's left, and agents get the rest.
-        let extra_rows = usize::from(!self.unprotected.is_empty()) + self.branches.len() + self.machine.len();
+        let extra_rows =
+            usize::from(!self.unprotected.is_empty()) + self.branches.len() + self.machine.len() + 2 * self.runs.len();
         let mut rows = page.screen().saturating_sub(6 + extra_rows);
         if !self.needs.is_empty() {
             let max_rows = (rows / 2).max(1);
@@ -132,6 +137,9 @@ impl Render for View {
             join_nonempty(&tasks).as_deref().unwrap_or("none")
         ));
 
+        for run in &self.runs {
+            render_run(run, page);
+        }
         for (index, branch) in self.branches.iter().enumerate() {
             page.line(format!("{:<8}{branch}", if index == 0 { "landing" } else { "" }));
         }
@@ -160,6 +168,20 @@ impl Render for View {
 
     fn ids(&self) -> Vec<String> {
         self.agents.iter().map(|agent| agent.id.clone()).collect()
+    }
+}
+
+fn render_run(run: &RunStanding, page: &mut Page) {
+    let branch = &run.branch;
+    let left = format!("{} of {} left", run.unfinished, count(run.tasks as u64, "task"));
+    if run.is_running {
+        page.line(format!("team    {branch} is running, with {left}"));
+    } else {
+        page.toned(
+            Tone::Warn,
+            format!("team    {branch} has stopped, with {left}. To continue:"),
+        );
+        page.line(format!("        {}", run.command));
     }
 }
 
@@ -276,7 +298,7 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
 
     let stuck_after = context.settings().duration(STUCK_AFTER);
     let omitted = backlog.omitted();
-    let needs = settle_reviews(context, backlog.into_needs(&store, &agents, stuck_after).await?).await?;
+    let (needs, reviews) = settle_reviews(context, backlog.into_needs(&store, &agents, stuck_after).await?).await?;
     let blocks = find_blocks(&store, &agents).await?;
 
     let held_paths = || agents.iter().flat_map(|agent| &agent.locks);
@@ -302,11 +324,12 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
         .collect();
 
     Ok(View {
+        runs: list_unfinished_runs(context).await,
         landing,
         branches,
         progress,
         machine: BuildQueue::new(context.settings()).usage().await,
-        needs: view_needs(&needs, &blocks),
+        needs: view_needs(&needs, &blocks, &reviews),
         omitted,
         locks,
         agents: view::sort_by_urgency(agents),

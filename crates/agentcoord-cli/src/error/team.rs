@@ -1,7 +1,7 @@
-//! Explains why `team` can't start.
+//! Explains why a run can't start, be changed or land.
 
 use agentcoord_system::quote::shell_quote;
-use agentcoord_team::TeamError;
+use agentcoord_team::{TaskName, TeamError};
 use agentcoord_util::escape::escape_line;
 
 use super::CliError;
@@ -48,6 +48,48 @@ impl From<TeamError> for CliError {
                     .next("to land any other branch, check it out and run", "agentcoord land")
             }
             TeamError::BranchGone(_) => Self::new(Exit::NotFound, "NOT_FOUND", message),
+            TeamError::BranchBusy(_) => Self::new(Exit::Held, "LOCK_HELD", message)
+                .retryable()
+                .next("see how that's going, and then try again", "agentcoord queue"),
+            TeamError::NotInRun(task) => refused
+                .next(
+                    "to change its text",
+                    format!("agentcoord tasks edit {} --description TEXT", task.id),
+                )
+                .next("to write to the agent that has it", "agentcoord tell AGENT MESSAGE")
+                .next("to undo work that has been committed", "git revert COMMIT"),
+            TeamError::AlreadyMerged { plan, .. } => {
+                let team = format!(
+                    "agentcoord team {}",
+                    plan.as_deref().map(shell_quote).unwrap_or_default()
+                );
+                let purpose = match &plan {
+                    Some(plan) => format!("for a change, add an item to {plan}, and run"),
+                    None => "for a change, add a task, and run".to_owned(),
+                };
+                refused
+                    .next(purpose, team.trim_end())
+                    .next("to undo a merged commit", "git revert COMMIT")
+            }
+            TeamError::AlreadyOnBranch { commit, .. } => {
+                let commit = commit.as_ref().map_or("COMMIT", |commit| commit.short());
+                refused
+                    .next("revert it yourself", format!("git revert {commit}"))
+                    .next("or have an agent do that", "agentcoord tell TASK Undo this")
+            }
+            TeamError::NothingToRevert(task) => {
+                refused.next("see where it stands", format!("agentcoord tasks show {}", task.id))
+            }
+            TeamError::NotReverted(_) => Self::new(Exit::Failed, "FAILED", message)
+                .notes(vec!["once that's dealt with, run the same command again".to_owned()]),
+            TeamError::FollowUpOpen { tasks, command, .. } => {
+                let cancel = |error: Self, task: &TaskName| {
+                    error.next("or do without it", format!("agentcoord tasks cancel {}", task.id))
+                };
+                tasks
+                    .iter()
+                    .fold(refused.next("have the team make it", command), cancel)
+            }
             TeamError::RemoteDiffers { branch, remote } => {
                 let branch = shell_quote(&branch);
                 let remote = shell_quote(&remote);

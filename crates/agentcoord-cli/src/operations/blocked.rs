@@ -17,6 +17,7 @@ use agentcoord_history::is_internal_lock;
 use agentcoord_history::records::written_records;
 use serde::Serialize;
 
+use super::runs::Reviews;
 use crate::error::CliError;
 use crate::output::Stamp;
 use crate::output::needs::NeedView;
@@ -71,12 +72,13 @@ pub(crate) async fn find_block(store: &Store, name: &str) -> Result<Option<Block
 }
 
 /// Describes what needs a person. An item about an agent also says who it's blocking, and what it's blocked on.
-pub(crate) fn view_needs(needs: &[Need], blocks: &Blocks) -> Vec<NeedView> {
+pub(crate) fn view_needs(needs: &[Need], blocks: &Blocks, reviews: &Reviews) -> Vec<NeedView> {
     let view = |need: &Need| {
         let blocked = blocks.iter().filter(|(_, block)| block.by == need.id);
         let blocked_agents = blocked.map(|(name, _)| name.clone()).collect();
 
         NeedView::with_blocks(need, blocked_agents, blocks.get(&need.id).map(Block::describe))
+            .with_review(reviews.get(&need.id).map(String::as_str))
     };
     needs.iter().map(view).collect()
 }

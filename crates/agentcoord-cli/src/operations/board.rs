@@ -6,10 +6,10 @@ use agentcoord::core::ids::{IdPrefix, SHORT_ID};
 use agentcoord::core::op::Verb;
 use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun, Store};
-use agentcoord_caller::variables::TEAM;
 use agentcoord_caller::{IfUnknown, is_agent};
 use agentcoord_plan::TaskLabel;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_team::find_reviewed_branch;
 use agentcoord_util::suggest;
 use serde_json::json;
 
@@ -103,10 +103,11 @@ pub(crate) async fn list_open_questions(context: &Context) -> Result<Vec<NeedVie
         return Ok(Vec::new());
     }
     let questions = context.store().await?.questions().await?;
-    Ok(questions
-        .into_iter()
-        .map(|mail| NeedView::from(&Need::from(mail)))
-        .collect())
+    let view = |mail: Mail| {
+        let branch = find_reviewed_branch(&mail.thread).map(str::to_owned);
+        NeedView::from(&Need::from(mail)).with_review(branch.as_deref())
+    };
+    Ok(questions.into_iter().map(view).collect())
 }
 
 /// Finds a thread that the caller is about to change. Whatever a team has started can't settle a team's question.
@@ -117,7 +118,7 @@ pub(crate) async fn find_thread_to_change(context: &Context, typed_id: &str) -> 
     let thread = find_thread(context, typed_id).await?;
     let is_question = thread.record.tags.iter().any(|tag| tag == QUESTION_TAG);
 
-    if is_question && context.environment().variable(TEAM).is_some() {
+    if is_question && context.invocation().is_in_team() {
         let message = "this question is for the person who runs the team, so its agents can't answer or close it";
         return Err(CliError::new(Exit::Refused, "HUMANS_ONLY", message));
     }

@@ -17,8 +17,8 @@ pub(crate) async fn read_inbox(context: &Context) -> Result<(Vec<NeedView>, Omit
 
     let omitted = backlog.omitted();
     let stuck_after = context.settings().duration(STUCK_AFTER);
-    let needs = settle_reviews(context, backlog.into_needs(&store, &agents, stuck_after).await?).await?;
+    let (needs, reviews) = settle_reviews(context, backlog.into_needs(&store, &agents, stuck_after).await?).await?;
     let blocks = find_blocks(&store, &agents).await?;
 
-    Ok((view_needs(&needs, &blocks), omitted))
+    Ok((view_needs(&needs, &blocks, &reviews), omitted))
 }

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use agentcoord::core::ids::Id;
 use agentcoord_caller::variables::{AGENT, FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK};
 use agentcoord_caller::workspace_variables;
-use agentcoord_land::{LandContext, Queue, Submission, Withdrawal};
+use agentcoord_land::{LandContext, LandError, Queue, Submission, Withdrawal, WorkerError};
 use agentcoord_system::signals::in_background;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinSet;
@@ -109,4 +109,16 @@ async fn recover(context: &Context, id: &Id, was_resumed: bool) -> Result<bool, 
         start_worker(context, queue, &submission).await?;
     }
     Ok(!was_resumed)
+}
+
+/// Puts an error into the words that a submission stores.
+pub(crate) fn explain(error: LandError) -> WorkerError {
+    let error = CliError::from(error);
+    let next = error.next.into_iter().map(|next| (next.purpose, next.command));
+
+    WorkerError {
+        exit: error.exit.code(),
+        message: [&[error.message], &error.notes[..]].concat().join("\n"),
+        next: next.collect(),
+    }
 }

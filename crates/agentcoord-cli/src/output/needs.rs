@@ -3,7 +3,6 @@
 use agentcoord::attention::{BlockedTask, HungAgent, Need, NeedKind, Omitted, Reason, UnfinishedTask};
 use agentcoord::core::lock::LockPath;
 use agentcoord_system::quote::shell_quote;
-use agentcoord_team::find_reviewed_branch;
 use serde::{Serialize, Serializer};
 
 use super::Label;
@@ -58,6 +57,15 @@ impl NeedView {
             NeedKind::TurnOver => "your turn",
             kind => json_name(kind),
         }
+    }
+
+    /// Turns a question into the review of a run's branch, if there is one. No agent has asked that.
+    pub(crate) fn with_review(mut self, branch: Option<&str>) -> Self {
+        if let Some(branch) = branch {
+            self.branch = Some(branch.to_owned());
+            self.agent = None;
+        }
+        self
     }
 
     /// Shows a question, with the command that answers it. A long one loses its start, since agents ask at the end.
@@ -118,7 +126,6 @@ impl From<&Need> for NeedView {
             Reason::OrphanedTask { dependents, .. } => dependents.clone(),
             _ => Vec::new(),
         };
-        let branch = find_reviewed_branch(need).map(str::to_owned);
         let question = match &need.reason {
             Reason::Question { title, message, .. } if need.agent.as_deref() != Some("system") => {
                 Some((title.clone(), message.clone()))
@@ -130,8 +137,8 @@ impl From<&Need> for NeedView {
             id: need.id.clone(),
             kind: need.kind(),
             description: describe_reason(&need.reason),
-            agent: need.agent.clone().filter(|_| branch.is_none()),
-            branch,
+            agent: need.agent.clone(),
+            branch: None,
             question,
             state: subject_state(&need.reason),
             since: Stamp(need.since),
@@ -212,6 +219,7 @@ pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, m
             "To review",
             &format!("agentcoord report {branch}, and then agentcoord land {branch}"),
         );
+        page.hint("To ask for a change", &format!("agentcoord tell {branch} MESSAGE"));
     }
     for kind in kinds {
         page.hint(hint_label(kind), resolution_hint(kind));

@@ -65,12 +65,15 @@ fn examine(task: &TaskSummary) -> Concern<'_> {
             concern.points.push(format!("{state}: {reason}"));
             concern.quote = &task.output;
             concern.log = task.log.as_ref();
-            concern.next = Some("add --retry to the command that started the team".to_owned());
+            concern.next = Some(format!(
+                "agentcoord tell {} ADVICE, or start the team with --retry",
+                task.task.id
+            ));
         }
-        TaskState::Asking { question, thread } => {
+        TaskState::Asking { question, .. } => {
             concern.points.push(state.to_owned());
             concern.quote = question;
-            concern.next = Some(format!("agentcoord board reply {thread} TEXT"));
+            concern.next = Some(format!("agentcoord tell {} ANSWER", task.task.id));
         }
         TaskState::Missing { commit } => concern.points.push(format!("{state}; it landed as {}", commit.short())),
         TaskState::Lost => concern

@@ -53,8 +53,10 @@ impl RunReport<'_> {
         if let Some((command, base)) = self.land_command().zip(self.0.base.as_ref()) {
             let range = format!("{}...{}", shell_quote(base), shell_quote(&self.0.target));
             page.line(format!("None of this is on {base} yet."));
-            page.line(format!("Review it: agentcoord serve, or git diff {range}"));
-            page.line(format!("Land it:   {command}"));
+            page.line(format!("Review it:         git diff {range}, or agentcoord serve"));
+            page.line(format!("Land it:           {command}"));
+            page.line("Ask for a change:  agentcoord tell TASK MESSAGE");
+            page.line("Drop a task:       agentcoord tasks cancel TASK --revert");
         }
     }
 }

@@ -9,7 +9,7 @@ use agentcoord_util::digest::short_digest;
 use super::part::{Part, PartKey, Passage};
 use crate::diff::describe_excerpt;
 use crate::error::PlanError;
-use crate::formats::markdown::{Line, read_lines, tick_lines};
+use crate::formats::markdown::{Line, read_lines, tick_lines, untick_lines};
 use crate::import::Import;
 use crate::order::Phases;
 use crate::source::Source;
@@ -108,6 +108,33 @@ impl PlanFile {
     pub fn tick<'a>(&self, parts: impl IntoIterator<Item = &'a Part>) -> Option<Vec<u8>> {
         let found = parts.into_iter().filter_map(|part| self.find(part));
         self.tick_boxes(found.flat_map(|part| part.lines))
+    }
+
+    /// Opens the checkboxes of the parts that are here, except those that were ticked in the `original` version already.
+    /// Returns the new content, unless that would be the same.
+    #[must_use]
+    pub fn untick(&self, parts: &[&Part], original: Option<&Self>) -> Option<Vec<u8>> {
+        let mut numbers = BTreeSet::new();
+        for part in parts {
+            let Some(here) = self.find(part) else { continue };
+            let mut was_ticked = Vec::new();
+            if let Some(original) = original
+                && let Some(there) = original.find(part)
+            {
+                was_ticked.extend(there.lines.iter().map(|index| original.lines[*index].is_ticked));
+            }
+
+            for (position, index) in here.lines.into_iter().enumerate() {
+                if self.lines[index].is_ticked && was_ticked.get(position) != Some(&true) {
+                    numbers.insert(index + 1);
+                }
+            }
+        }
+
+        if numbers.is_empty() {
+            return None;
+        }
+        untick_lines(&self.bytes, &Vec::from_iter(numbers))
     }
 
     pub(super) fn tick_boxes(&self, lines: impl Iterator<Item = usize>) -> Option<Vec<u8>> {

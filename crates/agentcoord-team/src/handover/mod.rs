@@ -1,28 +1,28 @@
 //! Lands a run's branch on its base, without touching the caller's checkout except as any landing does.
 
 mod plan;
+mod side_landing;
 mod title;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use agentcoord::CoordinationClient;
-use agentcoord::core::ids::Id;
-use agentcoord_git::{Checkout, CommitId, Git, branch_ref};
-use agentcoord_land::{
-    Home, LandContext, LandError, LandingFailure, LandingWorker, Options, Plan, Request, State, Submission, TaskChoice,
-    TeamRunner, Withdrawal, WorkerError,
-};
+use agentcoord_git::{CommitId, branch_ref};
+use agentcoord_land::{LandContext, LandError, Options, State, WorkerError};
 use agentcoord_system::locks::LockFile;
 
 use self::plan::LandedPlan;
 pub use self::plan::PlanOutcome;
+pub use self::side_landing::Landing;
+pub(crate) use self::side_landing::{SideLanding, lock_branch, remove_worktree, work_on};
 use self::title::to_subject;
 use crate::error::{Result, TeamError};
 use crate::record::{Entry, EntryKind, Records, RunRecord};
 use crate::refs::Refs;
 use crate::review::close_review;
-use crate::team::{LANDING_DIR, RUNS_DIR, lock_runner};
+use crate::standing::read_standing;
+use crate::team::{RUNS_DIR, lock_runner};
 
 /// A run that's about to be landed. No runner can start on it in the meantime.
 #[derive(Debug)]
@@ -36,18 +36,7 @@ pub struct Handover<'a> {
     pub dropped: Vec<String>,
     plan: Option<LandedPlan>,
     dir: PathBuf,
-    _lock: LockFile,
-}
-
-/// What has come of landing a run.
-#[derive(Debug)]
-pub enum Landing {
-    /// The merge queue has dealt with it.
-    Finished(Box<Submission>),
-    /// The base has everything already.
-    Needless,
-    /// It conflicts with the base in these files.
-    Conflict(Vec<String>),
+    _locks: [LockFile; 2],
 }
 
 impl<'a> Handover<'a> {
@@ -69,7 +58,7 @@ impl<'a> Handover<'a> {
         };
 
         let dir = context.checkout.common_dir.join(RUNS_DIR).join(&record.name);
-        let lock = lock_runner(&dir)?;
+        let locks = [lock_runner(&dir)?, lock_branch(&dir, branch)?];
         if refs.remote.is_some() {
             ensure_not_running_elsewhere(context, &record.name).await?;
         }
@@ -81,6 +70,7 @@ impl<'a> Handover<'a> {
         // A runner that was killed hasn't recorded its landings.
         let store = context.invocation.store().await?;
         record.copy_outcomes(&store, refs.git(), Some(&tip)).await?;
+        ensure_no_open_follow_up(context, &record, &tip).await?;
         let absent = refs.list_absent(record.list_landed().collect(), &tip)?;
         let is_there = |entry: &&Entry| entry.is_done() && absent.iter().all(|(other, _)| other.mark != entry.mark);
         let done = record.list_items().filter(is_there).collect();
@@ -92,7 +82,7 @@ impl<'a> Handover<'a> {
             record,
             base,
             dir,
-            _lock: lock,
+            _locks: locks,
         })
     }
 
@@ -146,38 +136,16 @@ impl<'a> Handover<'a> {
         let options = Options {
             title: self.name_run(options.is_squashed)?,
             plan: self.plan.as_ref().and_then(|plan| plan.update.clone()),
-            home: Some(Home {
-                root: self.context.checkout.root.clone(),
-            }),
             ..options
         };
-        let request = Request {
-            caller: None,
-            task: TaskChoice::NoTask,
-            options,
-            may_revert,
-            may_only_wait: false,
-            max_fetch_time: Duration::from_secs(10),
+        let side = SideLanding {
+            context: self.context,
+            run: &self.record.name,
+            dir: &self.dir,
+            branch: &self.record.target,
+            onto: &self.base,
         };
-        let worktree = self.add_worktree()?;
-        let context = LandContext {
-            checkout: &worktree,
-            team: Some(TeamRunner {
-                name: &self.record.name,
-                checkout: self.context.checkout,
-            }),
-            ..self.context.landing_on(&self.base)
-        };
-
-        let landing = submit(context, request, explain, stop).await;
-        // Nobody can fix a failed submission in a worktree that's gone.
-        for failed in context.queue.submissions()? {
-            if failed.branch == self.record.target && failed.state.is_failed() {
-                context.withdraw(&failed.id, Withdrawal::Cancelled).await?;
-            }
-        }
-        remove_worktree(self.refs.git(), &self.dir);
-        landing
+        side.land(options, may_revert, explain, stop).await
     }
 
     /// Ticks the person's copy of the plan, once the run has landed.
@@ -242,37 +210,6 @@ impl<'a> Handover<'a> {
         let is_gone = self.refs.is_merged(&tip, base)? && push.until(&self.refs.limit).run().is_ok();
         Ok((!is_gone).then(|| format!("{remote}/{target}")))
     }
-
-    fn add_worktree(&self) -> Result<Checkout> {
-        remove_worktree(self.refs.git(), &self.dir);
-        let branch = self.record.target.clone();
-        if let Some(holder) = self.context.checkout.checkouts_of(&branch)?.pop() {
-            return Err(TeamError::BranchInUse {
-                branch,
-                root: holder.root,
-            });
-        }
-
-        let root = self.dir.join(LANDING_DIR);
-        let git = self.refs.git().without_hooks().with_env("GIT_LFS_SKIP_SMUDGE", "1");
-        git.command(["worktree", "add", "--quiet"])
-            .arg(&root)
-            .arg(&branch)
-            .run()?;
-        Ok(Checkout::discover(&root)?)
-    }
-}
-
-/// Removes the worktree from which the run in `dir` is landed. One may be left from a command that was killed.
-pub(crate) fn remove_worktree(git: &Git, dir: &Path) {
-    let root = dir.join(LANDING_DIR);
-    if root.exists() {
-        let removed = git
-            .command(["worktree", "remove", "--force", "--force"])
-            .arg(root)
-            .run();
-        tracing::debug!(?removed, "removed the worktree for landing a run");
-    }
 }
 
 /// The local branch is the one that has been reviewed, so it's never moved. Commits that only the remote has may have
@@ -294,56 +231,27 @@ fn find_reviewed_tip(refs: &Refs, branch: &str) -> Result<CommitId> {
     }
 }
 
-async fn submit(
-    context: LandContext<'_>,
-    request: Request,
-    explain: fn(LandError) -> WorkerError,
-    stop: impl Future<Output = ()>,
-) -> Result<Landing> {
-    let id = match context.plan(request).await? {
-        Plan::Submit(draft) => draft.submit(context).await?.id,
-        Plan::Existing(submission) => submission.id,
-        Plan::NothingToLand(_) => return Ok(Landing::Needless),
-        Plan::OnlyWait(error) => return Err(error.into()),
-        Plan::Conflict(_, conflicts) => {
-            return Ok(Landing::Conflict(
-                conflicts.files.iter().map(|file| file.path.to_string()).collect(),
-            ));
-        }
-    };
+/// Someone has asked for a change, so the branch isn't what they want yet.
+async fn ensure_no_open_follow_up(context: LandContext<'_>, record: &RunRecord, tip: &CommitId) -> Result<()> {
+    if record.list_open_follow_ups().next().is_none() {
+        return Ok(());
+    }
 
-    let submission = work_on(context, &id, explain, stop).await?;
-    context.acknowledge(&submission)?;
-    Ok(match &submission.state {
-        State::Withdrawn(Withdrawal::NothingToLand) => Landing::Needless,
-        State::Failed(LandingFailure::Conflict(paths)) => {
-            Landing::Conflict(paths.iter().map(ToString::to_string).collect())
-        }
-        _ => Landing::Finished(Box::new(submission)),
+    // After a crash, a follow-up may not have the task that it takes to cancel it.
+    let refs = Refs::new(context);
+    let store = context.invocation.store().await?;
+    let copy = async |record: &mut RunRecord| record.copy_outcomes(&store, refs.git(), Some(tip)).await.map(drop);
+    let record = Records(&refs).update(&record.name, copy).await?;
+    let connection = context.invocation.connection().await?;
+    record
+        .queue_feedback(connection, &record.list_tasks(&store).await?)
+        .await?;
+
+    Err(TeamError::FollowUpOpen {
+        branch: record.target.clone(),
+        tasks: record.list_open_follow_ups().map(Into::into).collect(),
+        command: read_standing(context, &record).await?.command,
     })
-}
-
-/// Lands a submission in this process, or withdraws it if `stop` resolves first.
-pub(crate) async fn work_on(
-    context: LandContext<'_>,
-    id: &Id,
-    explain: fn(LandError) -> WorkerError,
-    stop: impl Future<Output = ()>,
-) -> Result<Submission> {
-    let withdraw_on_stop = async {
-        stop.await;
-        context.withdraw(id, Withdrawal::Cancelled).await?;
-        std::future::pending().await
-    };
-
-    let worker = LandingWorker::start(context, id.clone())?;
-    tokio::select! {
-        biased;
-        result = withdraw_on_stop => result,
-        result = worker.run(explain) => result,
-    }?;
-    drop(worker);
-    Ok(context.queue.get(id)?)
 }
 
 /// Each machine's runner holds a shared lock.

@@ -24,11 +24,11 @@ impl Job<'_> {
     pub(super) async fn brief(&self, detail: &TaskDetail, target: &CommitId, is_resumed: bool) -> Result<Briefing> {
         let run = self.run;
         let record = &self.record;
-        let entry = run.baseline.record.entries.iter().find(|entry| entry.mark == self.mark);
-        let mut entry = entry.cloned().unwrap_or_default();
+        let latest = run.read_record()?;
+        let mut entry = latest.find_entry(&self.mark).cloned().unwrap_or_default();
         entry.add_answers(list_questions(run, &self.mark).await?);
 
-        let retired = run.baseline.record.retired.iter().rev();
+        let retired = latest.retired.iter().rev();
         let mut twins =
             retired.filter(|other| other.part.key == entry.part.key || entry.repeats.as_ref() == Some(&other.mark));
         let mut briefing = Briefing {
@@ -43,6 +43,10 @@ impl Job<'_> {
             dependencies: self.list_dependencies(detail, &entry).await?,
             others: self.list_others().await?,
             earlier_commit: twins.find_map(Entry::commit).cloned(),
+            was_dropped: latest.find_dropped(&entry).is_some(),
+            earlier_work: self.describe_earlier_work(&entry).await?,
+            is_follow_up: entry.request.is_some(),
+            received: entry.messages,
             answers: entry.answers,
             ..Briefing::from(detail)
         };

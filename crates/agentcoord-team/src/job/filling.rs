@@ -17,7 +17,7 @@ impl Job<'_> {
         let has_branch = git.find_commit(&name)?.is_some();
         if !has_branch {
             match kind {
-                EntryKind::Item => git.update_refs([(name.clone(), Some(target))])?,
+                EntryKind::Item | EntryKind::FollowUp => git.update_refs([(name.clone(), Some(target))])?,
                 EntryKind::CatchUp => {
                     git.update_refs([(name.clone(), Some(&self.begin_catch_up(target)?))])?;
                     self.record.progress.state = State::Ready;

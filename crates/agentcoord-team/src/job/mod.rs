@@ -6,6 +6,7 @@ mod briefing;
 mod commit;
 mod dependencies;
 mod filling;
+mod follow_up;
 mod foreign;
 mod landing;
 mod leftovers;
@@ -20,6 +21,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Instant;
 
+use agentcoord::CoordinationClient;
 use agentcoord::core::ids::Id;
 use agentcoord::core::task::{Task, TaskDetail};
 use agentcoord::state_file::{self, DurableFile};
@@ -116,6 +118,17 @@ impl<'a> Job<'a> {
             self.record.session = None;
         }
         self.record.text = Some(digest_text(detail));
+    }
+
+    /// Keeps the work from being submitted while a message is waiting for its agent.
+    pub(crate) async fn check_for_messages(&mut self, seat: &CoordinationClient) -> Result<()> {
+        self.run.fetch_feedback().await;
+        self.run.collect_mail(seat, &self.mark).await?;
+
+        if self.state() == State::Ready && !self.run.list_pending(&self.mark)?.is_empty() {
+            self.apply(Change::Edit)?;
+        }
+        Ok(())
     }
 
     /// Takes a task that has been left in a worktree, and stops its agent if that has survived.

@@ -45,7 +45,7 @@ pub(crate) enum Change {
     Conflict,
     /// The job is parked in the middle of a conflict, which leaves its branch as it was before.
     AbortConflict,
-    /// A person edits the task.
+    /// A person edits the task, or a message arrives before its work is submitted.
     Edit,
 }
 

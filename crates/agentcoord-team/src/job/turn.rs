@@ -28,7 +28,7 @@ use crate::crew::Crew;
 use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop};
 use crate::prompt::{Prompt, shorten};
-use crate::record::Effort;
+use crate::record::{Effort, Message};
 use crate::run::{Release, Run, SEAT_ROLE};
 
 /// After this many errors in a row, the task or its session may be the cause.
@@ -58,7 +58,11 @@ impl Turn<'_, '_> {
         let is_here = |session: &Session| session.agent == self.crew.agent.name() && session.worktree == job.number;
         let resumed = job.record.session.clone().filter(is_here);
         let started = Instant::now();
-        let finished = self.run_agent(job, &target, resumed.as_ref()).await?;
+        let pending = self.run.list_pending(&job.mark)?;
+        if !pending.is_empty() {
+            self.run.report(Event::Told { task: job.task.clone() });
+        }
+        let finished = self.run_agent(job, &target, resumed.as_ref(), &pending).await?;
         let transcript = &finished.transcript;
 
         self.log_turn(job, transcript, started.elapsed()).await;
@@ -74,8 +78,11 @@ impl Turn<'_, '_> {
             Ending::Succeeded => {
                 self.crew.record(&finished);
                 job.record.errors = 0;
+                self.run.mark_delivered(&pending).await?;
                 job.read_answer(transcript, self.crew.agent.product.is_none()).await
             }
+            // The seat keeps the task, so that the session continues in the same worktree.
+            Ending::Stopped if self.run.has_new_message(&job.mark, &pending)? => Ok(Next::Work),
             Ending::Stopped => Ok(Next::Release(Release::Requeue)),
             Ending::Failed(how) => {
                 self.crew.record(&finished);
@@ -151,7 +158,13 @@ impl Turn<'_, '_> {
         outcome::record(&self.run.connection, &Actor::System, &who, Outcome::Worked(turn)).await;
     }
 
-    async fn run_agent(&self, job: &mut Job<'_>, target: &CommitId, resumed: Option<&Session>) -> Result<Finished> {
+    async fn run_agent(
+        &self,
+        job: &mut Job<'_>,
+        target: &CommitId,
+        resumed: Option<&Session>,
+        pending: &[Message],
+    ) -> Result<Finished> {
         let run = self.run;
         let agent = &self.crew.agent;
         let detail = run.show_task(&job.task.id).await?;
@@ -199,7 +212,7 @@ impl Turn<'_, '_> {
             progress,
         };
         let finished = tokio::select! {
-            finished = process.follow(supervised, prompt.text, self.wait_for_loss(&job.task.id)) => finished,
+            finished = process.follow(supervised, prompt.text, self.wait_for_interruption(job, pending)) => finished,
             never = report_progress(self.client, progress) => match never {},
         };
         let finished = finished.map_err(TeamError::io("wait for", &job.worktree.root))?;
@@ -235,8 +248,11 @@ impl Turn<'_, '_> {
         job.save()
     }
 
-    /// Resolves when the run stops, or the seat has lost its task.
-    async fn wait_for_loss(&self, key: &str) {
+    /// Resolves when the run stops, the seat has lost its task, or there's a message that the prompt didn't have.
+    async fn wait_for_interruption(&self, job: &Job<'_>, known: &[Message]) {
+        let key = &job.task.id;
+        // A plain command has no session to continue, and may not expect to be stopped halfway.
+        let can_be_redirected = self.crew.agent.product.is_some();
         // A person may cancel it, or give it to someone else.
         let is_gone = async {
             while !matches!(self.run.find_claim(key).await, Ok(None)) {
@@ -247,6 +263,7 @@ impl Turn<'_, '_> {
             () = self.run.stopped() => {}
             () = self.client.lost() => {}
             () = is_gone => {}
+            () = self.run.wait_for_new_message(&job.mark, known), if can_be_redirected => {}
         }
     }
 

@@ -1,6 +1,6 @@
 //! The versions of a plan that a run deals with. The person may edit theirs at any time.
 //!
-//! - [`tracked`] reads the plan in commits, and ticks it on the run's branch.
+//! - [`tracked`] reads the plan in commits, and ticks it on the run's branch. [`untick`] takes ticks back.
 //! - [`saved`] remembers the version that the run was started with.
 //! - [`ticker`] brings two versions together, by taking the person's and ticking it again. Any other edits go
 //!   through a [`text_merge`].
@@ -11,6 +11,7 @@ mod siblings;
 mod text_merge;
 mod ticker;
 mod tracked;
+mod untick;
 
 use std::path::{Component, Path};
 
@@ -22,6 +23,7 @@ pub(crate) use self::siblings::{Sibling, read_siblings};
 pub(crate) use self::text_merge::Versions;
 pub(crate) use self::ticker::{Ticker, is_replaced};
 pub(crate) use self::tracked::{Ticked, TrackedPlan};
+pub(crate) use self::untick::untick_dropped;
 
 /// Returns where commits may have a plan, unless it's outside the worktree.
 pub(crate) fn to_repo_path(name: &str) -> Option<RepoPath> {

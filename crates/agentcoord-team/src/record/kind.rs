@@ -3,10 +3,13 @@
 use agentcoord::core::task::{NewTask, Task};
 use agentcoord_plan::{Part, PartKey};
 
-use super::Entry;
+use super::{Entry, Request};
+use crate::marks::{Mark, is_part_of_run};
 
 /// The key of a catch-up's part, and the tag of its task.
 const CATCH_UP: &str = "catch-up";
+/// The start of a follow-up's key, and the tag of its task.
+pub(super) const FOLLOW_UP: &str = "follow-up";
 
 /// Why a run has an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,12 +18,22 @@ pub(crate) enum EntryKind {
     Item,
     /// It merges the base into the target, because git can't. Every other task waits for it.
     CatchUp,
+    /// A person has asked for it after seeing the work. It isn't in the plan, so no edit affects it.
+    FollowUp,
+}
+
+/// Returns whether a task is a change that a person has asked a team for.
+pub fn is_follow_up(task: &Task) -> bool {
+    EntryKind::of_task(task) == EntryKind::FollowUp
 }
 
 impl EntryKind {
     pub(crate) fn of_task(task: &Task) -> Self {
-        if task.tags.iter().any(|tag| tag == CATCH_UP) {
+        let has_tag = |wanted: &str| task.tags.iter().any(|tag| tag == wanted);
+        if has_tag(CATCH_UP) {
             Self::CatchUp
+        } else if has_tag(FOLLOW_UP) && is_part_of_run(task) {
+            Self::FollowUp
         } else {
             Self::Item
         }
@@ -43,10 +56,21 @@ impl Entry {
         entry
     }
 
+    pub(super) fn follow_up(mark: Mark, title: &str, request: Request) -> Self {
+        Self {
+            part: Part::named(PartKey::new(format!("{FOLLOW_UP}-{mark}")), title),
+            id: mark.to_string(),
+            request: Some(request),
+            mark,
+            ..Self::default()
+        }
+    }
+
     /// The kind is stored in the key. An older release that shares the record would drop a field of its own.
     pub(crate) fn kind(&self) -> EntryKind {
         match self.part.key.as_str() {
             CATCH_UP => EntryKind::CatchUp,
+            key if key.starts_with(FOLLOW_UP) => EntryKind::FollowUp,
             _ => EntryKind::Item,
         }
     }
@@ -54,7 +78,7 @@ impl Entry {
     /// Returns whether the run's report lists it.
     pub(crate) fn is_reported(&self) -> bool {
         match self.kind() {
-            EntryKind::Item => true,
+            EntryKind::Item | EntryKind::FollowUp => true,
             // Nobody has asked for it, so it only matters while it holds up the rest.
             EntryKind::CatchUp => !self.is_done(),
         }

@@ -2,6 +2,8 @@
 //!
 //! The record outlives the task queue, which can be rebuilt from it, and it reaches other machines through the remote.
 
+mod feedback;
+mod follow_ups;
 mod kind;
 mod outcomes;
 mod store;
@@ -14,8 +16,11 @@ use agentcoord_land::target_tag;
 use agentcoord_plan::Part;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::feedback::{Message, Request, Sender};
 pub(crate) use self::kind::EntryKind;
-pub use self::outcomes::{list_tracked_parts, save_outcomes};
+pub use self::kind::is_follow_up;
+pub(crate) use self::outcomes::copy_all_outcomes;
+pub use self::outcomes::list_tracked_parts;
 pub(crate) use self::store::Records;
 use crate::marks::Mark;
 use crate::threads::Question;
@@ -73,6 +78,15 @@ pub(crate) struct Entry {
     pub(crate) added_at: Option<CommitId>,
     /// The copy of the plan that was seen to have its tick, from [`Refs::name_copy`](crate::refs::Refs::name_copy).
     pub(crate) ticked_in: Option<String>,
+    /// What has been sent to it, oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) messages: Vec<Message>,
+    /// What it asks for, if it's a follow-up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) request: Option<Request>,
+    /// Whether it has been retired because a person has dropped its work.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_dropped: bool,
 }
 
 /// What a task has taken so far.
@@ -114,7 +128,7 @@ impl RunRecord {
 
     /// Lists the parts of the plan that are accounted for, as tasks or otherwise.
     pub(crate) fn list_parts(&self) -> Vec<Part> {
-        let tasks = self.entries.iter().map(|entry| &entry.part);
+        let tasks = self.list_items().map(|entry| &entry.part);
         tasks.chain(&self.left_out).cloned().collect()
     }
 

@@ -30,8 +30,7 @@ impl RunRecord {
         git: &Git,
         target: Option<&CommitId>,
     ) -> Result<HashMap<Mark, Task>> {
-        let tasks = list_tasks(store, &self.tags()[..1], &[]).await?;
-        let tasks: HashMap<Mark, Task> = tasks.into_iter().map(|task| (Mark::of_task(&task), task)).collect();
+        let tasks = self.list_tasks(store).await?;
         let threads = Threads::list(store).await?;
         let trailers = target.map(|target| Trailers::scan(git, target)).transpose()?;
 
@@ -48,7 +47,14 @@ impl RunRecord {
                 entry.add_answers(threads.read_questions(store, &entry.mark).await?);
             }
         }
+        self.apply_feedback(trailers.as_ref());
         Ok(tasks)
+    }
+
+    /// Reads the run's tasks from the queue, by mark.
+    pub(crate) async fn list_tasks(&self, store: &Store) -> Result<HashMap<Mark, Task>> {
+        let tasks = list_tasks(store, &self.tags()[..1], &[]).await?;
+        Ok(tasks.into_iter().map(|task| (Mark::of_task(&task), task)).collect())
     }
 }
 
@@ -56,6 +62,14 @@ impl Entry {
     pub(crate) async fn copy_outcome(&mut self, store: &Store, task: &Task) -> Result<()> {
         self.id.clone_from(&task.key);
         if self.is_done() {
+            // Its trailer may have been seen before its task was completed, but only the result has the details.
+            if task.status == TaskStatus::Completed
+                && let Some(Outcome::Landed { commit, summary: None }) = self.outcome.clone()
+                && self.landed_on.is_none()
+                && let Outcome::Landed { summary, .. } = self.read_result(store, task).await?
+            {
+                self.outcome = Some(Outcome::Landed { commit, summary });
+            }
             return Ok(());
         }
 
@@ -150,13 +164,13 @@ impl Records<'_> {
     }
 }
 
-/// Records what people have done to tasks and plans while no runner may be watching: cancellations, completions and
-/// ticks.
-pub async fn save_outcomes(context: LandContext<'_>) -> Result<()> {
+/// Brings every record up to date with the queue, and with the ticks in its plan. Returns those that have changed.
+pub(crate) async fn copy_all_outcomes(context: LandContext<'_>) -> Result<Vec<RunRecord>> {
     let refs = Refs::new(context);
     let root = &context.invocation.settings().root;
     let copy_name = refs.name_copy()?;
 
+    let mut updated = Vec::new();
     for known in Records(&refs).list()? {
         let store = context.invocation.store().await?;
         // A plan that's gone has no ticks.
@@ -187,10 +201,10 @@ pub async fn save_outcomes(context: LandContext<'_>) -> Result<()> {
         let mut changed = known.clone();
         change(&mut changed).await?;
         if changed != known {
-            Records(&refs).update(&known.name, change).await?;
+            updated.push(Records(&refs).update(&known.name, change).await?);
         }
     }
-    Ok(())
+    Ok(updated)
 }
 
 /// Lists the path of each plan that has been run, with the tasks of that run.

@@ -1,6 +1,10 @@
 //! Keeps each run's record in a chain of commits under a ref of its own.
 
+use std::fs::File;
+
 use agentcoord_git::{CommitId, RepoPath};
+use agentcoord_system::files;
+use agentcoord_system::locks::{self, LockFile};
 
 use super::RunRecord;
 use crate::error::{Result, TeamError};
@@ -22,6 +26,7 @@ impl Records<'_> {
         let (git, Some(remote)) = (self.0.git(), &self.0.remote) else {
             return Ok(());
         };
+        let _lock = self.lock_fetching()?;
         let fetch = git.command(["fetch", "--quiet", "--no-tags", "--no-prune", "--no-recurse-submodules"]);
         let fetch = fetch.args(["--no-write-fetch-head", "--", remote, &format!("+{PREFIX}*:{FETCHED}*")]);
         fetch.until(&self.0.limit).run()?;
@@ -39,6 +44,16 @@ impl Records<'_> {
         Ok(())
     }
 
+    /// Git fails if two fetches update the same ref at once, as a runner's and a person's command may.
+    fn lock_fetching(self) -> Result<LockFile> {
+        let dir = self.0.checkout.common_dir.join("agentcoord");
+        files::create_private_directories(&dir).map_err(TeamError::io("create", &dir))?;
+        let path = dir.join("records.lock");
+        let lock = LockFile::open(|| File::create(&path)).map_err(TeamError::io("create", &path))?;
+        locks::lock(&lock).map_err(TeamError::io("lock", &path))?;
+        Ok(lock)
+    }
+
     /// Lists the records, as of the last fetch.
     pub(crate) fn list(self) -> Result<Vec<RunRecord>> {
         let refs = self.0.git().list_refs(PREFIX)?;
@@ -49,6 +64,14 @@ impl Records<'_> {
     /// Finds the run that lands its tasks on a branch.
     pub(crate) fn find(self, target: &str) -> Result<Option<RunRecord>> {
         Ok(self.list()?.into_iter().find(|record| record.target == target))
+    }
+
+    /// Reads a record again, unless its ref hasn't moved.
+    pub(crate) fn read_if_changed(self, known: &RunRecord) -> Result<Option<RunRecord>> {
+        if self.0.git().find_commit(&format!("{PREFIX}{}", known.name))? == known.version {
+            return Ok(None);
+        }
+        self.read(&known.name)
     }
 
     pub(crate) fn read(self, name: &str) -> Result<Option<RunRecord>> {

@@ -34,7 +34,7 @@ pub use self::outlook::{Outlook, PlannedTask};
 use self::survey::{Role, Survey};
 use crate::error::{Result, TeamError};
 use crate::event::Event;
-use crate::handover::remove_worktree;
+use crate::handover::{lock_branch, remove_worktree};
 use crate::plan::SavedPlan;
 use crate::record::{EntryKind, Records, RunRecord};
 use crate::refs::MAX_RACES;
@@ -59,7 +59,11 @@ impl Team {
     pub fn lock_run(self) -> Result<LockedTeam> {
         self.create_dirs()?;
         let lock = lock_runner(&self.dir())?;
-        remove_worktree(self.refs.git(), &self.dir());
+        // Unless someone is using it to drop a task, it's left from a command that was killed.
+        if let Ok(_lock) = lock_branch(&self.dir(), &self.target) {
+            remove_worktree(self.refs.git(), &self.dir());
+        }
+        self.announce_start()?;
         self.prune_logs();
 
         Ok(LockedTeam {
@@ -181,6 +185,10 @@ impl LockedTeam {
             }
         }
         Records(&self.team.refs).write(&mut revision.record)?;
+        for title in &revision.unheard {
+            let text = format!("no agent will get your message, because this task has left the run: {title}");
+            report(Event::Note { text });
+        }
         if let Some(file) = self.team.work.file() {
             SavedPlan::save(&self.team.refs, &self.team.dir(), file)?;
         }
@@ -215,7 +223,7 @@ impl LockedTeam {
             .record
             .entries
             .iter()
-            .filter(|entry| entry.kind() != EntryKind::Item);
+            .filter(|entry| entry.kind() == EntryKind::CatchUp);
         record.entries.splice(..0, added.cloned());
         self.team.refs.pull(&survey.target)
     }

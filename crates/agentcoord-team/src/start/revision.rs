@@ -13,7 +13,7 @@ use super::split::Division;
 use super::survey::Survey;
 use crate::error::{Result, TeamError};
 use crate::marks::{Mark, Trailers};
-use crate::record::{Entry, Outcome, RunRecord};
+use crate::record::{Entry, EntryKind, Outcome, RunRecord};
 use crate::summary::list_left_out;
 use crate::team::Team;
 
@@ -29,6 +29,8 @@ pub(super) struct Revision {
     pub(super) missing: Vec<Entry>,
     /// What becomes of finished work, unless the run simply continues.
     pub(super) earlier: Vec<EarlierWork>,
+    /// The titles of the tasks that leave the run before an agent has read what a person has sent them.
+    pub(super) unheard: Vec<String>,
     /// Whether an agent has yet to split some of the plan.
     pub(super) is_provisional: bool,
     /// Whether the last run has ended, and there's nothing new to do.
@@ -52,9 +54,12 @@ impl Team {
         let mut entries = build_entries(&decision, head.as_ref(), &copy);
         let mut tasks = survey.tasks.clone();
         self.adopt_tasks(store, &mut entries, &mut tasks).await?;
+        entries.extend(self.continue_follow_ups(&survey.record, decision.has_ended));
+        let unheard = survey.record.pass_on_messages(&mut entries);
 
         // An adopted task may be finished already, so only now is it clear whether there's anything to do.
-        let is_over = decision.has_ended && !is_provisional && entries.iter().all(Entry::is_finished);
+        let is_settled = |entry: &Entry| entry.is_finished() && !(entry.is_done() && entry.is_owed_a_turn());
+        let is_over = decision.has_ended && !is_provisional && entries.iter().all(is_settled);
         if !is_over {
             set_earlier_work_aside(&mut entries, decision.has_ended, &survey.absent);
         }
@@ -72,12 +77,32 @@ impl Team {
 
         Ok(Revision {
             earlier,
+            unheard,
             record: self.build_record(survey, entries, left_out),
             tasks,
             missing: decision.missing.into_iter().cloned().collect(),
             is_provisional,
             is_over,
         })
+    }
+
+    /// The plan has no say about follow-ups, so they stay until the run ends or starts over.
+    fn continue_follow_ups(&self, old: &RunRecord, has_ended: bool) -> Vec<Entry> {
+        let mut follow_ups = Vec::new();
+        for entry in old.entries.iter().filter(|entry| entry.kind() == EntryKind::FollowUp) {
+            let outcome = match entry.outcome {
+                _ if self.options.starts_over => continue,
+                Some(Outcome::Failed { .. }) if self.options.retries => None,
+                // The person has merged the run without it.
+                Some(Outcome::Failed { .. }) if has_ended => continue,
+                _ => entry.outcome.clone(),
+            };
+            follow_ups.push(Entry {
+                outcome,
+                ..entry.clone()
+            });
+        }
+        follow_ups
     }
 
     fn build_record(&self, survey: &Survey, entries: Vec<Entry>, left_out: Vec<Part>) -> RunRecord {
@@ -101,6 +126,8 @@ impl Team {
         {
             record.rest = file.digest_rest(&record.list_parts());
         }
+        // The person may have ticked an item that had a message waiting.
+        record.open_follow_ups();
         record
     }
 
@@ -189,8 +216,9 @@ fn set_earlier_work_aside(entries: &mut Vec<Entry>, has_ended: bool, absent: &BT
             entry.is_earlier = true;
         }
     }
-    // Once such work is ticked, the plan itself says that it's done.
-    entries.retain(|entry| !(entry.is_earlier && entry.part.is_ticked));
+    // Once such work is ticked, the plan itself says that it's done. And nothing would ask for a follow-up again.
+    let is_needless = |entry: &Entry| entry.part.is_ticked || entry.kind() == EntryKind::FollowUp;
+    entries.retain(|entry| !entry.is_earlier || !is_needless(entry) || entry.is_done() && entry.is_owed_a_turn());
 }
 
 /// Lists the latest retired entries, including any that `old` has and `entries` lacks.

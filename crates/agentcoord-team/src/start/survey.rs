@@ -10,7 +10,7 @@ use agentcoord_plan::PlanFile;
 use crate::error::{Result, TeamError};
 use crate::marks::{Mark, Trailers};
 use crate::plan::SavedPlan;
-use crate::record::{Entry, Records, RunRecord};
+use crate::record::{Entry, EntryKind, Records, RunRecord};
 use crate::refs::Position;
 use crate::team::Team;
 
@@ -184,9 +184,12 @@ impl Team {
         if landed.iter().all(has_new_copy) {
             return Ok(Merge::Edited);
         }
-        let has_ticks = self
-            .tracked_plan()
-            .map_or(Ok(false), |plan| plan.has_squashed_ticks(&landed, tip, base))?;
+        let mut items = landed;
+        items.retain(|entry| entry.kind() == EntryKind::Item);
+        let has_ticks = match self.tracked_plan() {
+            Some(plan) if !items.is_empty() => plan.has_squashed_ticks(&items, tip, base)?,
+            _ => false,
+        };
         Ok(if has_ticks { Merge::Edited } else { Merge::Unmerged })
     }
 

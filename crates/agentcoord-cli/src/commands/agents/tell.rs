@@ -4,11 +4,14 @@ use agentcoord::core::board::{OpenThread, ThreadPriority};
 use agentcoord::core::limits;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::store::Backend;
+use agentcoord_system::quote::shell_quote;
+use agentcoord_team::SEAT_ROLE;
 
 use crate::commands::agents::view::idle_hint;
 use crate::commands::board::view::PostedView;
 use crate::context::{Context, input};
 use crate::error::CliError;
+use crate::exit::Exit;
 use crate::operations::board::send_post;
 
 /// Arguments for `agents tell`.
@@ -26,7 +29,17 @@ pub(crate) struct Args {
 /// `NOT_FOUND` for an unknown agent.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
     let text = input::text("message", args.message)?;
-    let name = args.agent.strip_prefix('@').unwrap_or(&args.agent);
+    match tell_agent(context, &args.agent, text).await {
+        Err(error) if error.exit == Exit::NotFound => Err(error.next(
+            "or to a team's task or run",
+            format!("agentcoord tell {} MESSAGE", shell_quote(&args.agent)),
+        )),
+        posted => posted,
+    }
+}
+
+pub(crate) async fn tell_agent(context: &Context, typed_name: &str, text: String) -> Result<PostedView, CliError> {
+    let name = typed_name.strip_prefix('@').unwrap_or(typed_name);
 
     let mut body = OpenThread::new(extract_title(&text), Some(text));
     body.to = vec![Principal::Agent(name).to_string()];
@@ -37,6 +50,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
     let agent = context.store().await?.agents().find(name).await?;
     if let Some(hint) = idle_hint(&agent) {
         context.note(&hint);
+    }
+    if agent.role == SEAT_ROLE && agent.tasks == 0 {
+        context.note(&format!(
+            "{name} has no task, so it only sees this if it gets another; to reach a task, run: agentcoord tell TASK MESSAGE"
+        ));
     }
     Ok(posted.into())
 }

@@ -1,12 +1,15 @@
 //! `board reply`.
 
 use agentcoord::core::board::{PostMessage, ThreadStatus};
+use agentcoord_system::quote::shell_quote;
+use agentcoord_team::{find_reviewed_branch, is_part_of_run};
 
 use super::addressee;
 use super::view::PostedView;
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::operations::board::{find_thread_to_change, send_post};
+use crate::operations::tasks::lookup::find_task;
 
 /// Arguments for `board reply`.
 #[derive(Debug, clap::Args)]
@@ -34,7 +37,10 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
     let text = input::text("message", args.message.join(" "))?;
     // Resolve short prefixes here, because the backend needs at least eight digits.
-    let thread = find_thread_to_change(context, &args.id).await?;
+    let thread = match find_thread_to_change(context, &args.id).await {
+        Ok(thread) => thread,
+        Err(error) => return Err(suggest_telling(context, error, &args.id).await),
+    };
     addressee::warn_about_unknown_mentions(context, &text).await?;
 
     let status = args.resolve.then_some(ThreadStatus::Resolved);
@@ -44,5 +50,23 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
         status,
         ..PostMessage::new(thread.key, text)
     };
-    send_post(context, body.seal()).await.map(PostedView::from)
+    let posted = send_post(context, body.seal()).await?;
+
+    if let Some(branch) = find_reviewed_branch(&posted.thread).map(shell_quote) {
+        context.note(&format!(
+            "that dismisses the review, but no agent reads it; to ask for a change, run: agentcoord tell {branch} MESSAGE"
+        ));
+    }
+    Ok(posted.into())
+}
+
+/// A team's task only has a thread while it has a question.
+async fn suggest_telling(context: &Context, error: CliError, typed: &str) -> CliError {
+    match find_task(context, typed).await {
+        Ok(detail) if error.code != "HUMANS_ONLY" && is_part_of_run(&detail.task) => error.next(
+            "to write to that task",
+            format!("agentcoord tell {} MESSAGE", shell_quote(typed)),
+        ),
+        _ => error,
+    }
 }

@@ -8,7 +8,10 @@ type Group = (&'static str, &'static [&'static str]);
 
 /// What a person needs in the first week.
 const EVERYDAY: [Group; 2] = [
-    ("Get work done", &["demo", "init", "team", "land", "doctor"]),
+    (
+        "Get work done",
+        &["demo", "init", "team", "tell", "report", "land", "doctor"],
+    ),
     (
         "Supervise it",
         &[
@@ -30,6 +33,7 @@ const ALL: [Group; 6] = [
         "Coordinate work",
         &[
             "team",
+            "tell",
             "locks",
             "tasks",
             "board",
@@ -55,13 +59,12 @@ Exit codes:
 
 const EXAMPLES: &str = "\
 Examples:
-  agentcoord init                      set up this repository
-  agentcoord team PLAN.md              have agents work through a plan
-  agentcoord status                    see what needs you
-  agentcoord board reply T2 Use UTC    answer the question about task T2
-  agentcoord approve                   go through the waiting requests
-  agentcoord tasks retry T3            give a failed task another try
-  agentcoord land team/plan            take the finished run to main";
+  agentcoord team PLAN.md               have agents work through a plan
+  agentcoord status                     see what needs you
+  agentcoord tasks show T2 --follow     watch the agent on task T2
+  agentcoord tell T2 Use UTC            redirect it, answer it, or ask for more
+  agentcoord tasks cancel T3 --revert   drop the result of task T3
+  agentcoord land team/plan             take the finished run to main";
 
 const MORE_HELP: &str = "\
 Run `agentcoord help COMMAND` for details, or `agentcoord help --all` for the

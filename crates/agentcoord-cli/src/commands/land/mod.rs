@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use agentcoord::core::agent::Agent;
 use agentcoord::location::AgentLocation;
-use agentcoord_caller::IfUnknown;
 use agentcoord_caller::variables::{TASK_ID, TEAM};
+use agentcoord_caller::{IfUnknown, is_agent};
 use agentcoord_git::Operation;
 use agentcoord_land::{LandContext, Submission, Withdrawal};
 use agentcoord_system::quote::shell_quote;
@@ -33,11 +33,12 @@ use self::submit::land;
 pub(crate) use self::view::View;
 use crate::commands::tasks::view::claim::MaybeTask;
 use crate::context::Context;
-use crate::error::CliError;
+use crate::error::{CliError, Next};
 use crate::exit::Exit;
 use crate::operations::agents::{AgentScope, list_agents};
 use crate::operations::land_workers::resume_interrupted;
 use crate::operations::landings::Repository;
+use crate::operations::runs::list_waiting_runs;
 use crate::operations::tasks::claimed::list_own_claims;
 use crate::operations::tasks::lookup::find_task;
 use crate::operations::tasks::next::{ClaimOutcome, claim_next_task};
@@ -83,7 +84,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     } else {
         land(context, queue, &args, &mut follower).await
     };
-    let mut view = follower.settle(result).await?;
+    let mut view = match follower.settle(result).await {
+        Ok(view) if view.has_landed_or_is_queued() || args.cancel => view,
+        Err(error) if error.exit != Exit::Refused => return Err(error),
+        // This branch had nothing to land, so the person may have meant a team's.
+        result => mention_waiting_runs(context, result)?,
+    };
 
     if view.has_landed_or_is_queued() && context.invocation().agent_name().is_none() && !args.no_task {
         mention_claims_in_worktree(context).await;
@@ -100,6 +106,24 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     tell_worker_why(context, &view);
     Ok(view)
+}
+
+fn mention_waiting_runs(context: &Context, mut result: Result<View, CliError>) -> Result<View, CliError> {
+    if is_agent(context.settings()) {
+        return result;
+    }
+    for branch in list_waiting_runs(context)
+        .iter()
+        .rev()
+        .map(|branch| shell_quote(branch))
+    {
+        let command = format!("agentcoord land {branch}");
+        match &mut result {
+            Ok(_) => _ = context.note(&format!("{branch} is waiting for your review; to land it: {command}")),
+            Err(error) => error.next.insert(0, Next::new("to land the team's run", command)),
+        }
+    }
+    result
 }
 
 /// Cancels the current branch's landing, or else the latest one from this worktree. Open ones come before failures.

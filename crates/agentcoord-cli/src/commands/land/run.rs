@@ -7,10 +7,10 @@ use agentcoord_util::text::{summarize, summarize_paths};
 
 use super::args::Args;
 use super::view::View;
-use super::worker::explain;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::land_workers::explain;
 use crate::output::live::LiveRow;
 use crate::process::Signals;
 use crate::run_report::{RunReport, find_run, note_if_outdated};

@@ -1,12 +1,13 @@
 //! The process that lands one submission, and outlives the command that started it. Any signal just kills it, and the
 //! next `land` starts another.
 
-use agentcoord_land::{LandError, LandingWorker, WorkerError};
+use agentcoord_land::LandingWorker;
 use agentcoord_system::signals::detach_from_terminal;
 
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::land_workers::explain;
 use crate::operations::landings::Repository;
 use crate::operations::locks::committed::committed_locks;
 use crate::output;
@@ -43,15 +44,4 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     // Hooks' locks on committed files are released once they're in someone's way, but `locks` would list them until then.
     committed_locks(context).await?.release_all().await?;
     Ok(Exit::Done)
-}
-
-pub(super) fn explain(error: LandError) -> WorkerError {
-    let error = CliError::from(error);
-    let next = error.next.into_iter().map(|next| (next.purpose, next.command));
-
-    WorkerError {
-        exit: error.exit.code(),
-        message: [&[error.message], &error.notes[..]].concat().join("\n"),
-        next: next.collect(),
-    }
 }

@@ -6,6 +6,7 @@ mod sections;
 
 use agentcoord_history::History;
 use agentcoord_history::report::Report;
+use agentcoord_system::quote::shell_quote;
 use agentcoord_team::Summary;
 use serde::{Serialize, Serializer};
 
@@ -13,7 +14,7 @@ use self::layout::Layout;
 use crate::clock::moment;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::operations::runs::awaits_review;
+use crate::operations::runs::{awaits_review, list_waiting_runs};
 use crate::output::{Format, Page, Render, Stamp};
 use crate::run_report::{RunReport, find_run, note_if_outdated};
 
@@ -112,9 +113,15 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             note_if_outdated(context, &summary);
             Subject::Run(summary, awaits_review(context, branch) == Some(true))
         }
-        None => Subject::Range(Report::new(
-            &History::read(&context.store().await?, args.since.0).await?.timeline(),
-        )),
+        None => {
+            for branch in list_waiting_runs(context).iter().map(|branch| shell_quote(branch)) {
+                context.note(&format!(
+                    "{branch} is waiting for your review; to see its report: agentcoord report {branch}"
+                ));
+            }
+            let history = History::read(&context.store().await?, args.since.0).await?;
+            Subject::Range(Report::new(&history.timeline()))
+        }
     };
     Ok(View {
         subject,

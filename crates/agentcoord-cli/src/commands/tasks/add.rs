@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use agentcoord::core::store::Backend;
-use agentcoord::core::task::{Backoff, CreateTasks, NewTask};
-use agentcoord_caller::IfUnknown;
+use agentcoord::core::task::{Backoff, CreateTasks, NewTask, Task};
+use agentcoord_caller::{IfUnknown, is_agent};
+use agentcoord_land::target_of;
+use agentcoord_system::quote::shell_quote;
 use agentcoord_util::{duration, priority};
 use futures_util::future::try_join_all;
 
@@ -12,6 +14,7 @@ use super::view::OneTask;
 use crate::clock::moment;
 use crate::context::{Context, input};
 use crate::error::CliError;
+use crate::operations::runs::list_unfinished_runs;
 use crate::operations::tasks::id::resolve_task_id;
 use crate::operations::tasks::lookup::find_task;
 use crate::output::Stamp;
@@ -105,5 +108,22 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
     let created = context.connection().await?.run(&actor, body).await?;
 
     let key = created.items.first().map_or("", |task| &task.key);
-    find_task(context, key).await.map(OneTask::brief)
+    let added = find_task(context, key).await?;
+    mention_running_teams(context, &added.task).await;
+    Ok(OneTask::brief(added))
+}
+
+/// A team only takes the tasks that have its run's tag, and its idle agents would suggest otherwise.
+async fn mention_running_teams(context: &Context, task: &Task) {
+    let has_tag_of_run = task.tags.iter().any(|tag| tag.starts_with("plan:")) || target_of(task).is_some();
+    if has_tag_of_run || is_agent(context.settings()) {
+        return;
+    }
+
+    for run in list_unfinished_runs(context).await.iter().filter(|run| run.is_running) {
+        let branch = shell_quote(&run.branch);
+        context.note(&format!(
+            "the team on {branch} won't take this task; to give it more work, run: agentcoord tell {branch} MESSAGE"
+        ));
+    }
 }

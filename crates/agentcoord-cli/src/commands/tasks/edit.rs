@@ -1,7 +1,9 @@
 //! `tasks edit`: changes a task's title, description, priority or tags.
 
 use agentcoord::core::task::EditTask;
+use agentcoord::task_state::TaskState;
 use agentcoord_caller::IfUnknown;
+use agentcoord_team::is_part_of_run;
 use agentcoord_util::priority;
 
 use super::view::OneTask;
@@ -34,7 +36,12 @@ pub(crate) struct Args {
 /// `NOT_FOUND` for an unknown task, or `INVALID` for bad input.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let task = find_task(context, &args.id).await?.task;
-    let key = task.key;
+    let key = task.key.clone();
+    let changes_text = args.title.is_some() || args.description.is_some();
+    let is_too_late = match TaskState::of(&task) {
+        TaskState::Active | TaskState::Landing | TaskState::Done => is_part_of_run(&task),
+        _ => false,
+    };
 
     let mut edit = EditTask::new(task.record.id);
     edit.title = args.title;
@@ -49,6 +56,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
 
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     context.connection().await?.run(&actor, edit).await?;
+    if changes_text && is_too_late {
+        context.note(&format!(
+            "an agent has already read this task, and won't see the edit; to reach it, run: agentcoord tell {key} MESSAGE"
+        ));
+    }
 
     find_task(context, &key).await.map(OneTask::brief)
 }

@@ -5,12 +5,14 @@ use std::collections::HashSet;
 use agentcoord::Error;
 use agentcoord::core::task::RedriveTask;
 use agentcoord_caller::IfUnknown;
+use agentcoord_team::is_part_of_run;
 use serde::Serialize;
 use serde_json::json;
 
 use super::view::{OneTask, TaskView, build_grid};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::runs::{note_how_to_continue, point_to_feedback};
 use crate::operations::tasks::lookup::{change_task, find_task, list_dead_tasks, resolve_task_ids};
 use crate::output::text::{count, task_label};
 use crate::output::{Answer, IntoAnswer, Page, Render, Total, items};
@@ -58,9 +60,11 @@ impl Render for View {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     if let [id] = args.ids.as_slice() {
-        let task = change_task(context, &actor, id, |key| RedriveTask { key }).await?;
-        if agentcoord_team::is_part_of_run(&task.task) {
-            context.note("if the team has stopped, repeat the command that started it");
+        let known = find_task(context, id).await?.task;
+        let retried = change_task(context, &actor, &known.key, |key| RedriveTask { key }).await;
+        let task = retried.map_err(|error| point_to_feedback(error, &known))?;
+        if is_part_of_run(&task.task) {
+            note_how_to_continue(context, &task.task).await;
         }
         return Ok(OneTask::brief(task).into_answer());
     }
@@ -88,7 +92,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     }
 
     match errors.split_first() {
-        Some((first, others)) => Err(report_partial_retry(first, others, &items)),
+        Some((first, others)) => {
+            let error = report_partial_retry(first, others, &items);
+            match first {
+                Error::WrongState { id, .. } => Err(point_to_feedback(error, &find_task(context, id).await?.task)),
+                _ => Err(error),
+            }
+        }
         None => Ok(View { items }.into_answer()),
     }
 }

@@ -19,7 +19,8 @@ const MAX_SEATS: u16 = 64;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Each task gets its own worktree. Its work is committed, checked and landed on a branch named after \
-        the plan, and conflicts and failed checks go back to the agent. Run the same command again to continue.\n\n\
+        the plan, and conflicts and failed checks go back to the agent. Run the same command again to continue. To \
+        redirect a task or have its result changed, see `agentcoord help tell`.\n\n\
         The exit code is 0 if every task is done or cancelled, 8 if one has failed, 1 if the run can't continue, and \
         6 if work is left, such as a task that's waiting for an answer, or an item that needs a person."
 )]
@@ -143,6 +144,16 @@ impl Args {
         let error = CliError::new(Exit::NotFound, "NOT_FOUND", problem);
         Err(error.next("install it, or name another command", "agentcoord team PLAN -- COMMAND"))
     }
+}
+
+/// Returns this process's arguments, without the options that only make sense for one start.
+pub(super) fn list_arguments_to_continue() -> Vec<String> {
+    let words = std::env::args_os().skip(1);
+    let mut words: Vec<String> = words.map(|word| word.to_string_lossy().into_owned()).collect();
+
+    let command = words.split_off(words.iter().position(|word| word == "--").unwrap_or(words.len()));
+    words.retain(|word| word != "--fresh" && word != "--retry");
+    [words, command].concat()
 }
 
 /// Makes a command work in a task's worktree, which has neither the program nor a script that isn't committed.

@@ -88,17 +88,19 @@ fn describe(event: &Event) -> String {
 
     match event {
         Event::Started { task, agent } => line('>', task, &format!("{agent} is working on it")),
+        Event::Told { task } => line('>', task, "passing on a message"),
         Event::Queued { task } => line('>', task, "landing"),
         Event::SentBack { task, reason } | Event::PutBack { task, reason } => line('!', task, reason),
         Event::Landed { task, seconds, .. } => {
             line('✓', task, &format!("landed after {}", format_short(seconds * 1_000)))
         }
         Event::Unchanged { task, reason } => line('✓', task, &format!("needs no change: {}", excerpt(reason))),
-        Event::Asked { task, question, thread } => {
+        Event::Asked { task, question, .. } => {
             let asked = line('?', task, "its agent has a question");
             format!(
-                "{asked}\n{}\n  To answer: agentcoord board reply {thread} TEXT",
-                indent(question)
+                "{asked}\n{}\n  To answer: agentcoord tell {} ANSWER",
+                indent(question),
+                task.id
             )
         }
         Event::Failed {
@@ -118,7 +120,7 @@ fn describe(event: &Event) -> String {
         Event::Retired { agent, reason } => format!("✗ {agent} gets no more tasks, because {}", escape_line(reason)),
         Event::Note { text } => format!("note: {}", escape_line(text)),
         Event::WaitingForAnswers => {
-            "Only questions are left. Answer them in another terminal, or press Ctrl-C.".to_owned()
+            "Only questions are left. Answer with `agentcoord tell` in another terminal, or press Ctrl-C.".to_owned()
         }
     }
 }

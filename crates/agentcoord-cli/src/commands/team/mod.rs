@@ -16,7 +16,7 @@ use anyhow::Context as _;
 use tokio::sync::{mpsc, oneshot};
 
 pub(crate) use self::args::Args;
-use self::args::SplitChoice;
+use self::args::{SplitChoice, list_arguments_to_continue};
 use self::consent::{Consent, print};
 use self::events::Printer;
 use self::plan::{import_tasks, preview_import, read_plan, read_start, read_work};
@@ -40,6 +40,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
     let repository = Repository::open(context)?;
     let land = repository.land_context(context);
     let options = Options {
+        arguments: list_arguments_to_continue(),
         agents: args.list_agents(context, &land.checkout.git)?,
         plan: args.plan.as_deref().map(|file| context.plan_path(file)),
         plan_text: args

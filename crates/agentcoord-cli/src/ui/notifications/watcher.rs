@@ -11,7 +11,7 @@ use super::message::{Disclosure, Message, details_hint, title_with_repository};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::operations::runs::settle_reviews;
+use crate::operations::runs::{Reviews, settle_reviews};
 use crate::output::needs::NeedView;
 use crate::ui::feed::EventFeed;
 use crate::ui::runner::CommandRunner;
@@ -67,7 +67,7 @@ impl<'a> RepositoryWatcher<'a> {
         let context = self.runner.context();
         let store = context.store().await?;
         let needs = attention::list_needs(&store, context.settings().duration(STUCK_AFTER)).await?;
-        let needs = settle_reviews(context, needs).await?;
+        let (needs, reviews) = settle_reviews(context, needs).await?;
         self.buttons.expire_decided(&needs);
 
         // Forget what has been resolved, so that it's announced again if it comes back.
@@ -86,7 +86,7 @@ impl<'a> RepositoryWatcher<'a> {
                     Err(error) if error.exit == Exit::NotFound => continue,
                     result => result?,
                 },
-                _ => compose_notice(context, need, self.disclosure),
+                _ => compose_notice(context, need, &reviews, self.disclosure),
             };
 
             tracing::debug!(kind = ?key.kind, id = key.id, "sending a notification");
@@ -105,14 +105,14 @@ impl<'a> RepositoryWatcher<'a> {
 }
 
 /// Writes the message for a need other than an approval.
-fn compose_notice(context: &Context, need: &Need, disclosure: Disclosure) -> Message {
+fn compose_notice(context: &Context, need: &Need, reviews: &Reviews, disclosure: Disclosure) -> Message {
     let kind = need.kind();
     let subject = match &need.reason {
         Reason::FailedTask(task) | Reason::BlockingTask(task) => &task.title,
         Reason::OrphanedTask { title, .. } => title,
         _ => need.agent.as_ref().unwrap_or(&need.id),
     };
-    let view = NeedView::from(need);
+    let view = NeedView::from(need).with_review(reviews.get(&need.id).map(String::as_str));
     let subject = view.branch.as_ref().unwrap_or(subject);
     let title = title_with_repository(&format!("{subject}: {}", view.label()), context);
 

@@ -8,8 +8,15 @@ use crate::land::fixture::{Output, Project};
 /// Defines `team FLAG...`, which runs the plan as a person would, and `crew NAME FLAG...`, in which the script stands in for
 /// that coding agent.
 pub(super) const TEAM: &str = r#"unset AGENTCOORD_AGENT
+export -p > "$TOP/persons-environment"
 team() { agentcoord team PLAN.md --yes --limit-pause 1ms "$@" -- sh "$TOP/agent"; }
 crew() { PATH=$TOP/bin:$PATH agentcoord team PLAN.md --yes --limit-pause 1ms --split literal --with "$@"; }
+"#;
+
+/// Defines `person ARGUMENT...`, which runs `agentcoord` as the person would, even from an agent or a check.
+pub(super) const PERSON: &str = r#"person() {
+    env -i sh -c '. "$0/persons-environment"; cd "$0/repo"; exec agentcoord "$@"' "$TOP" "$@"
+}
 "#;
 
 /// Sets `$task` to the first word of the task's title, `$prompt` to the file with the prompt, and `$turn` to how often
@@ -52,7 +59,7 @@ pub(crate) fn project(items: &[&str], agent: &str) -> Project {
     let plan: Vec<String> = items.iter().map(|item| format!("- [ ] {item}\n")).collect();
 
     std::fs::write(project.path("repo/PLAN.md"), plan.concat()).unwrap();
-    std::fs::write(project.path("agent"), format!("{AGENT}{agent}")).unwrap();
+    std::fs::write(project.path("agent"), format!("{PERSON}{AGENT}{agent}")).unwrap();
     project.sh("repo", &format!("{INSTALL_PRODUCTS}; save plan"));
     project
 }

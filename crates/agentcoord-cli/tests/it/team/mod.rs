@@ -3,8 +3,10 @@
 mod agents;
 mod closing;
 mod commits;
+mod dropping;
 mod editing;
 mod everyday;
+mod feedback;
 mod first_run;
 pub(crate) mod fixture;
 mod guide;

@@ -1,4 +1,4 @@
-//! Runs random plans with unreliable agents, kills the runner, and checks the promises of `team` against git.
+//! Runs random plans with unreliable agents, sends them messages, kills the runner, and checks the promises of `team` against git.
 
 use std::fmt::Write;
 
@@ -6,7 +6,7 @@ use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::size;
 
-use super::fixture::{TEAM, project, tasks};
+use super::fixture::{PERSON, TEAM, project, tasks};
 use crate::land::fixture::Project;
 
 /// Each turn, this does what the next line of `$TOP/script-TASK` says. It first adds a line to the task's own file, and
@@ -18,10 +18,13 @@ if [ -n "$product" ]; then
     # A trivial prompt that worked just after an outage would rightly be held against the task.
     [ -n "$task" ] || { say OK; test ! -d $TOP/offline; exit; }
 fi
-if grep -qs '^<<<' shared; then grep -v '^[<=>|]' shared > merged; mv merged shared; say 'DONE: merge'; exit; fi
+# A message only counts as heard if its turn goes on to finish. The runner may still be killed, but then it's sent again.
+hear() { grep -o 'message-[0-9a-z]*' $prompt >> $TOP/heard || true; }
+if [ $task = Follow ]; then echo more > follow-up-$AGENTCOORD_TASK_ID; hear; say 'DONE: follow up'; exit; fi
+if grep -qs '^<<<' shared; then hear; grep -v '^[<=>|]' shared > merged; mv merged shared; say 'DONE: merge'; exit; fi
 
 step=$(sed -n ${turn}p $TOP/script-$task)
-[ "$step" != needless ] || { say "NOTHING NEEDED: it exists"; exit; }
+[ "$step" != needless ] || { hear; say "NOTHING NEEDED: it exists"; exit; }
 awaited=$(sed -n '/^# Finished tasks/,/^# The other/s/^\(T[0-9]*\).*/\1/p' $prompt)
 for other in $(cat $TOP/after-$task) $awaited; do [ -e $other -o -e $TOP/needless-$other ] || echo "$task, turn $turn: $other" >> $TOP/too-early; done
 echo "turn $turn" >> $task; echo "turn $turn" >> $TOP/wrote-$task; rm -f bad half needs-local
@@ -30,23 +33,39 @@ case $step in
 conflict) echo $task >> shared;;
 break) touch bad;;
 ignore) touch needs-local file.local;;
-halfway) touch half; say 'Next, I will'; test -n "$product"; exit;;
-ask) say "QUESTION: is $task needed?"; exit;;
-wait*) say "WAIT FOR: ${step#wait }"; exit;;
+halfway) touch half; hear; say 'Next, I will'; test -n "$product"; exit;;
+ask) hear; say "QUESTION: is $task needed?"; exit;;
+wait*) hear; say "WAIT FOR: ${step#wait }"; exit;;
 limit) [ -n "$product" ] || exit 75; echo '{"type":"result","is_error":true,"api_error_status":429}'; exit 1;;
 offline) [ -z "$product" ] || { mkdir -p $TOP/offline; (cd $TOP/offline; touch 1 2 3 4 5); exit 1; };;
 crash) exit 1;;
 hang) sleep 600;;
 commit) git add -A; git commit -qm "part of $task"; echo more > $task-more;;
 switch) git switch -qc own-$task-$turn; git add -A; git commit -qm "$task elsewhere";;
+tell-self) send $task;;
+tell-other) send T$((1 + $$ % 30));;
+tell-run) send team/plan;;
+tell-in-check) echo $task > $TOP/tell-in-check;;
+tell-and-kill) send $task; kill -9 $PPID; sleep 600;;
 kill) kill -9 $PPID; sleep 600;;
 interrupt) kill -TERM $PPID; sleep 600;;
 kill-later) touch $TOP/kill-in-check;;
 failover) kill -9 $(cat $TOP/redis) || true;;
 esac
-say "DONE: $task""#;
+hear; say "DONE: $task""#;
 
-const CHECK: &str = "if rm $TOP/kill-in-check 2> /dev/null; then kill -9 $(cat $TOP/runner); fi
+/// Defines `send TARGET`, which tells it something new as the person, and notes that if it's accepted. The message may
+/// well stop the agent that sends it, so it's sent from a session of its own.
+const SEND: &str = r#"send() {
+    message=message-$(od -An -N6 -tx1 /dev/urandom | tr -d ' ')
+    touch $TOP/sending/$message
+    perl -MPOSIX -e 'if (fork) { wait; exit } setsid; exec @ARGV' sh $TOP/send $1 $message > /dev/null 2>&1 < /dev/null
+}
+"#;
+const SENDER: &str = "person tell $1 $2 >> $TOP/told 2>&1 && echo $2 >> $TOP/accepted; rm $TOP/sending/$2";
+
+const CHECK: &str = "if mv $TOP/tell-in-check $TOP/told-in-check 2> /dev/null; then send $(cat $TOP/told-in-check); fi
+    if rm $TOP/kill-in-check 2> /dev/null; then kill -9 $(cat $TOP/runner); fi
     test ! -e bad && { test ! -e needs-local || test -e file.local; }";
 
 /// What an agent can do without using up an attempt or a round.
@@ -62,6 +81,7 @@ const HARMLESS: [&str; 10] = [
     "kill-later",
     "failover",
 ];
+const MESSAGES: [&str; 5] = ["tell-self", "tell-other", "tell-run", "tell-in-check", "tell-and-kill"];
 /// A wait only costs a try if it's refused, as in a cycle.
 const FAULTS: [&str; 7] = ["break", "crash", "hang", "ignore", "halfway", "wait", "wait"];
 
@@ -88,10 +108,14 @@ fn promises_hold_whatever_agents_and_runners_do() {
                 "{TEAM} PATH=$TOP/bin:$PATH; team --split literal --with claude:2 --idle-timeout 2s --deadline 2m 2>&1 || echo exit $?"
             );
             let said = project.sh("repo", &script);
+            // What's still on its way was sent before the end, but it's only accepted after that.
+            let accepted = read(project, "accepted");
+            project.sh("repo", "while [ -n \"$(ls $TOP/sending)\" ]; do sleep 0.1; done");
             writeln!(journal, "{said}").unwrap();
             check_git(project, &journal);
 
             match said.lines().next_back().unwrap().strip_prefix("exit ") {
+                None if read(project, "accepted") != accepted => {}
                 None => break,
                 Some("137" | "143") => {}
                 Some("6") if !said.contains("deadline") => answer_questions(project),
@@ -102,6 +126,15 @@ fn promises_hold_whatever_agents_and_runners_do() {
         let mut open = tasks(project);
         open.retain(|task| task["status"] != "completed");
         assert!(open.is_empty(), "these tasks aren't completed: {open:#?}\n{journal}");
+        let heard = read(project, "heard");
+        assert!(!heard.is_empty(), "{}\n{journal}", read(project, "told"));
+        for message in read(project, "accepted").lines() {
+            assert!(
+                heard.contains(message),
+                "no agent has had {message}:\n{}\n{journal}",
+                read(project, "told")
+            );
+        }
         assert_eq!(
             std::fs::read_to_string(project.path("too-early")).ok(),
             None,
@@ -139,6 +172,7 @@ fn write_plan(random: &mut Random, size: usize, redis: Option<&RedisServer>) -> 
         for choices in [
             &HARMLESS[..],
             &FAULTS,
+            &MESSAGES,
             &["limit", "kill", "interrupt"],
             &FAULTS,
             &HARMLESS,
@@ -154,7 +188,13 @@ fn write_plan(random: &mut Random, size: usize, redis: Option<&RedisServer>) -> 
         files.push((format!("after-T{number}"), earlier.unwrap_or_default()));
     }
 
-    let mut project = project(&items.iter().map(String::as_str).collect::<Vec<_>>(), AGENT).with_check(CHECK);
+    let mut project = project(
+        &items.iter().map(String::as_str).collect::<Vec<_>>(),
+        &format!("{SEND}{AGENT}"),
+    )
+    .with_check(&format!("{SEND}{CHECK}"));
+    std::fs::create_dir(project.path("sending")).unwrap();
+    files.push(("send".to_owned(), format!("{PERSON}{SENDER}")));
     project = project.with_variable("AGENTCOORD_LAND_AUTO_MERGE", "off");
     if let Some(redis) = redis {
         files.push(("redis".to_owned(), redis.pid().to_string()));
@@ -165,6 +205,10 @@ fn write_plan(random: &mut Random, size: usize, redis: Option<&RedisServer>) -> 
         std::fs::write(project.path(&name), text).unwrap();
     }
     project
+}
+
+fn read(project: &Project, name: &str) -> String {
+    std::fs::read_to_string(project.path(name)).unwrap_or_default()
 }
 
 fn answer_questions(project: &Project) {

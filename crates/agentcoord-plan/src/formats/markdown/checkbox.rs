@@ -107,6 +107,22 @@ pub(super) fn tick_checkbox(line: &str) -> Option<(Range<usize>, &'static str)> 
     })
 }
 
+/// Like [`tick_checkbox`], but opens a ticked one.
+pub(super) fn untick_checkbox(line: &str) -> Option<(Range<usize>, &'static str)> {
+    let (start, first) = line.char_indices().find(|&(offset, c)| match c {
+        '[' => !line[..offset].ends_with('\u{1b}'),
+        c => DONE_SYMBOLS.contains(&c) || line[offset..].starts_with(DONE_KEYWORD),
+    })?;
+    let after_first = start + first.len_utf8();
+
+    Some(match first {
+        '[' => (after_first..start + line[start..].find(']')?, " "),
+        '✅' => (start..after_first, "⬜"),
+        c if DONE_SYMBOLS.contains(&c) => (start..after_first, "☐"),
+        _ => (start..start + DONE_KEYWORD.len(), OPEN_KEYWORD),
+    })
+}
+
 /// Rewrites lines that a person would read as list items but Markdown doesn't, such as `[ ] title`, `-[ ] title` and
 /// `• title`. Line numbers stay the same.
 pub(super) fn normalize_list_items(text: &str) -> String {

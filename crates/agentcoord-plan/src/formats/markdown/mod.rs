@@ -28,7 +28,7 @@ mod waves;
 pub(crate) use self::blocks::TooDeep;
 use self::blocks::{Block, Blocks, item_context};
 use self::checkbox::Mark;
-pub(crate) use self::edit::tick_lines;
+pub(crate) use self::edit::{tick_lines, untick_lines};
 pub(crate) use self::lines::{Line, read_lines};
 use self::outline::Outline;
 use self::selection::Selection;

@@ -1,0 +1,153 @@
+//! Sends a person's feedback to a team's run, for `tell`, `tasks cancel --revert` and the dashboard.
+
+use agentcoord::core::task::Task;
+use agentcoord_caller::{CallerError, require_person};
+use agentcoord_team::{Addressee, Dropped, Effect, MAX_MESSAGE_BYTES, RunStanding, TaskName, Told, find_run_name};
+use agentcoord_util::escape::escape_line;
+use agentcoord_util::text::{shorten_title, summarize, truncate};
+
+use super::land_workers::explain;
+use super::landings::Repository;
+use super::tasks::lookup::find_task;
+use crate::context::Context;
+use crate::error::CliError;
+
+const MAX_TITLE_CHARS: usize = 60;
+const MAX_LISTED_TASKS: usize = 10;
+
+/// A task, or the name of a run.
+#[derive(Debug)]
+pub(crate) enum Target {
+    Task(Box<Task>),
+    Run(String),
+}
+
+/// Finds a run by its branch or its plan, or else a task by its ID or label.
+///
+/// # Errors
+/// Whatever is wrong with `typed` as a task's ID.
+pub(crate) async fn find_target(context: &Context, typed: &str) -> Result<Target, CliError> {
+    // Outside a repository, there are no runs.
+    if let Ok(repository) = Repository::open(context)
+        && let Some(name) = find_run_name(repository.land_context(context), typed, &context.plan_path(typed))?
+    {
+        return Ok(Target::Run(name));
+    }
+    Ok(Target::Task(Box::new(find_task(context, typed).await?.task)))
+}
+
+/// Sends a message to a run or to one of its tasks.
+///
+/// # Errors
+/// `HUMANS_ONLY` for an agent, `INVALID` for an empty or oversized message, or `REFUSED` if the task has no run or
+/// that has been merged.
+pub(crate) async fn tell(context: &Context, target: &Target, message: &str) -> Result<Told, CliError> {
+    require_person_outside_team(context, "tell TASK")
+        .map_err(|error| error.next("to write to another agent", "agentcoord agents tell NAME MESSAGE"))?;
+    let message = validate(message)?;
+
+    let repository = Repository::open(context)?;
+    let addressee = match target {
+        Target::Task(task) => Addressee::Task(task),
+        Target::Run(name) => Addressee::Run(name),
+    };
+    Ok(agentcoord_team::tell(repository.land_context(context), addressee, message).await?)
+}
+
+/// Takes a completed task's work off its run's branch. That runs the check, unless `stop` resolves first.
+///
+/// # Errors
+/// `HUMANS_ONLY` for an agent, or `REFUSED` if the task has no run or that has been merged.
+pub(crate) async fn drop_result(
+    context: &Context,
+    task: &Task,
+    stop: impl Future<Output = ()>,
+) -> Result<Dropped, CliError> {
+    require_person_outside_team(context, "tasks cancel --revert")?;
+    let repository = Repository::open(context)?;
+    Ok(agentcoord_team::drop_result(repository.land_context(context), task, explain, stop).await?)
+}
+
+/// Codex hides our variables from its commands, so a team's agents are also recognized by their worktrees.
+pub(crate) fn require_person_outside_team(context: &Context, command: &str) -> Result<(), CliError> {
+    if context.invocation().is_in_team() {
+        return Err(CallerError::HumansOnly(command.to_owned()).into());
+    }
+    Ok(require_person(context.settings(), command)?)
+}
+
+fn validate(message: &str) -> Result<&str, CliError> {
+    // Editors on Windows start a file with a byte order mark.
+    let message = message.trim_start_matches('\u{feff}').trim();
+    if message.is_empty() {
+        let error = CliError::invalid("the message is empty");
+        return Err(error.next("say what should change", "agentcoord tell T2 Use UTC everywhere"));
+    }
+    if message.len() > MAX_MESSAGE_BYTES {
+        let error = CliError::invalid(format!(
+            "the message has {} bytes, but a team takes at most {MAX_MESSAGE_BYTES}",
+            message.len()
+        ));
+        let advice =
+            "Shorten it, or send it in parts. For a long text, commit a file to the run's branch, and name it.";
+        return Err(error.notes(vec![advice.to_owned()]));
+    }
+    Ok(message)
+}
+
+/// Says what will come of a message, provided that a team runs.
+pub(crate) fn describe_told(told: &Told) -> String {
+    let task = name_task(&told.task);
+    match told.effect {
+        Effect::InPrompt => format!("The agent that takes {task} will get your message in its prompt."),
+        Effect::Interrupts => format!("Interrupting the agent on {task}. It continues with your message."),
+        Effect::NextTurn => format!("The agent on {task} gets your message as soon as its current turn ends."),
+        Effect::Answers => format!("That answers the question about {task}."),
+        Effect::Retries => format!("Retrying {task}, with your message."),
+        Effect::AfterLanding => format!("{task} is already landing, so a follow-up task will get your message."),
+        Effect::FollowUp => format!("Added the task {task}."),
+    }
+}
+
+/// Says what has come of dropping a task's work, with a sentence for each point.
+pub(crate) fn describe_dropped(dropped: &Dropped) -> Vec<String> {
+    let task = name_task(&dropped.task);
+    let branch = &dropped.run.branch;
+    let list = |tasks: &[TaskName]| summarize(tasks.iter().map(name_task), MAX_LISTED_TASKS);
+
+    let mut lines = Vec::new();
+    match (&dropped.obstacle, &dropped.follow_up, &dropped.commit) {
+        (Some(obstacle), Some(follow_up), _) => {
+            lines.push(format!("Git can't revert {task}, because {obstacle}."));
+            lines.push(format!(
+                "Its work stays on {branch} until an agent has removed it, in the task {}.",
+                follow_up.id
+            ));
+        }
+        (.., Some(commit)) => lines.push(format!(
+            "Dropped {task}. Commit {} reverts its work on {branch}, and passes the check.",
+            commit.short()
+        )),
+        (.., None) => lines.push(format!("Dropped {task}. {branch} had none of its work to revert.")),
+    }
+    if !dropped.follow_ups.is_empty() {
+        lines.push(format!("Its follow-ups go with it: {}.", list(&dropped.follow_ups)));
+    }
+    if !dropped.dependents.is_empty() {
+        lines.push(format!(
+            "Take another look at what depended on it: {}.",
+            list(&dropped.dependents)
+        ));
+    }
+    lines
+}
+
+/// Returns the command without which nothing would happen.
+pub(crate) fn find_command_to_continue(run: &RunStanding) -> Option<&str> {
+    (!run.is_running && run.unfinished > 0).then_some(&run.command)
+}
+
+fn name_task(task: &TaskName) -> String {
+    let title = truncate(shorten_title(&task.title), MAX_TITLE_CHARS);
+    format!("{} ({})", task.id, escape_line(&title))
+}

@@ -1,0 +1,253 @@
+//! `tell`: what a person says reaches an agent, and every other attempt at feedback leads there.
+
+use super::fixture::{PERSON, landed, project, prompt, run, states, tasks};
+use crate::land::fixture::Project;
+
+#[track_caller]
+fn assert_has(text: &str, parts: &[&str]) {
+    let words = Vec::from_iter(text.split_whitespace()).join(" ");
+    for part in parts {
+        assert!(words.contains(part), "`{part}` is missing from:\n{text}");
+    }
+}
+
+fn read(project: &Project, name: &str) -> String {
+    std::fs::read_to_string(project.path(name)).unwrap()
+}
+
+/// Returns all that a script prints, on either stream.
+#[track_caller]
+fn output_of(project: &Project, exit: i32, script: &str) -> String {
+    run(project, exit, &format!("{{ {script}\n}} > $TOP/output 2>&1"));
+    read(project, "output")
+}
+
+#[test]
+fn working_agent_is_interrupted_and_continues_its_session() {
+    let agent = r#"echo "$@" > $TOP/arguments-$task
+        case $task-$turn in
+        T1-[1-4]) echo '{"type":"system","session_id":"T1"}'; echo $turn >> started; touch $TOP/working-$turn; sleep 600;;
+        esac
+        touch $task; say "DONE: $task""#;
+    let project = &project(&["T1", "T2 (depends on T1)"], agent);
+
+    // Four interruptions would use up the three tries, if they counted.
+    let script = "crew claude --json > $TOP/summary & until [ -e $TOP/working-1 ]; do sleep 0.05; done
+        agentcoord tell T2 Before you start
+        agentcoord status
+        agentcoord tasks edit T1 --priority 4 > /dev/null
+        agentcoord tasks add Another
+        for turn in 1 2 3 4; do
+            until [ -e $TOP/working-$turn ]; do sleep 0.05; done; agentcoord tell T1 Correction $turn
+        done
+        wait $!";
+    assert_has(
+        &output_of(project, 0, script),
+        &[
+            "will get your message in its prompt",
+            "team/plan is running, with 2 of 2 tasks left",
+            "won't take this task; to give it more work, run: agentcoord tell team/plan MESSAGE",
+            "Interrupting the agent on",
+            "--follow",
+        ],
+    );
+
+    assert_has(&read(project, "arguments-T1"), &["--resume T1"]);
+    assert_has(
+        &prompt(project, "T1"),
+        &["Continue with your task", "> Correction 1", "> Correction 4"],
+    );
+    assert_has(&prompt(project, "T2"), &["> Before you start"]);
+    assert_eq!(project.sh("repo", "git show team/plan:started | xargs"), "1 2 3 4");
+    assert_eq!(landed(project), "T1 T2 started");
+}
+
+#[test]
+fn message_gets_another_turn_or_a_follow_up_however_late_it_is() {
+    let agent = r#"case $task-$turn in
+        T1-1) person tell T1 During the turn > $TOP/told-T1
+              person tasks edit T1 --description New 2> $TOP/edited > /dev/null
+              ! agentcoord tell T2 From an agent 2> $TOP/refused
+              ! env -i PATH="$PATH" HOME="$HOME" agentcoord tell team/plan Without our variables 2>> $TOP/refused
+              ! agentcoord tasks cancel T2 --revert 2>> $TOP/refused;;
+        T2-1) person --as reviewer agents tell $AGENTCOORD_AGENT 'Mind the cache';;
+        T3-1) touch $TOP/tell-in-check;;
+        esac
+        echo $turn >> $task; echo "Summary of $task"; say "DONE: $task""#;
+    let check = "! rm $TOP/tell-in-check 2> /dev/null || person tell T3 During the landing > $TOP/told-T3";
+    let items = [
+        "T1",
+        "T2 (depends on T1)",
+        "T3 Add a cart (depends on T2)\n  with a total",
+    ];
+    let project = &project(&items, agent).with_check(&format!("{PERSON}{check}"));
+
+    assert_eq!(states(&run(project, 0, "team --json")), "landed landed landed landed");
+    assert_has(&read(project, "told-T1"), &["as soon as its current turn ends"]);
+    assert_has(&read(project, "edited"), &["won't see the edit", "agentcoord tell"]);
+    assert_has(&prompt(project, "T1"), &["> During the turn"]);
+    assert_eq!(read(project, "refused").matches("error:").count(), 3);
+    assert_has(&prompt(project, "T2"), &["reviewer", "> Mind the cache"]);
+    assert_eq!(
+        project.sh("repo", "git show team/plan:T1 team/plan:T2 | xargs"),
+        "1 2 1 2"
+    );
+
+    assert_has(&read(project, "told-T3"), &["a follow-up task will get your message"]);
+    let commit = project.sh("repo", "git log -1 --format=%H team/plan -- T3 | cut -c 1-7");
+    assert_has(
+        &prompt(project, "Follow"),
+        &[
+            "During the landing",
+            "T3 Add a cart",
+            "with a total",
+            &commit,
+            "> Summary of T3",
+        ],
+    );
+}
+
+#[test]
+fn stopped_run_takes_feedback_and_says_how_to_continue() {
+    let agent = r#"cat $prompt >> $TOP/prompts
+        case $task in
+        T2) grep -q 'Use UTC' $prompt || { say 'QUESTION: which zone?'; exit; };;
+        T3) grep -q 'Try harder' $prompt || exit 1;;
+        T4) grep -q 'After all' $prompt || { person tasks cancel T4; exit; };;
+        T5) grep -q 'Reworded' $prompt || { say 'WAIT FOR: T2'; exit; };;
+        esac
+        touch $task-$AGENTCOORD_TASK_ID; echo "Summary of $task"; say "DONE: $task""#;
+    let project = &project(&["T1", "T2", "T3", "T4", "T5"], agent);
+    let first = run(project, 8, "team --fresh -j 2 --json");
+    assert_eq!(states(&first), "landed asking failed cancelled blocked");
+
+    // Each other attempt at feedback names the command to use.
+    assert_has(
+        &output_of(project, 5, "agentcoord tasks retry T1"),
+        &["agentcoord tell", "--revert"],
+    );
+    assert_has(
+        &output_of(project, 5, "agentcoord tasks cancel T1"),
+        &["agentcoord tell", "--revert"],
+    );
+    assert_has(
+        &output_of(project, 2, "agentcoord board reply T1 No"),
+        &["agentcoord tell T1 MESSAGE"],
+    );
+    assert_has(
+        &output_of(project, 3, "agentcoord agents tell T1 No"),
+        &["agentcoord tell T1 MESSAGE"],
+    );
+    assert_has(
+        &output_of(project, 5, "agentcoord land"),
+        &["agentcoord land team/plan"],
+    );
+    assert_has(
+        &output_of(
+            project,
+            0,
+            "agentcoord report; agentcoord inbox; agentcoord report team/plan
+            agentcoord board reply $(agentcoord board --tag team-review -o id) Change it",
+        ),
+        &[
+            "to see its report: agentcoord report team/plan",
+            "To ask for a change: agentcoord tell team/plan MESSAGE",
+            "Land it: agentcoord land team/plan Ask for a change: agentcoord tell TASK MESSAGE Drop a task:",
+            "dismisses the review, but no agent reads it",
+        ],
+    );
+
+    for (arguments, effect) in [
+        ("T1 Rename it", "follow_up"),
+        ("T1 And test it", "in_prompt"),
+        ("T2 Use UTC", "answers"),
+        ("T3 Try harder", "retries"),
+        ("T4 After all", "retries"),
+        ("T5 Still applies", "in_prompt"),
+        ("team/plan Add a changelog", "follow_up"),
+        ("PLAN.md Never mind", "follow_up"),
+    ] {
+        let told = run(project, 0, &format!("agentcoord tell {arguments} --json")).data();
+        assert_eq!(
+            (&told["effect"], &told["run"]["running"]),
+            (&effect.into(), &false.into()),
+            "{arguments}"
+        );
+    }
+    let needless = tasks(project)
+        .into_iter()
+        .find(|task| task["title"] == "Follow-up: Never mind");
+    let cancel = format!("agentcoord tasks cancel {}", needless.unwrap()["id"].as_str().unwrap());
+    assert_has(
+        &output_of(project, 5, "agentcoord land team/plan"),
+        &["Follow-up to T1: Rename it", &cancel],
+    );
+    run(project, 0, &cancel);
+
+    // The command has the agents, works from anywhere, and doesn't start over again. Neither does an edit lose anything.
+    let status = run(project, 0, "mkdir sub; cd sub; agentcoord status --json").data();
+    let command = status["runs"][0]["command"].as_str().unwrap().replace(" --json", "");
+    assert_has(
+        &output_of(project, 0, "cd sub; agentcoord status"),
+        &["team/plan has stopped", "-j 2"],
+    );
+    run(
+        project,
+        0,
+        &format!("sed -i.old 's/T5/T5 Reworded/' PLAN.md; rm PLAN.md.old; cd sub; {command}"),
+    );
+
+    let prompts = read(project, "prompts");
+    assert_has(
+        &prompts,
+        &[
+            "Rename it",
+            "> And test it",
+            "> Still applies",
+            "Add a changelog",
+            "> Summary of T1",
+        ],
+    );
+    assert!(!prompts.contains("\nNever mind"));
+    assert_eq!(read(project, "turns-T1").lines().count(), 1);
+
+    run(project, 0, "agentcoord land team/plan");
+    assert_eq!(
+        project.sh("repo", "grep -c '\\[x\\]' PLAN.md; ls Follow-* | wc -l | xargs"),
+        "5\n2"
+    );
+    for command in ["tell T1 More", "tell team/plan More", "tasks cancel T1 --revert"] {
+        let refusal = output_of(project, 5, &format!("agentcoord {command}"));
+        assert_has(&refusal, &["has been merged", "add an item to PLAN.md"]);
+    }
+    assert_has(&output_of(project, 0, "team"), &["nothing new"]);
+}
+
+#[test]
+fn bad_input_is_refused_and_an_agents_name_wins() {
+    let project = &project(&["T1", "T2"], "touch $task");
+    run(
+        project,
+        0,
+        "team; agentcoord tasks add 'T7 One'; agentcoord tasks add 'T7 Two'; agentcoord tasks add T8",
+    );
+
+    for (arguments, exit, advice) in [
+        ("T1 ' '", 2, "the message is empty"),
+        ("T1 $(head -c 20000 /dev/zero | tr '\\0' x)", 2, "at most 16384"),
+        ("T7 Hello", 2, "ambiguous"),
+        ("T8 Hello", 5, "agentcoord tasks edit"),
+        ("team/other Hello", 3, "agentcoord status"),
+        ("T9 Hello", 3, "agentcoord tasks"),
+    ] {
+        assert_has(
+            &output_of(project, exit, &format!("agentcoord tell {arguments}")),
+            &[advice],
+        );
+    }
+    assert_eq!(tasks(project).len(), 5);
+
+    run(project, 0, "agentcoord --as T1 agents register");
+    let posted = run(project, 0, "agentcoord --as other tell T1 Hello there --json").data();
+    assert_eq!(posted["title"], "Hello there");
+}

@@ -1,0 +1,297 @@
+//! Takes a finished task's work off its run's branch. Git does that if it can, and an agent otherwise.
+
+use agentcoord::core::task::{CancelTask, RedriveTask, Task, TaskStatus};
+use agentcoord_caller::IfUnknown;
+use agentcoord_check::last_lines;
+use agentcoord_git::{Attributes, CommitId, branch_ref};
+use agentcoord_land::{LandContext, LandError, LandingFailure, Options, State, TICK_SUBJECT, WorkerError};
+use agentcoord_util::text::{shorten_title, summarize_paths};
+use serde::Serialize;
+
+use super::subject::Subject;
+use crate::error::{Result, TeamError};
+use crate::event::TaskName;
+use crate::handover::{Landing, SideLanding, lock_branch};
+use crate::marks::{Mark, Trailers};
+use crate::plan::untick_dropped;
+use crate::record::{Entry, Request};
+use crate::standing::RunStanding;
+use crate::tasks::quote;
+use crate::waits::waits_for;
+
+/// What has come of dropping a task's work.
+#[derive(Debug, Serialize)]
+pub struct Dropped {
+    /// The task, which counts as cancelled unless there's a `follow_up`.
+    pub task: TaskName,
+    /// The commit that undoes its work, if there was any to undo and git could do so.
+    pub commit: Option<CommitId>,
+    /// Why an agent has to undo it instead.
+    pub obstacle: Option<String>,
+    /// The task in which it does.
+    pub follow_up: Option<TaskName>,
+    /// The task's own follow-ups, which go with it.
+    pub follow_ups: Vec<TaskName>,
+    /// The tasks that were meant to build on it.
+    pub dependents: Vec<TaskName>,
+    /// The run that it belongs to.
+    pub run: RunStanding,
+}
+
+/// How far git has got.
+enum Attempt {
+    /// The target no longer has the work. It takes no commit if it never did.
+    Undone(Option<CommitId>),
+    /// It needs an agent, for this reason and with these details.
+    Stuck(String, String),
+}
+
+/// Reverts the work of a completed task and of its follow-ups, unless `stop` resolves first.
+pub async fn drop_result(
+    context: LandContext<'_>,
+    task: &Task,
+    explain: fn(LandError) -> WorkerError,
+    stop: impl Future<Output = ()>,
+) -> Result<Dropped> {
+    let (mut subject, mark) = Subject::open_for(context, task).await?;
+    let _lock = lock_branch(&subject.dir(), &subject.record.target)?;
+    let entry = subject.find_entry(&mark)?.clone();
+    if !entry.is_done() {
+        return Err(TeamError::NothingToRevert((&entry).into()));
+    }
+    subject.ensure_revertible(&entry)?;
+    subject.cancel_follow_ups(&entry).await?;
+
+    let family = subject.record.list_family(&entry).into_iter().skip(1);
+    let follow_ups = family.filter(|one| !one.is_revert()).map(TaskName::from).collect();
+    let dependents = subject.list_dependents(&entry);
+    let attempt = subject.revert(&entry, explain, stop).await?;
+
+    let (commit, obstacle, follow_up) = match attempt {
+        Attempt::Undone(commit) => {
+            subject.record_drop(&mark).await?;
+            (commit, None, None)
+        }
+        Attempt::Stuck(obstacle, details) => {
+            let follow_up = subject.ask_agent(&entry, &obstacle, &details).await?;
+            (None, Some(obstacle), Some(follow_up))
+        }
+    };
+    Ok(Dropped {
+        task: subject.record.find_current(&mark).unwrap_or(&entry).into(),
+        run: subject.close(follow_up.is_none()).await?,
+        commit,
+        obstacle,
+        follow_up,
+        follow_ups,
+        dependents,
+    })
+}
+
+impl Subject<'_> {
+    fn ensure_revertible(&self, entry: &Entry) -> Result<()> {
+        // Without a base, the work has gone straight to a branch of the person's own.
+        if self.record.base.is_none() {
+            return Err(TeamError::AlreadyOnBranch {
+                branch: self.record.target.clone(),
+                commit: entry.commit().cloned(),
+            });
+        }
+        self.ensure_unmerged(Some(entry))
+    }
+
+    /// They'd bring the work back. That includes an earlier request for this revert, which may be needless by now.
+    async fn cancel_follow_ups(&mut self, entry: &Entry) -> Result<()> {
+        let invocation = self.context.invocation;
+        let actor = invocation.principal(IfUnknown::Register).await?.actor;
+        let connection = invocation.connection().await?;
+
+        let family = self.record.list_family(entry);
+        let open = family.iter().filter(|one| !one.is_finished());
+        for task in open.filter_map(|one| self.tasks.get(&one.mark)) {
+            let key = task.key.clone();
+            // Only an open task can be cancelled.
+            if matches!(task.status, TaskStatus::Failed | TaskStatus::Dead) {
+                connection.run(&actor, RedriveTask { key: key.clone() }).await?;
+            }
+            let reason = Some(format!("the work of {} is being dropped", entry.id));
+            match connection.run(&actor, CancelTask { key, reason }).await {
+                // If it has just landed, it's reverted with the rest.
+                Ok(_) | Err(agentcoord::Error::WrongState { .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        self.update(|_| Ok(())).await
+    }
+
+    /// Lists the tasks that come after it in the plan, or whose agents have waited for it.
+    fn list_dependents(&self, entry: &Entry) -> Vec<TaskName> {
+        let has_waited = |other: &Entry| match (self.tasks.get(&other.mark), self.tasks.get(&entry.mark)) {
+            (Some(other), Some(task)) => waits_for(other, task),
+            _ => false,
+        };
+        let entries = self.record.entries.iter();
+        let dependents = entries.filter(|other| other.part.after.contains(&entry.part.key) || has_waited(other));
+        dependents.map(TaskName::from).collect()
+    }
+
+    async fn revert(
+        &self,
+        entry: &Entry,
+        explain: fn(LandError) -> WorkerError,
+        stop: impl Future<Output = ()>,
+    ) -> Result<Attempt> {
+        let commit = match self.build_revert(entry)? {
+            Attempt::Undone(Some(commit)) => commit,
+            attempt => return Ok(attempt),
+        };
+
+        let git = self.refs.git();
+        let branch = format!("team/{}-revert", self.record.name);
+        let side = SideLanding {
+            context: self.context,
+            run: &self.record.name,
+            dir: &self.dir(),
+            branch: &branch,
+            onto: &self.record.target,
+        };
+        git.update_refs([(branch_ref(&branch), Some(&commit))])?;
+        let landing = side.land(Options::default(), true, explain, stop).await;
+        // It has nothing that the same command wouldn't make again.
+        git.update_refs([(branch_ref(&branch), None)])?;
+
+        let submission = match landing? {
+            Landing::Needless => return Ok(Attempt::Undone(None)),
+            Landing::Conflict(paths) => return Ok(Attempt::conflict(&paths)),
+            Landing::Finished(submission) => submission,
+        };
+        match &submission.state {
+            State::Landed { commit, .. } => Ok(Attempt::Undone(Some(commit.clone()))),
+            State::Failed(LandingFailure::CheckFailed(failure))
+                if !failure.is_target_broken && !submission.is_blameless() =>
+            {
+                let obstacle = format!("`{}` fails without it ({})", failure.command, failure.why);
+                Ok(Attempt::Stuck(obstacle, last_lines(&failure.log).join("\n")))
+            }
+            _ => Err(TeamError::NotReverted(agentcoord_land::describe_outcome(&submission))),
+        }
+    }
+
+    /// Creates one commit on top of the target that undoes every landing of the entry and its follow-ups.
+    fn build_revert(&self, entry: &Entry) -> Result<Attempt> {
+        let git = self.refs.git();
+        let tip = self.tip.as_ref().ok_or(TeamError::Overtaken)?;
+        let attributes = Attributes::load(&self.refs.checkout, tip)?;
+        let trailers = Trailers::scan(git, tip)?;
+
+        let family = self.record.list_family(entry).into_iter();
+        let mut landed: Vec<_> = family.filter_map(|one| Some((one, one.commit()?))).collect();
+        let absent = self.refs.list_absent(landed.clone(), tip)?;
+        landed.retain(|one| !absent.contains(one));
+
+        let mut head = tip.clone();
+        let mut message = format!("Revert \"{}\"\n\n", shorten_title(&entry.part.title));
+        for (member, commit) in landed.into_iter().rev() {
+            let Some(start) = self.find_start(member, commit, &trailers)? else {
+                let obstacle = "the branch doesn't show exactly which commits are the task's own";
+                return Ok(Attempt::Stuck(obstacle.to_owned(), String::new()));
+            };
+            // This goes back to how things were before the landing, so merging it undoes that and nothing else.
+            let inverse = self.refs.commit(&git.tree_of(&start)?, &[commit], "Undo a landing")?;
+            let merged = attributes.merge(&head, &inverse)?;
+            if !merged.conflicts.is_empty() || merged.has_structural_conflict {
+                let paths: Vec<String> = merged.conflicts.iter().map(|file| file.path.to_string()).collect();
+                return Ok(Attempt::conflict(&paths));
+            }
+            head = self.refs.commit(&merged.tree, &[&head], "Undo a landing")?;
+            message += &format!("This reverts commit {commit}.\n");
+        }
+
+        let tree = git.tree_of(&head)?;
+        if tree == git.tree_of(tip)? {
+            return Ok(Attempt::Undone(None));
+        }
+        // The trailer makes the drop a fact of the branch, even if we're killed before it's in the record.
+        message += &format!("\n{}", entry.mark.to_drop_trailer());
+        Ok(Attempt::Undone(Some(self.refs.commit(&tree, &[tip], &message)?)))
+    }
+
+    /// Finds the commit that an entry's own have landed on, if that's certain. An agent may have made several, and a
+    /// reviewer may have rebased or squashed them since.
+    fn find_start(&self, entry: &Entry, commit: &CommitId, trailers: &Trailers) -> Result<Option<CommitId>> {
+        let git = self.refs.git();
+        let others = trailers.marks().filter(|mark| **mark != entry.mark);
+        let mut foreign: Vec<CommitId> = others.filter_map(|mark| trailers.find(mark).cloned()).collect();
+        if foreign.contains(commit) {
+            return Ok(None);
+        }
+        if let Some(base) = &self.record.base {
+            foreign.extend(self.refs.fetch_branch(base)?);
+        }
+        // Whatever landed afterwards has this commit in its own history.
+        let mut earlier = Vec::new();
+        for other in foreign {
+            if !git.is_ancestor(commit, &other)? {
+                earlier.push(other);
+            }
+        }
+
+        if let Some(start) = &entry.landed_on
+            && self.refs.contains(commit, start)?
+        {
+            let all = git.rev_list(commit, [start])?;
+            let own = git.rev_list(commit, earlier.iter().chain([start]))?;
+            if all.len() == own.len() {
+                return Ok(Some(start.clone()));
+            }
+        }
+
+        let parent = git.parent_of(commit)?;
+        let is_tick = git.messages([&parent])?.trim() == TICK_SUBJECT;
+        let is_foreign = is_tick || git.rev_list(&parent, &earlier)?.is_empty();
+        Ok(is_foreign.then_some(parent))
+    }
+
+    async fn record_drop(&mut self, mark: &Mark) -> Result<()> {
+        self.update(|record| {
+            record.drop_work(mark);
+            Ok(())
+        })
+        .await?;
+
+        if let Some(commit) = untick_dropped(&self.refs, &self.dir(), &self.record)? {
+            self.tip = Some(commit);
+        }
+        Ok(())
+    }
+
+    async fn ask_agent(&mut self, entry: &Entry, obstacle: &str, details: &str) -> Result<TaskName> {
+        let request = Request {
+            about: Some(entry.mark.clone()),
+            text: format!(
+                "Undo all the changes of that task and of its follow-ups, which are no longer wanted. Git can't do so \
+                 by itself, because {obstacle}. Keep the other tasks' work, and adapt it where it relies on what \
+                 you remove.\n\n{}",
+                quote(details)
+            ),
+            is_revert: true,
+        };
+        let mark = Mark::random();
+        self.update(|record| {
+            record.add_follow_up(mark.clone(), request.clone());
+            Ok(())
+        })
+        .await?;
+        Ok(self.find_entry(&mark)?.into())
+    }
+}
+
+impl Attempt {
+    fn conflict(paths: &[String]) -> Self {
+        let obstacle = match paths {
+            [] => "later work conflicts with that".to_owned(),
+            paths => format!("later work conflicts with that in {}", summarize_paths(paths)),
+        };
+        Self::Stuck(obstacle, String::new())
+    }
+}

@@ -1,0 +1,175 @@
+//! Takes a branch that no agent has checked out through the merge queue, from a worktree in the run's directory.
+
+use std::fs::File;
+use std::path::Path;
+use std::time::Duration;
+
+use agentcoord::core::ids::Id;
+use agentcoord_git::{Checkout, Git};
+use agentcoord_land::{
+    Home, LandContext, LandError, LandingFailure, LandingWorker, Options, Plan, Request, State, Submission, TaskChoice,
+    TeamRunner, Withdrawal, WorkerError,
+};
+use agentcoord_system::files;
+use agentcoord_system::locks::{self, LockFile};
+
+use crate::error::{Result, TeamError};
+use crate::team::LANDING_DIR;
+
+/// What has come of landing a branch.
+#[derive(Debug)]
+pub enum Landing {
+    /// The merge queue has dealt with it.
+    Finished(Box<Submission>),
+    /// The target has everything already.
+    Needless,
+    /// It conflicts with the target in these files.
+    Conflict(Vec<String>),
+}
+
+/// A landing of a run's branch, or of a revert on that branch. The caller has [`lock_branch`].
+pub(crate) struct SideLanding<'a> {
+    pub(crate) context: LandContext<'a>,
+    /// The run's name and directory.
+    pub(crate) run: &'a str,
+    pub(crate) dir: &'a Path,
+    pub(crate) branch: &'a str,
+    pub(crate) onto: &'a str,
+}
+
+impl SideLanding<'_> {
+    /// Lands the branch, unless `stop` resolves first.
+    pub(crate) async fn land(
+        &self,
+        options: Options,
+        may_revert: bool,
+        explain: fn(LandError) -> WorkerError,
+        stop: impl Future<Output = ()>,
+    ) -> Result<Landing> {
+        let home = Home {
+            root: self.context.checkout.root.clone(),
+        };
+        let request = Request {
+            caller: None,
+            task: TaskChoice::NoTask,
+            options: Options {
+                home: Some(home),
+                ..options
+            },
+            may_revert,
+            may_only_wait: false,
+            max_fetch_time: Duration::from_secs(10),
+        };
+        let worktree = self.add_worktree()?;
+        let context = LandContext {
+            checkout: &worktree,
+            team: Some(TeamRunner {
+                name: self.run,
+                checkout: self.context.checkout,
+            }),
+            ..self.context.landing_on(self.onto)
+        };
+
+        let landing = submit(context, request, explain, stop).await;
+        // Nobody can fix a failed submission in a worktree that's gone.
+        for failed in context.queue.submissions()? {
+            if failed.branch == self.branch && failed.state.is_failed() {
+                context.withdraw(&failed.id, Withdrawal::Cancelled).await?;
+            }
+        }
+        remove_worktree(&self.context.checkout.git, self.dir);
+        landing
+    }
+
+    fn add_worktree(&self) -> Result<Checkout> {
+        let checkout = self.context.checkout;
+        remove_worktree(&checkout.git, self.dir);
+        if let Some(holder) = checkout.checkouts_of(self.branch)?.pop() {
+            return Err(TeamError::BranchInUse {
+                branch: self.branch.to_owned(),
+                root: holder.root,
+            });
+        }
+
+        let root = self.dir.join(LANDING_DIR);
+        let git = checkout.git.without_hooks().with_env("GIT_LFS_SKIP_SMUDGE", "1");
+        git.command(["worktree", "add", "--quiet"])
+            .arg(&root)
+            .arg(self.branch)
+            .run()?;
+        Ok(Checkout::discover(&root)?)
+    }
+}
+
+/// Becomes the only command in this clone that lands the run in `dir`, or drops work from its `branch`.
+pub(crate) fn lock_branch(dir: &Path, branch: &str) -> Result<LockFile> {
+    files::create_private_directories(dir).map_err(TeamError::io("create", dir))?;
+    let path = dir.join("branch.lock");
+    let lock = LockFile::open(|| File::create(&path)).map_err(TeamError::io("create", &path))?;
+    locks::try_lock(&lock).map_err(|_| TeamError::BranchBusy(branch.to_owned()))?;
+    Ok(lock)
+}
+
+/// Removes the worktree from which the run in `dir` is landed. One may be left from a command that was killed.
+pub(crate) fn remove_worktree(git: &Git, dir: &Path) {
+    let root = dir.join(LANDING_DIR);
+    if root.exists() {
+        let removed = git
+            .command(["worktree", "remove", "--force", "--force"])
+            .arg(root)
+            .run();
+        tracing::debug!(?removed, "removed the worktree for landing a run");
+    }
+}
+
+async fn submit(
+    context: LandContext<'_>,
+    request: Request,
+    explain: fn(LandError) -> WorkerError,
+    stop: impl Future<Output = ()>,
+) -> Result<Landing> {
+    let id = match context.plan(request).await? {
+        Plan::Submit(draft) => draft.submit(context).await?.id,
+        Plan::Existing(submission) => submission.id,
+        Plan::NothingToLand(_) => return Ok(Landing::Needless),
+        Plan::OnlyWait(error) => return Err(error.into()),
+        Plan::Conflict(_, conflicts) => {
+            return Ok(Landing::Conflict(
+                conflicts.files.iter().map(|file| file.path.to_string()).collect(),
+            ));
+        }
+    };
+
+    let submission = work_on(context, &id, explain, stop).await?;
+    context.acknowledge(&submission)?;
+    Ok(match &submission.state {
+        State::Withdrawn(Withdrawal::NothingToLand) => Landing::Needless,
+        State::Failed(LandingFailure::Conflict(paths)) => {
+            Landing::Conflict(paths.iter().map(ToString::to_string).collect())
+        }
+        _ => Landing::Finished(Box::new(submission)),
+    })
+}
+
+/// Lands a submission in this process, or withdraws it if `stop` resolves first.
+pub(crate) async fn work_on(
+    context: LandContext<'_>,
+    id: &Id,
+    explain: fn(LandError) -> WorkerError,
+    stop: impl Future<Output = ()>,
+) -> Result<Submission> {
+    let withdraw_on_stop = async {
+        stop.await;
+        context.withdraw(id, Withdrawal::Cancelled).await?;
+        std::future::pending().await
+    };
+
+    let worker = LandingWorker::start(context, id.clone())?;
+    tokio::select! {
+        biased;
+        result = withdraw_on_stop => result,
+        result = worker.run(explain) => result,
+    }?;
+    drop(worker);
+    Ok(context.queue.get(id)?)
+}

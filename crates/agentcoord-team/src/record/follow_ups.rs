@@ -1,0 +1,97 @@
+//! Makes the task queue match what feedback has added to a run's record.
+//!
+//! The record is written first, and each of these tasks has an ID that follows from its mark. So the command, the runner
+//! and any other machine can all do this at once, or finish it after a crash.
+
+use std::collections::HashMap;
+
+use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::op::Actor;
+use agentcoord::core::store::Backend;
+use agentcoord::core::task::{CancelTask, CreateTasks, EditTask, NewTask, Task};
+use agentcoord::{Connection, Error};
+
+use super::kind::FOLLOW_UP;
+use super::{Entry, RunRecord};
+use crate::error::Result;
+use crate::marks::{Mark, is_mark_tag};
+use crate::tasks::to_note;
+
+/// Someone is waiting for a follow-up, so it goes ahead of the rest of the plan.
+const FOLLOW_UP_PRIORITY: u8 = 4;
+
+impl RunRecord {
+    /// Creates the tasks that the run's `tasks` lack, and returns whether that has given the team more to do.
+    pub(crate) async fn queue_feedback(&self, connection: &Connection, tasks: &HashMap<Mark, Task>) -> Result<bool> {
+        let mut has_new_work = false;
+        for entry in &self.entries {
+            let has_task = tasks.contains_key(&entry.mark);
+
+            if let Some(old) = self.find_dropped(entry).and_then(|old| tasks.get(&old.mark)) {
+                if !has_task {
+                    self.queue_as_cancelled(connection, entry, old).await?;
+                }
+                // It keeps its mark, which leads to its successor. That has its text now, so nothing takes it for the item.
+                let tags = old.tags.iter().filter(|tag| !self.tags().contains(tag));
+                let mut request = EditTask::new(old.id.clone())
+                    .tags(tags.cloned().collect())
+                    .description(None);
+                request.title = Some(format!("Dropped: {}", to_note(&old.title)));
+                connection.run(&Actor::System, request).await?;
+            } else if let Some(request) = &entry.request
+                && entry.outcome.is_none()
+                && !has_task
+            {
+                let task = NewTask {
+                    description: Some(request.text.clone()),
+                    priority: FOLLOW_UP_PRIORITY,
+                    tags: [self.tags(), vec![entry.mark.to_tag(), FOLLOW_UP.to_owned()]].concat(),
+                    ..NewTask::titled(&entry.part.title)
+                };
+                has_new_work |= create_once(connection, entry, task).await?;
+            }
+        }
+        Ok(has_new_work)
+    }
+
+    /// A completed task can't change, so a cancelled copy stands for the dropped work from now on.
+    async fn queue_as_cancelled(&self, connection: &Connection, entry: &Entry, old: &Task) -> Result<()> {
+        let detail = connection.store().await?.tasks().show(&IdPrefix::from(&old.id)).await?;
+        let task = NewTask {
+            description: detail.description,
+            priority: old.priority,
+            ..NewTask::titled(&old.title)
+        };
+        create_once(connection, entry, task).await?;
+
+        let id = entry.mark.derive_task_id();
+        let request = CancelTask {
+            key: id.to_string(),
+            reason: Some(format!("the work of {} was dropped", old.key)),
+        };
+        match connection.run(&Actor::System, request).await {
+            Ok(_) | Err(Error::WrongState { .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
+
+        // Only now does it get the run's tags, or a seat could have claimed it.
+        let tags = old.tags.iter().filter(|tag| !is_mark_tag(tag)).cloned();
+        let request = EditTask::new(id).tags(tags.chain([entry.mark.to_tag()]).collect());
+        connection.run(&Actor::System, request).await?;
+        Ok(())
+    }
+}
+
+/// Returns false if someone else has been faster.
+async fn create_once(connection: &Connection, entry: &Entry, task: NewTask) -> Result<bool> {
+    let id = entry.mark.derive_task_id();
+    let request = CreateTasks::new(vec![NewTask { id: id.clone(), ..task }]);
+    let Err(error) = connection.run(&Actor::System, request).await else {
+        return Ok(true);
+    };
+
+    match connection.store().await?.tasks().find(&IdPrefix::from(&id)).await {
+        Ok(_) => Ok(false),
+        Err(_) => Err(error.into()),
+    }
+}

@@ -1,0 +1,149 @@
+//! Where a run stands: whether a team is working on it, what's left, and the command that continues it.
+
+use std::path::{Path, PathBuf};
+
+use agentcoord::core::agent::ProcessIdentity;
+use agentcoord::core::lock::LockPath;
+use agentcoord::core::store::Backend;
+use agentcoord::process::{self, Liveness};
+use agentcoord::state_file::DurableFile;
+use agentcoord_git::branch_ref;
+use agentcoord_land::LandContext;
+use agentcoord_system::quote::shell_quote;
+use serde::{Deserialize, Serialize};
+
+use crate::error::Result;
+use crate::record::{Records, RunRecord};
+use crate::refs::Refs;
+use crate::team::{RUNS_DIR, Team, is_shared};
+
+/// Where a run stands.
+#[derive(Clone, Debug, Serialize)]
+pub struct RunStanding {
+    /// The branch that has its work.
+    pub branch: String,
+    /// The branch that the work is meant for.
+    pub base: Option<String>,
+    /// Whether a team is working on it, here or on another machine.
+    #[serde(rename = "running")]
+    pub is_running: bool,
+    /// How many tasks it has.
+    pub tasks: usize,
+    /// How many of those are neither done nor cancelled.
+    pub unfinished: usize,
+    /// The shell command that continues it, with the agents and options that it last had on this machine.
+    pub command: String,
+}
+
+/// How a run was last started on this machine. It has paths and arguments that don't belong in the pushed record.
+#[derive(Debug, Serialize, Deserialize)]
+struct LastStart {
+    arguments: Vec<String>,
+    dir: PathBuf,
+    /// The runner, for as long as it's going to look at the record again.
+    runner: Option<ProcessIdentity>,
+}
+
+impl Team {
+    /// Tells other commands that this process is working on the run.
+    pub(crate) fn announce_start(&self) -> Result<()> {
+        self.save_start(Some(process::own_identity()))
+    }
+
+    pub(crate) fn announce_stop(&self) -> Result<()> {
+        self.save_start(None)
+    }
+
+    fn save_start(&self, runner: Option<ProcessIdentity>) -> Result<()> {
+        Ok(open(&self.dir()).write(&LastStart {
+            arguments: self.options.arguments.clone(),
+            dir: self.settings.cwd.clone(),
+            runner,
+        })?)
+    }
+}
+
+/// Returns whether a team has ever been started in the clone that has this git directory.
+pub fn has_runs(common_dir: &Path) -> bool {
+    common_dir.join(RUNS_DIR).exists()
+}
+
+/// Lists the runs that a team is working on, or that have stopped with work left. This doesn't fetch.
+pub async fn list_unfinished_runs(context: LandContext<'_>) -> Result<Vec<RunStanding>> {
+    let refs = Refs::new(context);
+    let mut runs = Vec::new();
+
+    for mut record in Records(&refs).list()? {
+        // Deleting a run's branch is the way to give it up.
+        let is_finished = record.entries.iter().all(|entry| entry.is_finished());
+        if is_finished || refs.git().find_commit(&branch_ref(&record.target))?.is_none() {
+            continue;
+        }
+        let store = context.invocation.store().await?;
+        record.copy_outcomes(&store, refs.git(), None).await?;
+
+        let standing = read_standing(context, &record).await?;
+        if standing.unfinished > 0 {
+            runs.push(standing);
+        }
+    }
+    Ok(runs)
+}
+
+pub(crate) async fn read_standing(context: LandContext<'_>, record: &RunRecord) -> Result<RunStanding> {
+    let start = open(&context.checkout.common_dir.join(RUNS_DIR).join(&record.name)).read()?;
+    let runner = start.as_ref().and_then(|start| start.runner.as_ref());
+    let is_running_here = runner.is_some_and(|runner| process::is_alive(runner) == Liveness::Alive);
+    let own = || {
+        record
+            .entries
+            .iter()
+            .filter(|entry| !entry.is_earlier && entry.is_reported())
+    };
+
+    Ok(RunStanding {
+        branch: record.target.clone(),
+        base: record.base.clone(),
+        is_running: is_running_here || is_running_anywhere(context, record).await?,
+        tasks: own().count(),
+        unfinished: own().filter(|entry| !entry.is_finished()).count(),
+        command: write_command(context, record, start),
+    })
+}
+
+/// Each machine's runner holds a shared lock.
+async fn is_running_anywhere(context: LandContext<'_>, record: &RunRecord) -> Result<bool> {
+    if !is_shared(context.invocation.settings()) {
+        return Ok(false);
+    }
+    let path = LockPath::parse(&format!("@team/{}", record.name))?;
+    let locks = context.invocation.store().await?.locks().around(&path).await?;
+    Ok(locks.iter().any(|(_, state)| !state.holders.is_empty()))
+}
+
+fn write_command(context: LandContext<'_>, record: &RunRecord, start: Option<LastStart>) -> String {
+    let settings = context.invocation.settings();
+    let (arguments, dir) = match start {
+        Some(start) => (start.arguments, start.dir),
+        // It was started on another machine, or by an earlier release.
+        None => {
+            let mut arguments = vec!["team".to_owned()];
+            arguments.extend(record.plan.clone());
+            if record.target != format!("team/{}", record.name) {
+                arguments.extend(["--onto".to_owned(), record.target.clone()]);
+            }
+            (arguments, settings.root.clone())
+        }
+    };
+
+    let words: Vec<String> = arguments.iter().map(|word| shell_quote(word)).collect();
+    let command = format!("agentcoord {}", words.join(" "));
+    if dir == settings.cwd {
+        return command;
+    }
+    format!("cd {} && {command}", shell_quote(&dir.to_string_lossy()))
+}
+
+fn open(dir: &Path) -> DurableFile<LastStart> {
+    DurableFile::new(dir.join("start.json"))
+}
