@@ -123,9 +123,11 @@ impl Team {
                 continue;
             }
             let has_reopened_step = saved.is_some_and(|saved| file.reopens(part, &entry.part, &saved.file));
+            // The history has the tick that a dropped item has lost, but losing it was no request to do it again.
+            let is_dropped = !entry.is_done() && survey.record.find_dropped(entry).is_some();
             if has_reopened_step || entry.ticked_in.as_deref() == Some(copy) {
                 unticked.insert(entry.part.key.clone());
-            } else {
+            } else if !is_dropped {
                 candidates.push(entry);
             }
         }

@@ -52,6 +52,10 @@ fn dropped_task_loses_all_its_commits_and_its_tick() {
         "T2 T2-first T3"
     );
     assert_eq!(run(project, 0, "team --json").data()["ended"], true);
+
+    // It can even be retried after that, and then isn't done a third time.
+    run(project, 0, "agentcoord tell T1 After all; team; team");
+    assert_eq!(project.sh("repo", "wc -l < $TOP/turns-T1 | xargs"), "2");
 }
 
 #[test]

@@ -52,7 +52,7 @@ fn working_agent_is_interrupted_and_continues_its_session() {
         ],
     );
 
-    assert_has(&read(project, "arguments-T1"), &["--resume T1"]);
+    assert_has(&read(project, "arguments-T1"), &["--resume=T1"]);
     assert_has(
         &prompt(project, "T1"),
         &["Continue with your task", "> Correction 1", "> Correction 4"],
@@ -249,5 +249,5 @@ fn bad_input_is_refused_and_an_agents_name_wins() {
 
     run(project, 0, "agentcoord --as T1 agents register");
     let posted = run(project, 0, "agentcoord --as other tell T1 Hello there --json").data();
-    assert_eq!(posted["title"], "Hello there");
+    assert_eq!(posted["thread"]["title"], "Hello there");
 }
