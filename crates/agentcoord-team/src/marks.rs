@@ -182,8 +182,9 @@ impl Trailers {
     pub(crate) fn find_revert(&self, commit: &CommitId) -> Option<&CommitId> {
         let first = self.reverts.get(commit.as_str());
         let reverts = std::iter::successors(first, |commit| self.reverts.get(commit.as_str()));
-        let (index, last) = reverts.enumerate().last()?;
-        (index % 2 == 0).then_some(last)
+        let chain: Vec<&CommitId> = reverts.collect();
+        let is_undone = chain.len() % 2 == 1;
+        if is_undone { chain.last().copied() } else { None }
     }
 
     pub(crate) fn is_dropped(&self, mark: &Mark) -> bool {

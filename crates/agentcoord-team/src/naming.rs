@@ -30,47 +30,69 @@ pub(crate) fn name_plan(
         None => path.rsplit(std::path::is_separator).next().unwrap_or(path),
     };
     let stem = file.strip_suffix(".md").unwrap_or(file);
-    let has_same_path = |record: &&RunRecord| record.plan.as_deref() == Some(path);
-    let rank = |record: &RunRecord| {
-        let is_on_branch = record.target == branch || record.base.as_deref() == Some(branch);
-        [
-            Some(record.target.as_str()) == onto,
-            is_on_branch,
-            record.digest == digest,
-        ]
-    };
 
-    let best = records.iter().filter(has_same_path).max_by_key(|record| rank(record));
-    if let Some(record) = best.filter(|record| rank(record).contains(&true)) {
+    if let Some(record) = find_continued(records, path, digest, branch, onto) {
+        return record.name.clone();
+    }
+    if let Some(record) = find_moved(records, root, digest, branch) {
         return record.name.clone();
     }
 
-    let is_gone = |record: &&RunRecord| record.plan.as_ref().is_some_and(|old| !root.join(old).exists());
-    let mut moved = records
-        .iter()
-        .filter(|record| record.digest == digest && record.base.as_deref() == Some(branch));
-    if let Some(record) = moved.find(is_gone) {
-        return record.name.clone();
-    }
-
-    let mut names = (1..).map(|number| match number {
-        1 => to_name(stem),
-        2 => to_name(&format!("{stem}-{branch}")),
-        _ => to_name(&format!("{stem}-{branch}-{number}")),
-    });
-    let is_free = |name: &String| {
-        !records
+    // A run without a plan can be taken over.
+    let is_taken = |name: &str| {
+        records
             .iter()
-            .any(|record| record.name == *name && record.plan.is_some())
+            .any(|record| record.name == name && record.plan.is_some())
     };
-    names.find(is_free).unwrap_or_default()
+    let mut name = to_name(stem);
+    let mut number = 1;
+    while is_taken(&name) {
+        number += 1;
+        name = match number {
+            2 => to_name(&format!("{stem}-{branch}")),
+            _ => to_name(&format!("{stem}-{branch}-{number}")),
+        };
+    }
+    name
+}
+
+/// Finds the run of the same path that has the most in common with this one, unless none has anything else in common.
+fn find_continued<'a>(
+    records: &'a [RunRecord],
+    path: &str,
+    digest: &str,
+    branch: &str,
+    onto: Option<&str>,
+) -> Option<&'a RunRecord> {
+    // These are in order of importance.
+    let compare = |record: &RunRecord| {
+        let has_same_target = Some(record.target.as_str()) == onto;
+        let is_on_branch = record.target == branch || record.base.as_deref() == Some(branch);
+        let has_same_text = record.digest == digest;
+        [has_same_target, is_on_branch, has_same_text]
+    };
+
+    let candidates = records.iter().filter(|record| record.plan.as_deref() == Some(path));
+    let best = candidates.max_by_key(|record| compare(record))?;
+    compare(best).contains(&true).then_some(best)
+}
+
+/// Finds a run from the same branch whose plan had this text, and is no longer where it was.
+fn find_moved<'a>(records: &'a [RunRecord], root: &Path, digest: &str, branch: &str) -> Option<&'a RunRecord> {
+    records.iter().find(|record| {
+        let is_gone = record.plan.as_ref().is_some_and(|old| !root.join(old).exists());
+        is_gone && record.digest == digest && record.base.as_deref() == Some(branch)
+    })
 }
 
 /// Returns the name and the target of a run without a plan.
 pub(crate) fn name_queue(onto: Option<&str>, queued: &[Task]) -> (String, String) {
     // The queue may have nothing but the tasks of a plan that another run has imported.
     let targets: BTreeSet<Option<&str>> = queued.iter().map(target_of).collect();
-    let shared = targets.first().copied().flatten().filter(|_| targets.len() == 1);
+    let shared = match Vec::from_iter(targets)[..] {
+        [only] => only,
+        _ => None,
+    };
     let target = onto.or(shared).unwrap_or("team/queue");
     (to_name(target.trim_start_matches("team/")), target.to_owned())
 }

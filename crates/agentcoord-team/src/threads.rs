@@ -61,18 +61,24 @@ impl Threads {
         for thread in self.about(mark) {
             let messages = store.board().messages(thread, 0, MAX_MESSAGES).await?;
             let mut messages = messages.into_iter();
-            let text = messages.next().map(|message| message.content).unwrap_or_default();
-            let replies =
-                messages.map(|reply| format!("{} replied:\n{}", mention_author(&reply.author), quote(&reply.content)));
-            let is_resolved = thread.record.status == ThreadStatus::Resolved;
-            let dismissal = || "The question was closed without a reply. Use your own judgment.".to_owned();
+            // We always open the thread with the question.
+            let Some(question) = messages.next() else { continue };
+            let replies: Vec<String> = messages
+                .map(|reply| format!("{} replied:\n{}", mention_author(&reply.author), quote(&reply.content)))
+                .collect();
 
+            let is_resolved = thread.record.status == ThreadStatus::Resolved;
+            let answer = if !replies.is_empty() {
+                Some(replies.join("\n\n"))
+            } else if is_resolved {
+                Some("The question was closed without a reply. Use your own judgment.".to_owned())
+            } else {
+                None
+            };
             questions.push(Question {
                 thread: thread.key.clone(),
-                text,
-                answer: replies
-                    .reduce(|all, more| all + "\n\n" + &more)
-                    .or(is_resolved.then(dismissal)),
+                text: question.content,
+                answer,
                 is_resolved,
             });
         }

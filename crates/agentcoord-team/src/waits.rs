@@ -129,10 +129,13 @@ impl Run {
         let mut seen = BTreeSet::new();
 
         while let Some(key) = pending.pop() {
-            let task = tasks.iter().find(|task| task.key == key && is_open(task));
-            let Some(task) = task.filter(|_| seen.insert(key)) else {
+            // A finished task waits for nothing.
+            let Some(task) = tasks.iter().find(|task| task.key == key && is_open(task)) else {
                 continue;
             };
+            if !seen.insert(key) {
+                continue;
+            }
             let awaited = tasks.iter().filter(|other| waits_for(task, other));
             pending.extend(awaited.map(|other| other.key.clone()));
             if task.status == TaskStatus::Blocked {

@@ -56,16 +56,16 @@ impl Pool {
         let common_dir = &team.refs.checkout.common_dir;
         let common_dir = files::real(common_dir).map_err(TeamError::io("open", common_dir))?;
 
-        for old in team
-            .refs
-            .checkout
-            .worktrees()?
-            .into_iter()
-            .map(|worktree| worktree.root)
-        {
-            let new = self.dir.join(old.file_name().unwrap_or_default());
+        for worktree in team.refs.checkout.worktrees()? {
+            let old = worktree.root;
+            let Some(number) = old.file_name() else { continue };
+            let new = self.dir.join(number);
             // If the repository was copied instead, the worktree still belongs to the original.
-            let is_ours = files::real(&common_dir_of(&old)).map_or(true, |owner| owner == common_dir);
+            let is_ours = match files::real(&common_dir_of(&old)) {
+                Ok(owner) => owner == common_dir,
+                // It points to where the repository was before it moved.
+                Err(_) => true,
+            };
 
             if old.parent().is_some_and(is_pool_of_team) && is_ours && old.exists() && !new.exists() {
                 std::fs::rename(&old, &new).map_err(TeamError::io("move", &old))?;
@@ -75,7 +75,7 @@ impl Pool {
         Ok(())
     }
 
-    /// Waits until another task may start.
+    /// Waits until another task may start. The semaphore is never closed, so there's always a permit in the end.
     pub(crate) async fn reserve(&self) -> Option<SemaphorePermit<'_>> {
         self.room.acquire().await.ok()
     }
@@ -83,8 +83,13 @@ impl Pool {
     /// Takes the `preferred` worktree if it's free, or else the first that is, and creates it if necessary.
     pub(crate) fn take(&self, preferred: Option<usize>) -> Result<(usize, Checkout)> {
         let mut taken = self.taken.lock();
-        let free = preferred.into_iter().chain(1..).find(|number| !taken.contains(number));
-        let number = free.unwrap_or_default();
+        let mut number = match preferred {
+            Some(number) if !taken.contains(&number) => number,
+            _ => 1,
+        };
+        while taken.contains(&number) {
+            number += 1;
+        }
 
         let root = self.root_of(number);
         if !root.exists() {

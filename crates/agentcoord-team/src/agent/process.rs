@@ -135,11 +135,15 @@ impl Process<'_> {
             (self.max_silence.min(MAX_HELD_UP_TIME), Ending::Outage(Outage::Limit))
         } else {
             // A coding agent that can't reach its model may simply hang.
-            let outage = transcript.find_outage(transcript.has_ended.then_some(0));
-            let otherwise = match transcript.has_ended {
-                true => Ending::Succeeded,
-                false => Ending::Failed(format!("it printed nothing for {:?}", self.max_silence)),
+            let (exit_code, otherwise) = if transcript.has_ended {
+                (Some(0), Ending::Succeeded)
+            } else {
+                (
+                    None,
+                    Ending::Failed(format!("it printed nothing for {:?}", self.max_silence)),
+                )
             };
+            let outage = transcript.find_outage(exit_code);
             (self.max_silence, outage.map_or(otherwise, Ending::Outage))
         }
     }

@@ -114,7 +114,8 @@ impl<'a> Handover<'a> {
         ) {
             (Some(title), ..) => title,
             (None, [], _) => return Ok(None),
-            (None, [only], _) => return Ok((!is_squashed).then(|| only.clone())),
+            (None, [_], _) if is_squashed => return Ok(None),
+            (None, [only], _) => return Ok(Some(only.clone())),
             (None, _, Some(path)) => {
                 // The rest of the path may only make sense on this machine.
                 let file = path.rsplit(std::path::is_separator).next().unwrap_or(path);
@@ -207,8 +208,11 @@ impl<'a> Handover<'a> {
             .git()
             .command(["push", "--quiet", &lease, "--delete", "--", remote, &branch_ref(target)]);
 
-        let is_gone = self.refs.is_merged(&tip, base)? && push.until(&self.refs.limit).run().is_ok();
-        Ok((!is_gone).then(|| format!("{remote}/{target}")))
+        // The remote may forbid deleting branches, which is no reason to fail a landing.
+        if self.refs.is_merged(&tip, base)? && push.until(&self.refs.limit).run().is_ok() {
+            return Ok(None);
+        }
+        Ok(Some(format!("{remote}/{target}")))
     }
 }
 
@@ -216,16 +220,20 @@ impl<'a> Handover<'a> {
 /// been added by someone else, or dropped by the reviewer.
 fn find_reviewed_tip(refs: &Refs, branch: &str) -> Result<CommitId> {
     let position = refs.locate(branch)?;
+    let Some(remote) = refs.remote.clone() else {
+        return position.local.ok_or_else(|| TeamError::BranchGone(branch.to_owned()));
+    };
+
     match (&position.local, &position.remote) {
         (None, None) => Err(TeamError::BranchGone(branch.to_owned())),
         (None, Some(pushed)) => refs.pull(&position).map(|()| pushed.clone()),
         _ if position.is_rewritten => Err(TeamError::RemoteRewritten {
             branch: branch.to_owned(),
-            remote: refs.remote.clone().unwrap_or_default(),
+            remote,
         }),
         (Some(local), Some(pushed)) if !refs.contains(local, pushed)? => Err(TeamError::RemoteDiffers {
             branch: branch.to_owned(),
-            remote: refs.remote.clone().unwrap_or_default(),
+            remote,
         }),
         (Some(local), _) => Ok(local.clone()),
     }

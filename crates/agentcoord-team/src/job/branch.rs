@@ -123,6 +123,7 @@ impl Branch<'_> {
     pub(crate) fn stage_resolution(&self, is_sure: bool) -> Result<()> {
         let git = self.git();
         let has_markers = |path: &RepoPath| {
+            // A file that has been deleted has no markers.
             let content = std::fs::read(path.under(&self.worktree.root)).unwrap_or_default();
             content
                 .split(|byte| *byte == b'\n')
@@ -135,10 +136,12 @@ impl Branch<'_> {
         let mut own = Vec::new();
         let mut provided = Vec::new();
         for change in changes.into_iter().filter(|change| !conflicted.contains(&change.path)) {
-            match self.is_provided(&change.path) {
-                true if change.is_staged() => provided.push(change.path),
-                false if change.is_unstaged() => own.push(change.path),
-                _ => {}
+            if self.is_provided(&change.path) {
+                if change.is_staged() {
+                    provided.push(change.path);
+                }
+            } else if change.is_unstaged() {
+                own.push(change.path);
             }
         }
         git.reset_index("HEAD", &provided)?;
@@ -225,7 +228,9 @@ impl Branch<'_> {
             let branch = target.to_owned();
             return Err(TeamError::UncheckedCommit { commit, branch });
         }
-        if let Some((before, _)) = moves.get(on_top).filter(|_| on_top > 0) {
+        if on_top > 0
+            && let Some((before, _)) = moves.get(on_top)
+        {
             if git.is_ancestor(&git.resolve_head()?, before)? {
                 git.command(["switch", "--quiet", "--merge", "--detach", &name]).run()?;
             }

@@ -12,7 +12,7 @@ use crate::error::Result;
 use crate::marks::Mark;
 use crate::prompt::{ATTACHMENTS_DIR, Briefing};
 use crate::questions::list_questions;
-use crate::record::Entry;
+use crate::record::{Entry, RunRecord};
 use crate::tasks::quote;
 
 const MAX_LOG_BYTES: u64 = 4 << 20;
@@ -25,16 +25,15 @@ impl Job<'_> {
         let run = self.run;
         let record = &self.record;
         let latest = run.read_record()?;
+        // A task that was added to the run by hand has no entry.
         let mut entry = latest.find_entry(&self.mark).cloned().unwrap_or_default();
         entry.add_answers(list_questions(run, &self.mark).await?);
 
-        let retired = latest.retired.iter().rev();
-        let mut twins =
-            retired.filter(|other| other.part.key == entry.part.key || entry.repeats.as_ref() == Some(&other.mark));
         let mut briefing = Briefing {
             is_resumed,
             dir: self.worktree.root.join(ATTACHMENTS_DIR),
             feedback: record.reminder.iter().chain(&record.feedback).cloned().collect(),
+            // The feedback quotes the end of the log, which has to do if the file has been pruned.
             log: record
                 .log
                 .as_ref()
@@ -42,7 +41,7 @@ impl Job<'_> {
             messages: record.messages.clone(),
             dependencies: self.list_dependencies(detail, &entry).await?,
             others: self.list_others().await?,
-            earlier_commit: twins.find_map(Entry::commit).cloned(),
+            earlier_commit: find_earlier_commit(&latest, &entry).cloned(),
             was_dropped: latest.find_dropped(&entry).is_some(),
             earlier_work: self.describe_earlier_work(&entry).await?,
             is_follow_up: entry.request.is_some(),
@@ -75,20 +74,21 @@ impl Job<'_> {
     }
 
     async fn list_dependencies(&self, detail: &TaskDetail, entry: &Entry) -> Result<Vec<(String, String)>> {
-        let mut results = Vec::new();
+        let mut dependencies = Vec::new();
         for dependency in self.run.connection.dependency_results(detail).await? {
-            results.push((
-                dependency.title.clone().unwrap_or_default(),
-                dependency.result().unwrap_or_default(),
-            ));
+            // A task that has been pruned has neither a title nor a result.
+            let title = dependency.title.clone().unwrap_or_default();
+            let result: Value = dependency.result().unwrap_or_default();
+            dependencies.push((title, read_summary(&result)));
         }
         for task in self.run.list_awaited(&detail.task).await? {
-            let result = self.run.show_task(&task.key).await?.result.unwrap_or_default();
-            results.extend(result.parse().ok().map(|result| (task.title.clone(), result)));
+            // One that was cancelled has no result, and nothing to build on.
+            if let Some(result) = self.run.show_task(&task.key).await?.result
+                && let Ok(result) = result.parse()
+            {
+                dependencies.push((task.title.clone(), read_summary(&result)));
+            }
         }
-        let summarize =
-            |(title, result): (String, Value)| (title, result["summary"].as_str().unwrap_or("done").to_owned());
-        let mut dependencies: Vec<(String, String)> = results.into_iter().map(summarize).collect();
 
         // A task doesn't depend on those that were done before it was queued.
         let entries = self.run.baseline.record.entries.iter();
@@ -117,4 +117,15 @@ impl Job<'_> {
         });
         Ok(lines.collect())
     }
+}
+
+/// Finds the commit with which the same text, or the work that `entry` repeats, has last landed.
+fn find_earlier_commit<'a>(record: &'a RunRecord, entry: &Entry) -> Option<&'a CommitId> {
+    let is_same = |old: &&Entry| old.part.key == entry.part.key || entry.repeats.as_ref() == Some(&old.mark);
+    record.retired.iter().rev().filter(is_same).find_map(Entry::commit)
+}
+
+/// Someone who completes a task by hand can give it any result.
+fn read_summary(result: &Value) -> String {
+    result["summary"].as_str().unwrap_or("done").to_owned()
 }

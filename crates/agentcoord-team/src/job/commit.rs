@@ -21,19 +21,20 @@ impl Job<'_> {
 
         for runs in 0..=MAX_HOOK_RUNS {
             let tree = self.branch(target).snapshot()?;
-            if refused_tree
-                .as_ref()
-                .is_some_and(|refused| *refused == tree || runs == MAX_HOOK_RUNS)
+            // A refusal only deserves another run if the hook has changed the files.
+            if let Some(refused) = &refused_tree
+                && (*refused == tree || runs == MAX_HOOK_RUNS)
             {
                 break;
             }
+            // Everything is committed.
             if tree == self.worktree.git.tree_of(&self.worktree.git.resolve_head()?)? {
                 refusal = None;
                 break;
             }
             // A hook that passes, but stages everything each time, would commit files that have to stay out.
             refusal = self.commit_staged(target, runs < MAX_HOOK_RUNS)?;
-            refused_tree = refusal.as_ref().map(|_| tree);
+            refused_tree = if refusal.is_some() { Some(tree) } else { None };
         }
 
         if refusal.is_none() && self.branch(target).has_changes()? && !self.has_trailer()? {
@@ -83,9 +84,13 @@ impl Job<'_> {
         match commit.supervised(&self.run.time_limit()).run() {
             // Git's own errors have another exit code.
             Err(error @ GitError::Failed { status, .. }) if status.code() == Some(1) => Ok(Some(error.to_string())),
-            result => {
-                self.record.has_own_commit = result.is_ok();
-                Ok(result.map(|_| None)?)
+            Err(error) => {
+                self.record.has_own_commit = false;
+                Err(error.into())
+            }
+            Ok(_) => {
+                self.record.has_own_commit = true;
+                Ok(None)
             }
         }
     }

@@ -87,8 +87,12 @@ impl Progress {
             (_, Change::Conflict) => (Conflicted, Verdict::Continue),
         };
         self.state = state;
-        self.failed_tries += u32::from(verdict == Verdict::Retry || matches!(change, Change::Reject));
-        self.conflicts += u32::from(matches!(change, Change::Conflict));
+        if verdict == Verdict::Retry || matches!(change, Change::Reject) {
+            self.failed_tries += 1;
+        }
+        if matches!(change, Change::Conflict) {
+            self.conflicts += 1;
+        }
 
         if self.failed_tries >= max_tries || self.conflicts > MAX_CONFLICTS {
             *self = Self::default();

@@ -55,11 +55,10 @@ impl<'a> TrackedPlan<'a> {
     ) -> Result<BTreeSet<PartKey>> {
         let git = self.refs.git();
         let mut by_start: BTreeMap<&CommitId, Vec<&Entry>> = BTreeMap::new();
-        for (entry, start) in entries
-            .into_iter()
-            .filter_map(|entry| Some((entry, entry.added_at.as_ref()?)))
-        {
-            by_start.entry(start).or_default().push(entry);
+        for entry in entries {
+            if let Some(start) = &entry.added_at {
+                by_start.entry(start).or_default().push(entry);
+            }
         }
 
         let mut ticked = BTreeSet::new();
@@ -142,14 +141,10 @@ impl<'a> TrackedPlan<'a> {
             let position = self.refs.locate(target)?;
             let Some(tip) = &position.tip else { break };
 
-            // An agent may have edited the plan too, in ways that leave its tasks as they are.
-            let fork = git.merge_base(tip, &git.resolve_head()?)?;
-            let original = fork.map(|fork| self.read(&fork)).transpose()?.flatten();
-            let is_copy = |version: &PlanFile| version.digest == self.copy.digest;
-            let version = self
-                .read(tip)?
-                .filter(|version| is_copy(version) || original.as_ref().is_some_and(is_copy));
-            let (Some(version), Some(file)) = (version, self.refs.find_file(tip, &self.path)?) else {
+            let Some(version) = self.read_if_same_plan(tip)? else {
+                break;
+            };
+            let Some(file) = self.refs.find_file(tip, &self.path)? else {
                 break;
             };
             let Some(ticked) = version.tick(done.iter().copied()) else {
@@ -164,20 +159,43 @@ impl<'a> TrackedPlan<'a> {
                 moved => return moved.map(|()| Ticked::At(commit)),
             }
         }
-        Ok(self
-            .copy
-            .tick(done.iter().copied())
-            .map_or(Ticked::Nothing, |_| Ticked::OtherVersion))
+
+        match self.copy.tick(done.iter().copied()) {
+            Some(_) => Ok(Ticked::OtherVersion),
+            None => Ok(Ticked::Nothing),
+        }
+    }
+
+    /// Reads the version at `tip`, unless the person's copy has edits that it lacks.
+    fn read_if_same_plan(&self, tip: &CommitId) -> Result<Option<PlanFile>> {
+        let Some(version) = self.read(tip)? else {
+            return Ok(None);
+        };
+        if version.digest == self.copy.digest {
+            return Ok(Some(version));
+        }
+
+        // An agent may have edited the plan too, in ways that leave its tasks as they are.
+        let git = self.refs.git();
+        if let Some(fork) = git.merge_base(tip, &git.resolve_head()?)?
+            && let Some(original) = self.read(&fork)?
+            && original.digest == self.copy.digest
+        {
+            return Ok(Some(version));
+        }
+        Ok(None)
     }
 
     /// Restores the plan in a worktree that started from `fork`, if its agent has ticked anything or changed the text of
     /// a task, which would then count as new work. Returns whether it did.
     pub(crate) fn undo_edits(&self, worktree: &Checkout, fork: &CommitId, record: &RunRecord) -> Result<bool> {
         // The agent may have moved the plan.
-        let edited = std::fs::read(self.path.under(&worktree.root)).ok();
-        let original = self.refs.git().read_file(fork, &self.path)?;
-        let Some((edited, original)) = edited.zip(original).filter(|(edited, original)| edited != original) else {
+        let Ok(edited) = std::fs::read(self.path.under(&worktree.root)) else {
             return Ok(false);
+        };
+        let original = match self.refs.git().read_file(fork, &self.path)? {
+            Some(original) if original != edited => original,
+            _ => return Ok(false),
         };
 
         let describe = |bytes| {

@@ -24,6 +24,14 @@ struct OldJob {
     origin: Option<(Mark, u64)>,
 }
 
+/// A trace of one task.
+struct OldTask {
+    mark: Mark,
+    /// Its short ID and its title, as far as they're known.
+    id: Option<String>,
+    title: String,
+}
+
 impl RunRecord {
     /// Adds an entry for each task that's in the queue, has unfinished work, or is on `target` but not on `base`.
     /// Returns whether those are all items of `plan`, so that it continues that run.
@@ -35,60 +43,53 @@ impl RunRecord {
         plan: &PlanFile,
         [base, target]: [Option<&CommitId>; 2],
     ) -> Result<bool> {
-        // The short ID and the title for each old mark, where they're known.
-        let mut known: Vec<(Mark, Option<String>, String)> = Vec::new();
-        for path in state_file::list(job_dir) {
-            let id = path.file_stem().and_then(|stem| stem.to_str()).map(str::to_owned);
-            let origin = DurableFile::<OldJob>::new(path).read()?.and_then(|job| job.origin);
-            known.extend(origin.map(|(mark, _)| (mark, id, String::new())));
-        }
-        for task in list_tasks(store, &self.tags()[..1], &[]).await? {
-            if Mark::of_task(&task).is_id_of(&task) && known.iter().all(|(_, id, _)| id.as_ref() != Some(&task.key)) {
-                let description = store.tasks().show(&IdPrefix::from(&task.id)).await?.description;
-                let mark = format!("{} {}", task.id, digest_text(&task.title, description.as_deref()));
-                known.push((Mark::new(&mark), Some(task.key), task.record.title));
-            }
-        }
+        let mut known = self.list_old_tasks(store, job_dir).await?;
 
         let scan = |tip: Option<&CommitId>| tip.map_or(Ok(Trailers::default()), |tip| Trailers::scan(git, tip));
         let landed = scan(target)?;
-        // Without a base, the trailers could be from an earlier plan, unless the run has left other traces.
-        let merged = scan(base.or(target.filter(|_| known.is_empty())))?;
-        for mark in landed
-            .marks()
-            .filter(|mark| mark.as_str().contains(' ') && merged.find(mark).is_none())
-        {
-            if known.iter().all(|(other, ..)| other != mark) {
-                known.push((mark.clone(), None, String::new()));
+        let merged = match base {
+            Some(_) => scan(base)?,
+            // Without a base, the trailers could be from an earlier plan, unless the run has left other traces.
+            None if known.is_empty() => scan(target)?,
+            None => Trailers::default(),
+        };
+        for mark in landed.marks() {
+            let is_old_format = mark.as_str().contains(' ');
+            if is_old_format && merged.find(mark).is_none() && known.iter().all(|old| old.mark != *mark) {
+                known.push(OldTask {
+                    mark: mark.clone(),
+                    id: None,
+                    title: String::new(),
+                });
             }
         }
 
+        // Items with the same text are taken from the end of each list, so they're added in reverse.
         let mut items: HashMap<String, Vec<&Part>> = HashMap::new();
-        for (item, task) in plan
-            .items()
-            .iter()
-            .rev()
-            .filter_map(|item| Some((item, item.task.as_ref()?)))
-        {
-            items
-                .entry(digest_text(&task.title, task.description.as_deref()))
-                .or_default()
-                .push(item);
+        for item in plan.items().iter().rev() {
+            if let Some(task) = &item.task {
+                let digest = digest_text(&task.title, task.description.as_deref());
+                items.entry(digest).or_default().push(item);
+            }
         }
 
-        for (mark, id, title) in known {
-            let digest = mark.as_str().rsplit(' ').next().unwrap_or_default();
-            let item = items.get_mut(digest).and_then(Vec::pop);
-            let mut entry = Entry::new(
-                item.cloned()
-                    .unwrap_or_else(|| Part::named(PartKey::new(mark.as_str()), &title)),
-                git.find_head()?,
-            );
-            entry.mark = id.as_deref().map_or(entry.mark, Mark::new);
-            entry.outcome = landed
-                .find(&mark)
-                .cloned()
-                .map(|commit| Outcome::Landed { commit, summary: None });
+        for OldTask { mark, id, title } in known {
+            let digest = mark
+                .as_str()
+                .rsplit_once(' ')
+                .map_or(mark.as_str(), |(_, digest)| digest);
+            let part = match items.get_mut(digest).and_then(Vec::pop) {
+                Some(item) => item.clone(),
+                None => Part::named(PartKey::new(mark.as_str()), &title),
+            };
+
+            let mut entry = Entry::new(part, git.find_head()?);
+            if let Some(id) = id {
+                entry.mark = Mark::new(&id);
+            }
+            if let Some(commit) = landed.find(&mark).cloned() {
+                entry.outcome = Some(Outcome::Landed { commit, summary: None });
+            }
             self.entries.push(entry);
         }
 
@@ -98,6 +99,34 @@ impl RunRecord {
             self.rest = plan.digest_rest(plan.items());
         }
         Ok(continues)
+    }
+
+    /// Lists the tasks that have a job's file or are in the queue.
+    async fn list_old_tasks(&self, store: &Store, job_dir: &Path) -> Result<Vec<OldTask>> {
+        let mut known = Vec::new();
+        for path in state_file::list(job_dir) {
+            let id = path.file_stem().and_then(|stem| stem.to_str()).map(str::to_owned);
+            let job = DurableFile::<OldJob>::new(path).read()?;
+            if let Some((mark, _)) = job.and_then(|job| job.origin) {
+                let title = String::new();
+                known.push(OldTask { mark, id, title });
+            }
+        }
+
+        for task in list_tasks(store, &self.tags()[..1], &[]).await? {
+            let has_job = known.iter().any(|old| old.id.as_ref() == Some(&task.key));
+            if has_job || !Mark::of_task(&task).is_id_of(&task) {
+                continue;
+            }
+            let description = store.tasks().show(&IdPrefix::from(&task.id)).await?.description;
+            let digest = digest_text(&task.title, description.as_deref());
+            known.push(OldTask {
+                mark: Mark::new(&format!("{} {digest}", task.id)),
+                id: Some(task.key),
+                title: task.record.title,
+            });
+        }
+        Ok(known)
     }
 }
 

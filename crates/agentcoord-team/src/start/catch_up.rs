@@ -50,10 +50,13 @@ impl LockedTeam {
         }
 
         let (branch, commit) = match (&survey.base, &survey.target.tip) {
+            // The base has new commits.
             (Some(base), Some(tip)) if continues && !team.refs.git().is_ancestor(&base.commit, tip)? => {
                 return self.plan_merge(survey, base, tip).await;
             }
+            // The target is ahead.
             (Some(base), Some(tip)) if continues && base.commit != *tip => (&survey.target.branch, tip),
+            // The target is new, has no work yet, or starts over.
             (Some(base), _) => (&base.branch, &base.commit),
             (None, tip) => (&survey.target.branch, tip.as_ref().ok_or(TeamError::NoBase)?),
         };
@@ -254,10 +257,11 @@ impl Team {
         let Position { tip, local, .. } = &survey.target;
         let mut tips: Vec<&CommitId> = tip.iter().collect();
 
-        if let Some(local) = local
-            && !tip.as_ref().map_or(Ok(false), |tip| self.refs.contains(tip, local))?
-        {
-            tips.push(local);
+        if let Some(local) = local {
+            match tip {
+                Some(tip) if self.refs.contains(tip, local)? => {}
+                _ => tips.push(local),
+            }
         }
         if tips.is_empty()
             && let Some(last) = &survey.record.tip

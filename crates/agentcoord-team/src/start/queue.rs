@@ -18,7 +18,7 @@ use super::revision::Revision;
 use crate::error::Result;
 use crate::marks::{Mark, is_mark_tag};
 use crate::plan;
-use crate::record::Entry;
+use crate::record::{Entry, RunRecord};
 use crate::threads::Threads;
 
 struct Writer<'a> {
@@ -46,26 +46,8 @@ pub(super) async fn queue_tasks(context: LandContext<'_>, revision: &Revision) -
         landed: BTreeSet::new(),
     };
 
-    let threads = Threads::list(&writer.store).await?;
-    for entry in &record.retired {
-        // After a crash, a task may be open although it has landed.
-        let is_unwanted = |task: &&Task| !entry.is_done() || !task.status.is_final();
-        if let Some(task) = tasks.get(&entry.mark).filter(is_unwanted) {
-            writer.remove(task, "it's no longer part of the run").await?;
-        }
-    }
-    for entry in record
-        .retired
-        .iter()
-        .chain(record.entries.iter().filter(|entry| entry.is_finished()))
-    {
-        for thread in threads.list_open(&entry.mark) {
-            writer
-                .connection
-                .run(&Actor::System, UpdateThread::to(thread, ThreadStatus::Resolved))
-                .await?;
-        }
-    }
+    writer.remove_retired(record, tasks).await?;
+    writer.close_questions(record).await?;
 
     // For each entry that others have to wait for, the ID of its task if it has one.
     let mut awaited: HashMap<&PartKey, Option<String>> = HashMap::new();
@@ -81,10 +63,14 @@ pub(super) async fn queue_tasks(context: LandContext<'_>, revision: &Revision) -
         match entry.outcome {
             None => open.push(entry),
             Some(_) if entry.is_done() => {}
-            Some(_) => drop(awaited.insert(&entry.part.key, task.map(|task| task.key.clone()))),
+            // It has failed or was cancelled, so it blocks whatever comes after it.
+            Some(_) => {
+                awaited.insert(&entry.part.key, task.map(|task| task.key.clone()));
+            }
         }
     }
 
+    // A task needs the IDs of those that it waits for, so each pass places the entries that have nothing left before them.
     let mut unplaced: BTreeSet<&PartKey> = open.iter().map(|entry| &entry.part.key).collect();
     let mut unqueued = BTreeSet::new();
     loop {
@@ -116,6 +102,31 @@ pub(super) async fn queue_tasks(context: LandContext<'_>, revision: &Revision) -
 }
 
 impl Writer<'_> {
+    async fn remove_retired(&self, record: &RunRecord, tasks: &HashMap<Mark, Task>) -> Result<()> {
+        for entry in &record.retired {
+            let Some(task) = tasks.get(&entry.mark) else { continue };
+            // Finished work keeps its task, for the history. But after a crash, that may be open although it has landed.
+            if !(entry.is_done() && task.status.is_final()) {
+                self.remove(task, "it's no longer part of the run").await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes the questions that no agent is waiting on any more out of the inbox.
+    async fn close_questions(&self, record: &RunRecord) -> Result<()> {
+        let threads = Threads::list(&self.store).await?;
+        let finished = record.entries.iter().filter(|entry| entry.is_finished());
+
+        for entry in record.retired.iter().chain(finished) {
+            for thread in threads.list_open(&entry.mark) {
+                let request = UpdateThread::to(thread, ThreadStatus::Resolved);
+                self.connection.run(&Actor::System, request).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Gives a task the run's tags, and the outcome that its entry has.
     async fn update(&self, entry: &Entry, task: &Task) -> Result<()> {
         let kept = task.tags.iter().filter(|tag| !is_target_tag(tag) && !is_mark_tag(tag));

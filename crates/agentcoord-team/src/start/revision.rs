@@ -193,7 +193,10 @@ fn build_entries(decision: &Decision<'_>, head: Option<&CommitId>, copy: &str) -
     }
 
     // Any tick in the history so far was for the work that these have yet to do again.
-    for entry in entries.iter_mut().filter(|entry| entry.repeats.is_some() && !entry.is_done()) {
+    for entry in entries
+        .iter_mut()
+        .filter(|entry| entry.repeats.is_some() && !entry.is_done())
+    {
         entry.added_at = head.cloned();
     }
     entries

@@ -67,12 +67,12 @@ impl Team {
         let stored = Records(&self.refs).read(&self.name)?;
         let mut target = self.refs.locate(&self.target)?;
 
-        // Once the target has been pushed, it's deleted by deleting it there.
-        if !stored
+        // Once the target has been pushed, it's deleted by deleting it there. Until then, the local branch counts.
+        let was_pushed = stored
             .as_ref()
-            .is_some_and(|record| record.is_pushed && record.target == self.target)
-        {
-            target.tip = target.tip.or(target.local.clone());
+            .is_some_and(|record| record.is_pushed && record.target == self.target);
+        if !was_pushed && target.tip.is_none() {
+            target.tip = target.local.clone();
         }
         let mut record = match stored {
             Some(record) => record,
@@ -121,11 +121,10 @@ impl Team {
             Some(_) => None,
             None => context.target(false).ok().map(|usual| usual.branch),
         };
-        let base = usual
-            .as_ref()
-            .map(|branch| self.refs.fetch_branch(branch))
-            .transpose()?
-            .flatten();
+        let base = match &usual {
+            Some(branch) => self.refs.fetch_branch(branch)?,
+            None => None,
+        };
         let store = context.invocation.store().await?;
         let tips = [base.as_ref(), target.tip.as_ref()];
         if record
@@ -153,28 +152,34 @@ impl Team {
             Some(branch) => branch,
             None => context.target(false).map_err(|_| TeamError::NoBase)?.branch,
         };
-        match self.refs.fetch_branch(&branch)? {
-            Some(commit) => Ok(Some(Base { branch, commit })),
-            None => {
-                let remote = self.refs.remote.clone().unwrap_or_default();
-                Err(TeamError::BaseNotPushed { branch, remote })
-            }
+        match (self.refs.fetch_branch(&branch)?, self.refs.remote.clone()) {
+            (Some(commit), _) => Ok(Some(Base { branch, commit })),
+            (None, Some(remote)) => Err(TeamError::BaseNotPushed { branch, remote }),
+            (None, None) => Err(TeamError::NoBase),
         }
     }
 
     fn find_merge(&self, record: &RunRecord, base: Option<&Base>, target: &Position, role: Role) -> Result<Merge> {
         let git = self.refs.git();
-        let (base, tip) = match (base, &target.tip) {
-            (_, Some(_)) if role == Role::Joining => return Ok(Merge::Unmerged),
-            (Some(base), Some(tip)) if !self.refs.is_merged(tip, &base.commit)? => (&base.commit, tip),
-            (Some(_), _) => return Ok(Merge::Complete),
-            (None, _) => return Ok(Merge::Unmerged),
+        if role == Role::Joining && target.tip.is_some() {
+            return Ok(Merge::Unmerged);
+        }
+        let Some(Base { commit: base, .. }) = base else {
+            return Ok(Merge::Unmerged);
         };
+        let Some(tip) = &target.tip else {
+            return Ok(Merge::Complete);
+        };
+        if self.refs.is_merged(tip, base)? {
+            return Ok(Merge::Complete);
+        }
+
         let landed: Vec<&Entry> = record.list_landed().map(|(entry, _)| entry).collect();
         if landed.is_empty() {
             return Ok(Merge::Unmerged);
         }
 
+        // A review may have changed the work, but it leaves the trailers on their new commits, or else the ticks.
         let trailers = Trailers::scan(git, base)?;
         let has_new_copy = |entry: &&Entry| {
             trailers
