@@ -158,7 +158,7 @@ def hand_plan_to_team(server: Any) -> None:
     server.split = None
 
     check(not server.scripts.offered, f"our MCP server spoke to the team's agents: {server.scripts.offered}")
-    check("3 landed" in report and "refused" not in report, report)
+    check("3 done" in report and "refused" not in report, report)
     check(journey.run("cat T?.txt a.rs").split("\n") == [*names, AFTER, ""], "main lacks some of the work")
     check("codex-1" in journey.run("agentcoord log"), "Codex got no task")
     journey.check_nothing_refused()
@@ -170,7 +170,7 @@ def finish_one_task(journey: Journey, agent: str, script: Callable[[Any], list[A
     journey.server.scripts = Obedient({prompt: script})
     report = journey.run(f"agentcoord team PLAN.md --with {agent} --allow-commands --yes --split literal --deadline 5m")
 
-    check("1 landed" in report and "refused" not in report, report)
+    check("1 done" in report and "refused" not in report, report)
     journey.check_nothing_refused()
     return "\n".join(journey.server.results[prompt])
 

@@ -95,7 +95,7 @@ pub(crate) fn ask_for_text(context: &Context, question: &str) -> Result<Option<S
         return Ok(None);
     }
 
-    output::write_stderr(&format!("{question} "));
+    output::say(&format!("{question} "));
     let mut answer = String::new();
     std::io::stdin()
         .read_line(&mut answer)

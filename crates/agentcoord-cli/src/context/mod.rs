@@ -95,7 +95,7 @@ impl Context {
         }
 
         for key in self.settings().unknown_keys() {
-            output::write_stderr(&format!("warning: {key}\n"));
+            output::say(&format!("warning: {key}\n"));
         }
     }
 

@@ -24,7 +24,7 @@ impl Notes {
     /// Returns false if the caller won't see the note.
     pub(super) fn add(&self, text: &str) -> bool {
         if !self.is_quiet && self.shown.add(text) {
-            output::write_stderr(&format!("note: {}\n", escape_line(text)));
+            output::say(&format!("note: {}\n", escape_line(text)));
         }
         !self.is_quiet
     }

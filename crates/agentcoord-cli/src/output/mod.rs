@@ -16,6 +16,7 @@ pub(crate) mod needs;
 pub(crate) mod page;
 pub(crate) mod text;
 pub(crate) mod tone;
+mod wrapping;
 
 use std::io::{ErrorKind, IsTerminal, Write};
 use std::ops::ControlFlow;
@@ -26,6 +27,7 @@ use agentcoord_util::escape::{escape_block, escape_line};
 use anyhow::Context as _;
 use clap::ValueEnum;
 use serde::Serialize;
+use terminal_size::{Width, terminal_size_of};
 
 pub(crate) use self::fact::Fact;
 #[cfg(feature = "top")]
@@ -274,6 +276,19 @@ pub(crate) fn write_stderr(text: &str) {
     live::write_above(|| draw(&escape_block(text)));
 }
 
+/// Like [`write_stderr`], for prose. On a terminal, long lines break between words.
+pub(crate) fn say(text: &str) {
+    // A terminal that doesn't know its size reports 0.
+    let Some((Width(width @ 1..), _)) = terminal_size_of(std::io::stderr()) else {
+        return write_stderr(text);
+    };
+    let rows: Vec<String> = text
+        .split('\n')
+        .flat_map(|line| wrapping::wrap(line, width.into()))
+        .collect();
+    write_stderr(&rows.join("\n"));
+}
+
 /// Writes text to stderr without escaping it, so that it can move the cursor. Never pass untrusted text.
 pub(crate) fn draw(text: &str) {
     drop(std::io::stderr().lock().write_all(text.as_bytes()));
@@ -323,7 +338,7 @@ pub(crate) fn share_stderr() -> std::process::Stdio {
 pub(crate) fn fail(error: &CliError, format: Format) -> Exit {
     match format {
         Format::Json | Format::Jsonl => write_stderr(&json::error(error)),
-        Format::Table | Format::Id => write_stderr(&text::error(error)),
+        Format::Table | Format::Id => say(&text::error(error)),
     }
     error.exit
 }

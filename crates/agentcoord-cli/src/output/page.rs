@@ -12,6 +12,7 @@ use super::grid::{Grid, Row, Total};
 use super::label::Label;
 use super::text;
 use super::tone::{Colour, Line, Tone};
+use super::wrapping::wrap;
 
 /// The width to assume if the terminal's is unknown.
 const DEFAULT_WIDTH: usize = 120;
@@ -304,7 +305,21 @@ impl Page {
             Some(code) => format!("\u{1b}[{code}m{line}\u{1b}[0m\n"),
             None => line + "\n",
         };
-        self.lines().into_iter().map(painted).collect()
+
+        let mut text = String::new();
+        for part in &self.parts {
+            // Tables have been fitted already, and a block or a diff has to stay as it is.
+            let is_wrapped = self.is_terminal && matches!(part, Part::Line(..) | Part::Prose(..));
+            for (tone, line) in part.lines(self.width) {
+                let rows = if is_wrapped {
+                    wrap(&line, self.width)
+                } else {
+                    vec![line]
+                };
+                text.extend(rows.into_iter().map(|row| painted((tone, row))));
+            }
+        }
+        text
     }
 }
 

@@ -23,9 +23,9 @@ const MAX_EARLIER: usize = 20;
 pub(crate) struct RunReport<'a>(pub(crate) &'a Summary);
 
 impl RunReport<'_> {
-    /// Counts the tasks in each state, as in `team/plan: 3 landed, 1 failed`.
+    /// Counts the tasks in each state, as in `team/plan: 3 done, 1 failed`. People take "landed" to mean main.
     pub(crate) fn headline(self) -> String {
-        let mut counts: Vec<(&str, usize)> = vec![("landed", 0)];
+        let mut counts: Vec<(&str, usize)> = vec![("done", 0)];
         for word in self.0.tasks.iter().map(|task| describe_state(&task.state)) {
             match counts.iter_mut().find(|(known, _)| *known == word) {
                 Some((_, number)) => *number += 1,
@@ -114,8 +114,8 @@ impl From<&TaskSummary> for TaskFacts {
         let changes = task.changes.as_ref();
         Self {
             state: match (&task.state, task.effort.fixes) {
-                (TaskState::Landed { .. }, 1) => "landed after 1 fix".to_owned(),
-                (TaskState::Landed { .. }, fixes @ 2..) => format!("landed after {fixes} fixes"),
+                (TaskState::Landed { .. }, 1) => "done after 1 fix".to_owned(),
+                (TaskState::Landed { .. }, fixes @ 2..) => format!("done after {fixes} fixes"),
                 (TaskState::Unchanged { .. }, _) => "no change".to_owned(),
                 (state, _) => describe_state(state).to_owned(),
             },
@@ -137,8 +137,8 @@ fn describe_size(changes: &Changes) -> String {
 
 fn describe_state(state: &TaskState) -> &'static str {
     match state {
-        TaskState::Landed { .. } => "landed",
-        TaskState::Unchanged { .. } => "done without a change",
+        TaskState::Landed { .. } => "done",
+        TaskState::Unchanged { .. } => "needed no change",
         TaskState::Missing { .. } => "missing from the branch",
         TaskState::Asking { .. } => "waiting for an answer",
         TaskState::Failed { .. } => "failed",

@@ -52,7 +52,10 @@ impl RunReport<'_> {
     pub(crate) fn render_next_steps(self, page: &mut Page) {
         if let Some((command, base)) = self.land_command().zip(self.0.base.as_ref()) {
             let range = format!("{}...{}", shell_quote(base), shell_quote(&self.0.target));
-            page.line(format!("None of this is on {base} yet."));
+            page.line(format!(
+                "This work is on {}, and hasn't reached {base} yet.",
+                self.0.target
+            ));
             page.line(format!("Review it:         git diff {range}, or agentcoord serve"));
             page.line(format!("Land it:           {command}"));
             page.line("Ask for a change:  agentcoord tell TASK MESSAGE");

@@ -22,7 +22,7 @@ fn report_and_diff_are_one_click_from_the_overview() {
     for (width, height) in SCREENS {
         let browser = Chromium::open(&mut server, width, height);
         browser.find("//span[.='review']");
-        browser.click("//a[.='team/plan: 2 landed, 1 failed']");
+        browser.click("//a[.='team/plan: 2 done, 1 failed']");
 
         for text in [
             "too bad",

@@ -46,7 +46,7 @@ fn a_teams_run_lands_with_its_report_as_the_description() {
     assert_eq!(project.github.state().pull_requests[0].title, "Add payments");
     let body = project.github.state().pull_requests[0].body.clone();
     assert!(
-        body.starts_with("**team/plan: 1 landed.**") && body.contains("its agent says: untested"),
+        body.starts_with("**team/plan: 1 done.**") && body.contains("its agent says: untested"),
         "{body}"
     );
     assert_eq!(

@@ -96,7 +96,7 @@ impl Agent {
         let own_mode = "do whatever the options in --with allow";
 
         match (self.product, grant) {
-            (None, _) => "do anything that the current user can".to_owned(),
+            (None, _) => "do anything that you can".to_owned(),
             (Some(product), Grant::All(_)) if self.has_own_mode() => {
                 format!("{own_mode}, with nothing added but {}", product.allow_all)
             }

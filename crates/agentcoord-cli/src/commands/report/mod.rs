@@ -57,8 +57,8 @@ pub(crate) struct View {
 #[derive(Debug)]
 enum Subject {
     Range(Report),
-    /// A run, and whether its branch still has to be landed.
-    Run(Summary, bool),
+    /// A run, and whether its branch still has to be landed, if this clone can tell.
+    Run(Summary, Option<bool>),
 }
 
 impl Render for View {
@@ -68,9 +68,16 @@ impl Render for View {
             Subject::Run(summary, _) if self.is_markdown => page.block(RunReport(summary).to_markdown(), 0),
             Subject::Run(summary, is_waiting) => {
                 RunReport(summary).render(page);
-                if *is_waiting {
-                    page.gap();
-                    RunReport(summary).render_next_steps(page);
+                page.gap();
+                match (is_waiting, &summary.base) {
+                    (Some(true), _) => RunReport(summary).render_next_steps(page),
+                    (Some(false), Some(base)) if RunReport(summary).land_command().is_some() => {
+                        page.line(format!(
+                            "{} has since been merged into {base}, or deleted.",
+                            summary.target
+                        ));
+                    }
+                    _ => {}
                 }
             }
         }
@@ -111,7 +118,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         Some(branch) => {
             let summary = find_run(context, branch)?;
             note_if_outdated(context, &summary);
-            Subject::Run(summary, awaits_review(context, branch) == Some(true))
+            Subject::Run(summary, awaits_review(context, branch))
         }
         None => {
             for branch in list_waiting_runs(context).iter().map(|branch| shell_quote(branch)) {

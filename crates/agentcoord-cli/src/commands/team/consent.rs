@@ -153,6 +153,6 @@ fn refuse(message: &str) -> CliError {
 
 pub(super) fn print(lines: &[String]) {
     for line in lines {
-        output::write_stderr(&format!("{line}\n"));
+        output::say(&format!("{line}\n"));
     }
 }

@@ -38,7 +38,7 @@ impl<'a> Printer<'a> {
             return None;
         }
         if !live::is_supported() {
-            output::write_stderr(&format!("{}\n", escape_line(activity)));
+            output::say(&format!("{}\n", escape_line(activity)));
         }
         Some(LiveRow::new(activity, options.colour))
     }
@@ -49,7 +49,7 @@ impl<'a> Printer<'a> {
         if options.format == Format::Jsonl {
             output::print(&format!("{}\n", serde_json::json!(event)));
         } else if !(options.quiet || live::is_supported() && self.update_rows(event)) {
-            output::write_stderr(&format!("{}\n", describe(event)));
+            output::say(&format!("{}\n", describe(event)));
         }
     }
 
@@ -92,7 +92,7 @@ fn describe(event: &Event) -> String {
         Event::Queued { task } => line('>', task, "landing"),
         Event::SentBack { task, reason } | Event::PutBack { task, reason } => line('!', task, reason),
         Event::Landed { task, seconds, .. } => {
-            line('✓', task, &format!("landed after {}", format_short(seconds * 1_000)))
+            line('✓', task, &format!("done after {}", format_short(seconds * 1_000)))
         }
         Event::Unchanged { task, reason } => line('✓', task, &format!("needs no change: {}", excerpt(reason))),
         Event::Asked { task, question, .. } => {

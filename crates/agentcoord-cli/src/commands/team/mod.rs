@@ -209,7 +209,7 @@ async fn follow(context: &Context, started: StartedRun) -> Result<(Summary, Opti
                 if interrupt.take().is_none() {
                     return Err(CliError::new(exit, "INTERRUPTED", "interrupted; run the same command to continue"));
                 }
-                output::write_stderr("stopping the agents and saving their work; press Ctrl-C again to exit at once\n");
+                output::say("stopping the agents and saving their work; press Ctrl-C again to exit at once\n");
                 signal = Some(exit);
             }
         }

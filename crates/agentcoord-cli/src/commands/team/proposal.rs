@@ -106,17 +106,18 @@ impl Proposal {
 
         for agent in &self.agents {
             let unseen = if agent.escapes_cap {
-                " The cost cap can't see what it spends."
+                " The cost cap can't see that spending."
             } else {
                 ""
             };
-            lines.push(format!(
-                "  {} × {} may {}.{unseen}",
-                agent.count, agent.name, agent.permissions
-            ));
+            let who = match agent.count {
+                1 => format!("The {} agent", agent.name),
+                number => format!("The {number} {} agents", agent.name),
+            };
+            lines.push(format!("  {who} may {}.{unseen}", agent.permissions));
             if let Some(key) = agent.api_key {
                 lines.push(format!(
-                    "    It inherits {key}, so expect that API key to be billed. To use a subscription, unset it."
+                    "    {key} is set, so expect that API key to be billed. To use a subscription, unset it."
                 ));
             }
         }

@@ -147,6 +147,6 @@ fn terminal() {
     recording.run("agentcoord land team/plan");
 
     let svg = recording.to_svg();
-    assert!(svg.contains("the check failed") && svg.contains("3 landed"), "{svg}");
+    assert!(svg.contains("the check failed") && svg.contains("3 done"), "{svg}");
     save("terminal.svg", svg.as_bytes());
 }

@@ -99,7 +99,7 @@ fn run_in_which_nothing_works_stops_without_failing_a_task() {
     let team = "PATH=$TOP/bin:$PATH agentcoord team PLAN.md --yes --split literal --with claude:2";
     let output = run(&project, 1, team);
 
-    output.assert_mentions(&["because it keeps failing: offline", "0 landed, 3 unfinished"]);
+    output.assert_mentions(&["because it keeps failing: offline", "0 done, 3 unfinished"]);
     run(&project, 0, "touch ../online; team");
 }
 
@@ -110,7 +110,7 @@ fn plain_command_that_keeps_failing_is_slowed_down() {
     // On a fast machine, there's time for the first task to use up its tries.
     let script = "agentcoord team PLAN.md --yes --deadline 6s -- sh $TOP/agent || [ $? -ge 6 ]";
 
-    run(&project, 0, script).assert_mentions(&["agent is paused", "0 landed", "Three  unfinished"]);
+    run(&project, 0, script).assert_mentions(&["agent is paused", "0 done", "Three  unfinished"]);
 }
 
 #[test]

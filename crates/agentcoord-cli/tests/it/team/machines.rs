@@ -50,7 +50,7 @@ fn next_run_reaches_a_clone_that_still_has_the_last_ones_branch() {
     project.sh("other", &format!("{recipe}team"));
 
     let merge = "git fetch -q; git merge -q --squash origin/team/plan; echo '- [ ] B' >> PLAN.md; save squash";
-    run(&project, 0, &format!("{recipe}{merge}; git push -q origin main; team")).assert_mentions(&["1 landed"]);
+    run(&project, 0, &format!("{recipe}{merge}; git push -q origin main; team")).assert_mentions(&["1 done"]);
 
     let refusal = project.expect("other", 5, &format!("{recipe}team"));
     project.sh(

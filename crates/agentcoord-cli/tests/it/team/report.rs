@@ -42,7 +42,7 @@ fn report_leads_with_what_needs_attention_and_fits_on_a_screen() {
         assert!(concerns.contains(expected), "{expected}: {ended}");
     }
     assert!(
-        tasks.contains("T12 ") && tasks.contains("landed after 1 fix") && !ended.contains("same command"),
+        tasks.contains("T12 ") && tasks.contains("done after 1 fix") && !ended.contains("same command"),
         "{ended}"
     );
     assert!(ended.lines().count() <= 36, "{ended}");
@@ -84,7 +84,7 @@ fn report_on_a_huge_run_fits_into_a_pull_request_and_says_what_it_leaves_out() {
 
     let markdown = project.sh("repo", "agentcoord report team/plan --markdown");
     assert!(
-        markdown.len() < 65_536 && markdown.contains("300 landed.** 5001 files changed"),
+        markdown.len() < 65_536 && markdown.contains("300 done.** 5001 files changed"),
         "{markdown}"
     );
     assert_eq!(markdown.matches("didn't fit here").count(), 4);

@@ -30,7 +30,7 @@ fn from_another_branch_the_same_plan_continues_and_a_different_one_is_another_ru
     let project = project(&["A", "B"], "echo $turn > $task; [ $task$turn != B1 ] || exit 77");
     run(&project, 1, "team");
 
-    run(&project, 0, "git switch -qc other; change extra x; team").assert_mentions(&["from main", "2 landed"]);
+    run(&project, 0, "git switch -qc other; change extra x; team").assert_mentions(&["from main", "2 done"]);
     assert_eq!(landed(&project), "A B");
 
     run(&project, 0, "change PLAN.md '- [ ] A' '- [ ] C'; team").assert_mentions(&["landing on team/plan-other"]);
@@ -53,7 +53,7 @@ fn conflict_with_the_base_goes_to_an_agent_before_any_other_task() {
         run(&project, 0, "team");
 
         let script = format!("{on_main}; change PLAN.md '- [ ] A' '- [ ] B' '- [ ] C'; team -j 2");
-        run(&project, 0, &script).assert_mentions(&["don't merge cleanly", "3 landed"]);
+        run(&project, 0, &script).assert_mentions(&["don't merge cleanly", "3 done"]);
 
         project.sh("repo", "git merge --ff-only team/plan");
         assert_eq!([project.show("f"), project.show("B"), project.show("C")], [result; 3]);
@@ -84,7 +84,7 @@ fn squash_merge_with_changes_from_a_review_ends_the_run_and_loses_nothing() {
     run(&project, 0, "team");
 
     let merge = "git merge -q --squash team/plan; put A reviewed; save squash; echo '- [ ] B' >> PLAN.md; save more";
-    run(&project, 0, &format!("{merge}; team")).assert_mentions(&["1 landed", "team/plan-earlier"]);
+    run(&project, 0, &format!("{merge}; team")).assert_mentions(&["1 done", "team/plan-earlier"]);
 
     assert_eq!(
         project.sh("repo", "git show team/plan:A team/plan-earlier:A | xargs"),
@@ -226,7 +226,7 @@ fn new_plan_builds_on_unmerged_work_and_names_the_commit_of_a_repeated_item() {
     let commit = run(&project, 0, "team --json").data()["tasks"][2]["commit"].take();
 
     let script = "change PLAN.md '- [ ] Three' '- [ ] Four' '- [ ] Changelog'; team";
-    run(&project, 0, script).assert_mentions(&["isn't merged into main", "3 landed"]);
+    run(&project, 0, script).assert_mentions(&["isn't merged into main", "3 done"]);
 
     assert_eq!(landed(&project), "Changelog Four One Three Two");
     assert!(prompt(&project, "Changelog").contains(&commit.as_str().unwrap()[..8]));
@@ -239,7 +239,7 @@ fn run_onto_an_existing_branch_ticks_nothing_and_ends_with_its_tasks() {
     run(&project, 0, "team --onto main").assert_mentions(&["nothing new"]);
 
     let added = run(&project, 0, "echo '- [ ] C' >> PLAN.md; save more; team --onto main");
-    added.assert_mentions(&["1 landed", "Done earlier: A, B"]);
+    added.assert_mentions(&["1 done", "Done earlier: A, B"]);
 
     run(&project, 0, "change PLAN.md '- [ ] A' '- [ ] D'; team --onto main").assert_mentions(&["will be done again"]);
     assert_eq!([project.show("A"), project.show("B")], ["1\n2", "1"]);

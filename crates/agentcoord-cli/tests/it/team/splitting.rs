@@ -160,11 +160,11 @@ fn coding_agent_splits_by_default_but_a_dry_run_only_asks_when_told_to() {
     assert!(!project.path("asked").exists());
 
     run(&project, 0, &format!("{team} --dry-run --split agent")).assert_mentions(&["T2: Show the model"]);
-    run(&project, 6, team).assert_mentions(&["2 landed"]);
+    run(&project, 6, team).assert_mentions(&["2 done"]);
     assert_eq!(project.count_lines("asked"), 1);
 
     let json = r#"put PLAN.md '[{"id": 1, "title": "A"}]'"#;
-    run(&project, 0, &format!("{json}; {team}")).assert_mentions(&["1 landed"]);
+    run(&project, 0, &format!("{json}; {team}")).assert_mentions(&["1 done"]);
     assert_eq!(project.count_lines("asked"), 1);
 }
 

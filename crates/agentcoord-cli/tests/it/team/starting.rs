@@ -149,7 +149,7 @@ fn open_item_that_cannot_start_is_not_success() {
     ] {
         let project = project(&items, "touch $task");
 
-        run(&project, 6, "team").assert_mentions(&["Left for you: T2 Bill", "1 landed"]);
+        run(&project, 6, "team").assert_mentions(&["Left for you: T2 Bill", "1 done"]);
         run(&project, 0, "change PLAN.md '- [ ] T3'; team");
     }
 }

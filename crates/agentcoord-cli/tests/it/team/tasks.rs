@@ -10,7 +10,7 @@ fn plan_lands_on_its_own_branch_which_then_lands_on_main() {
 
     let output = run(&project, 0, "team -j 2");
 
-    output.assert_mentions(&["2 landed", "git diff main...team/plan"]);
+    output.assert_mentions(&["2 done", "git diff main...team/plan"]);
     assert_eq!(landed(&project), "T1 T2");
     assert!(prompt(&project, "T2").contains("T1 is ready"));
     assert!(!project.path("run").exists());
