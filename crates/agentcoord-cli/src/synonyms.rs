@@ -90,7 +90,7 @@ const SHORTHANDS: &[(&str, [&str; 2])] = &[("unlock", ["locks", "release"]), ("m
 /// alone.
 pub(crate) fn expand_shorthand(mut words: Vec<OsString>, commands: impl Fn() -> Command) -> Vec<OsString> {
     // Most command lines contain none of these words, and building the clap definition takes time.
-    let may_be_shorthand = |word: &OsString| word == "lock" || SHORTHANDS.iter().any(|(short, _)| word == short);
+    let may_be_shorthand = |word: &OsString| word == "lock" || word == "tell" || SHORTHANDS.iter().any(|(short, _)| word == short);
     if !words.iter().any(may_be_shorthand) {
         return words;
     }
@@ -102,6 +102,13 @@ pub(crate) fn expand_shorthand(mut words: Vec<OsString>, commands: impl Fn() -> 
 
     if let Some((_, expansion)) = SHORTHANDS.iter().find(|(short, _)| words[index] == *short) {
         words.splice(index..=index, expansion.map(OsString::from));
+        return words;
+    }
+
+    if words[index] == "tell" {
+        if let Some(start) = find_unquoted_message(&commands, &words, index) {
+            words.insert(start, "--".into());
+        }
         return words;
     }
 
@@ -122,6 +129,24 @@ pub(crate) fn expand_shorthand(mut words: Vec<OsString>, commands: impl Fn() -> 
         words.insert(index + 1, "acquire".into());
     }
     words
+}
+
+/// Finds where the message of the `tell` at `index` starts, if it has several words. In "add a --json flag", the option
+/// belongs to the message. After a single word, which may be a quoted sentence, it's a real option.
+fn find_unquoted_message(commands: &Command, words: &[OsString], index: usize) -> Option<usize> {
+    if words.iter().any(|word| word == "--") {
+        return None;
+    }
+    let find_next = |after: usize| Some(after + find_command_index(commands, &words[after..])?);
+    let start = find_next(find_next(index)?)?;
+
+    let is_unknown = |word: &OsString| {
+        let name = word.to_string_lossy();
+        let name = name.split('=').next().unwrap_or(&name);
+        name.starts_with("--") && name != "--help" && !commands.get_arguments().any(|arg| is_named(arg, name))
+    };
+    let has_more = find_next(start).is_some() || words[start..].iter().any(is_unknown);
+    has_more.then_some(start)
 }
 
 fn is_option(word: &OsStr) -> bool {
@@ -253,6 +278,10 @@ mod tests {
             ("--as lock -o json lock ./run", "--as lock -o json lock acquire ./run"),
             ("unlock a", "locks release a"),
             ("message ann hi", "agents tell ann hi"),
+            ("tell ann hi -o json -q", "tell ann hi -o json -q"),
+            ("tell T2 - --json", "tell T2 - --json"),
+            ("tell --json T2 add a --help flag", "tell --json T2 -- add a --help flag"),
+            ("tell T2 use --force", "tell T2 -- use --force"),
             ("board message a", "board message a"),
             ("lock run -- make", "lock run -- make"),
             ("lock relase a", "lock relase a"),

@@ -41,14 +41,14 @@ pub enum TeamError {
     #[error("{0} is being landed, or one of its tasks is being dropped")]
     BranchBusy(String),
 
-    #[error("task {} doesn't belong to a team's run", .0.id)]
+    #[error("task {} isn't part of a team's run", .0.id)]
     NotInRun(TaskName),
 
     #[error("{branch} has been merged or deleted, so its work can no longer be changed there")]
     AlreadyMerged { branch: String, plan: Option<String> },
 
-    #[error("this run lands its tasks straight on {branch}, so it has no branch of its own to drop them from")]
-    AlreadyOnBranch { branch: String, commit: Option<CommitId> },
+    #[error("dropping a task from {branch} was interrupted, so its work is still there")]
+    DropInterrupted { branch: String, leftover: String },
 
     #[error("task {} has no finished work to drop; it may have been dropped already", .0.id)]
     NothingToRevert(TaskName),

@@ -133,7 +133,11 @@ impl Prompt {
         }
 
         for message in &briefing.received {
-            self.add_message(message);
+            // `tell` also posts a message as the reply to an open question.
+            let text = quote(&message.text);
+            if !briefing.answers.iter().any(|(_, answer)| answer.ends_with(&text)) {
+                self.add_message(message);
+            }
         }
 
         self.add("What's left to do", &briefing.feedback.join("\n\n"));

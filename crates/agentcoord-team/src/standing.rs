@@ -13,7 +13,7 @@ use agentcoord_system::quote::shell_quote;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Result;
-use crate::record::{Records, RunRecord};
+use crate::record::{Entry, Records, RunRecord};
 use crate::refs::Refs;
 use crate::team::{RUNS_DIR, Team, is_shared};
 
@@ -74,9 +74,10 @@ pub async fn list_unfinished_runs(context: LandContext<'_>) -> Result<Vec<RunSta
     let mut runs = Vec::new();
 
     for mut record in Records(&refs).list()? {
-        // Deleting a run's branch is the way to give it up.
-        let is_finished = record.entries.iter().all(|entry| entry.is_finished());
-        if is_finished || refs.git().find_commit(&branch_ref(&record.target))?.is_none() {
+        // Deleting a run's branch is the way to give it up, but someone may still be waiting for a follow-up.
+        let has_branch = refs.git().find_commit(&branch_ref(&record.target))?.is_some();
+        let is_wanted = has_branch || record.list_open_follow_ups().next().is_some();
+        if !is_wanted || record.entries.iter().all(Entry::is_finished) {
             continue;
         }
         let store = context.invocation.store().await?;
@@ -123,7 +124,7 @@ async fn is_running_anywhere(context: LandContext<'_>, record: &RunRecord) -> Re
 
 fn write_command(context: LandContext<'_>, record: &RunRecord, start: Option<LastStart>) -> String {
     let settings = context.invocation.settings();
-    let (arguments, dir) = match start {
+    let (mut arguments, dir) = match start {
         Some(start) => (start.arguments, start.dir),
         // It was started on another machine, or by an earlier release.
         None => {
@@ -135,6 +136,13 @@ fn write_command(context: LandContext<'_>, record: &RunRecord, start: Option<Las
             (arguments, settings.root.clone())
         }
     };
+
+    // Without this, the command would do nothing.
+    let mut unfinished = record.entries.iter().filter(|entry| !entry.is_finished()).peekable();
+    if unfinished.peek().is_some() && unfinished.all(Entry::has_failed) {
+        let end = arguments.iter().position(|word| word == "--");
+        arguments.insert(end.unwrap_or(arguments.len()), "--retry".to_owned());
+    }
 
     let words: Vec<String> = arguments.iter().map(|word| shell_quote(word)).collect();
     let command = format!("agentcoord {}", words.join(" "));

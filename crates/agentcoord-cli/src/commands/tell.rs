@@ -33,7 +33,7 @@ Examples:
 pub(crate) struct Args {
     /// A task's ID or label, the branch of a team's run, or an agent's name
     target: String,
-    /// The message, with or without quotes, or - to read it from stdin
+    /// The message, with or without quotes, or - to read it from stdin. After several words, options are part of it
     #[arg(required = true)]
     message: Vec<String>,
 }
@@ -71,7 +71,7 @@ pub(crate) fn render_how_to_continue(run: &RunStanding, page: &mut Page) {
 /// # Errors
 /// `NOT_FOUND` for an unknown target, `AMBIGUOUS` if several tasks match, or any error from [`tell`].
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
-    let text = input::text("message", args.message.join(" "))?;
+    let text = input::prose("message", args.message.join(" "))?;
     let typed = &args.target;
     if typed.starts_with('@') || is_agents_name(context, typed).await? {
         return Ok(tell_agent(context, typed, text).await?.into_answer());

@@ -5,6 +5,7 @@ use std::io::{IsTerminal, Read};
 
 use agentcoord::core::json::JsonText;
 use agentcoord::core::limits;
+use agentcoord_plan::decode_text;
 use anyhow::Context as _;
 use serde::de::IgnoredAny;
 
@@ -22,6 +23,14 @@ pub(crate) fn text(field: &str, typed: String) -> Result<String, CliError> {
     } else {
         Ok(typed)
     }
+}
+
+/// Like [`text`], for what a person may have written in any editor.
+pub(crate) fn prose(field: &str, typed: String) -> Result<String, CliError> {
+    if typed != "-" {
+        return Ok(typed);
+    }
+    Ok(decode_text(&read_bytes(field, "stdin", std::io::stdin().lock())?))
 }
 
 /// Returns the argument itself, the file's contents for `@FILE`, or the contents of stdin for `-`.
@@ -104,6 +113,11 @@ pub(crate) fn ask_for_text(context: &Context, question: &str) -> Result<Option<S
 }
 
 fn read(field: &str, name: &str, source: impl Read) -> Result<String, CliError> {
+    String::from_utf8(read_bytes(field, name, source)?)
+        .map_err(|_| CliError::invalid(format!("{field}: {name} is not valid UTF-8")))
+}
+
+fn read_bytes(field: &str, name: &str, source: impl Read) -> Result<Vec<u8>, CliError> {
     let mut bytes = Vec::new();
     // Reading one byte past the limit is enough to tell that the text is too long.
     let max_bytes = limits::BLOB_BYTES as u64 + 1;
@@ -118,5 +132,5 @@ fn read(field: &str, name: &str, source: impl Read) -> Result<String, CliError> 
             limits::BLOB_BYTES
         )));
     }
-    String::from_utf8(bytes).map_err(|_| CliError::invalid(format!("{field}: {name} is not valid UTF-8")))
+    Ok(bytes)
 }

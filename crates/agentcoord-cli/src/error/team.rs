@@ -57,6 +57,7 @@ impl From<TeamError> for CliError {
                     format!("agentcoord tasks edit {} --description TEXT", task.id),
                 )
                 .next("to write to the agent that has it", "agentcoord tell AGENT MESSAGE")
+                .next("to give a team more work", "agentcoord tell RUN MESSAGE")
                 .next("to undo work that has been committed", "git revert COMMIT"),
             TeamError::AlreadyMerged { plan, .. } => {
                 let team = format!(
@@ -71,12 +72,9 @@ impl From<TeamError> for CliError {
                     .next(purpose, team.trim_end())
                     .next("to undo a merged commit", "git revert COMMIT")
             }
-            TeamError::AlreadyOnBranch { commit, .. } => {
-                let commit = commit.as_ref().map_or("COMMIT", |commit| commit.short());
-                refused
-                    .next("revert it yourself", format!("git revert {commit}"))
-                    .next("or have an agent do that", "agentcoord tell TASK Undo this")
-            }
+            TeamError::DropInterrupted { leftover, .. } => refused
+                .next("to finish that, repeat", "agentcoord tasks cancel TASK --revert")
+                .next("or keep the task's work", format!("git branch -D {}", shell_quote(&leftover))),
             TeamError::NothingToRevert(task) => {
                 refused.next("see where it stands", format!("agentcoord tasks show {}", task.id))
             }

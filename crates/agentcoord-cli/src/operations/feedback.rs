@@ -77,8 +77,7 @@ pub(crate) fn require_person_outside_team(context: &Context, command: &str) -> R
 }
 
 fn validate(message: &str) -> Result<&str, CliError> {
-    // Editors on Windows start a file with a byte order mark.
-    let message = message.trim_start_matches('\u{feff}').trim();
+    let message = message.trim();
     if message.is_empty() {
         let error = CliError::invalid("the message is empty");
         return Err(error.next("say what should change", "agentcoord tell T2 Use UTC everywhere"));
@@ -100,6 +99,7 @@ pub(crate) fn describe_told(told: &Told) -> String {
     let task = name_task(&told.task);
     match told.effect {
         Effect::InPrompt => format!("The agent that takes {task} will get your message in its prompt."),
+        Effect::AfterOthers => format!("{task} has to wait for other tasks. Its agent will get your message after that."),
         Effect::Interrupts => format!("Interrupting the agent on {task}. It continues with your message."),
         Effect::NextTurn => format!("The agent on {task} gets your message as soon as its current turn ends."),
         Effect::Answers => format!("That answers the question about {task}."),
@@ -138,6 +138,16 @@ pub(crate) fn describe_dropped(dropped: &Dropped) -> Vec<String> {
             "Take another look at what depended on it: {}.",
             list(&dropped.dependents)
         ));
+    }
+    for version in &dropped.other_versions {
+        lines.push(format!(
+            "An earlier task with the same label is still on the branch: {}. To drop that too: agentcoord tasks cancel {} --revert",
+            name_task(version),
+            version.id
+        ));
+    }
+    if let Some(plan) = &dropped.still_ticked_in {
+        lines.push(format!("Its item is ticked in your copy of {plan}. Untick it there too."));
     }
     lines
 }

@@ -17,6 +17,15 @@ pub(crate) fn is_utf16(bytes: &[u8]) -> bool {
     bytes.starts_with(UTF16_LE_MARK) || bytes.starts_with(UTF16_BE_MARK)
 }
 
+/// Decodes a text file, whichever editor has saved it.
+#[must_use]
+pub fn decode_text(bytes: &[u8]) -> String {
+    if is_utf16(bytes) {
+        return decode_utf16(bytes);
+    }
+    decode_leniently(bytes).trim_start_matches(BYTE_ORDER_MARK).to_owned()
+}
+
 /// Decodes UTF-16 that starts with a byte order mark.
 pub(crate) fn decode_utf16(bytes: &[u8]) -> String {
     let decode_unit = if bytes.starts_with(UTF16_LE_MARK) {

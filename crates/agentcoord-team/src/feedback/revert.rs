@@ -5,13 +5,14 @@ use agentcoord_caller::IfUnknown;
 use agentcoord_check::last_lines;
 use agentcoord_git::{Attributes, CommitId, branch_ref};
 use agentcoord_land::{LandContext, LandError, LandingFailure, Options, State, TICK_SUBJECT, WorkerError};
+use agentcoord_plan::{Phases, PlanFile};
 use agentcoord_util::text::{shorten_title, summarize_paths};
 use serde::Serialize;
 
 use super::subject::Subject;
 use crate::error::{Result, TeamError};
 use crate::event::TaskName;
-use crate::handover::{Landing, SideLanding, lock_branch};
+use crate::handover::{Landing, SideLanding, lock_branch, name_revert_branch, remove_worktree};
 use crate::marks::{Mark, Trailers};
 use crate::plan::untick_dropped;
 use crate::record::{Entry, Request};
@@ -24,6 +25,12 @@ use crate::waits::waits_for;
 pub struct Dropped {
     /// The task, which counts as cancelled unless there's a `follow_up`.
     pub task: TaskName,
+    /// The cancelled task that stands for its item from now on.
+    pub successor: Option<TaskName>,
+    /// The tasks that have done earlier wordings of the item. They may be unrelated after all, so their work stays.
+    pub other_versions: Vec<TaskName>,
+    /// The path of the plan, if the person has ticked the item in their own copy.
+    pub still_ticked_in: Option<String>,
     /// The commit that undoes its work, if there was any to undo and git could do so.
     pub commit: Option<CommitId>,
     /// Why an agent has to undo it instead.
@@ -53,13 +60,14 @@ pub async fn drop_result(
     explain: fn(LandError) -> WorkerError,
     stop: impl Future<Output = ()>,
 ) -> Result<Dropped> {
-    let (mut subject, mark) = Subject::open_for(context, task).await?;
+    let mut subject = Subject::open_for(context, task).await?;
     let _lock = lock_branch(&subject.dir(), &subject.record.target)?;
-    let entry = subject.find_entry(&mark)?.clone();
-    if !entry.is_done() {
-        return Err(TeamError::NothingToRevert((&entry).into()));
-    }
-    subject.ensure_revertible(&entry)?;
+    let mark = Mark::of_task(task);
+    let entry = match subject.record.find_undropped(&mark) {
+        Some(entry) if entry.is_done() => entry.clone(),
+        _ => return Err(TeamError::NothingToRevert(task.into())),
+    };
+    subject.ensure_unmerged(Some(&entry))?;
     subject.cancel_follow_ups(&entry).await?;
 
     let family = subject.record.list_family(&entry).into_iter().skip(1);
@@ -78,7 +86,10 @@ pub async fn drop_result(
         }
     };
     Ok(Dropped {
-        task: subject.record.find_current(&mark).unwrap_or(&entry).into(),
+        task: (&entry).into(),
+        successor: subject.record.find_entry(&Mark::derive(mark.as_str())).map(TaskName::from),
+        other_versions: subject.list_other_versions(&entry)?,
+        still_ticked_in: subject.find_persons_tick(&entry),
         run: subject.close(follow_up.is_none()).await?,
         commit,
         obstacle,
@@ -89,17 +100,6 @@ pub async fn drop_result(
 }
 
 impl Subject<'_> {
-    fn ensure_revertible(&self, entry: &Entry) -> Result<()> {
-        // Without a base, the work has gone straight to a branch of the person's own.
-        if self.record.base.is_none() {
-            return Err(TeamError::AlreadyOnBranch {
-                branch: self.record.target.clone(),
-                commit: entry.commit().cloned(),
-            });
-        }
-        self.ensure_unmerged(Some(entry))
-    }
-
     /// They'd bring the work back. That includes an earlier request for this revert, which may be needless by now.
     async fn cancel_follow_ups(&mut self, entry: &Entry) -> Result<()> {
         let invocation = self.context.invocation;
@@ -135,19 +135,44 @@ impl Subject<'_> {
         dependents.map(TaskName::from).collect()
     }
 
+    fn list_other_versions(&self, entry: &Entry) -> Result<Vec<TaskName>> {
+        let Some(tip) = &self.tip else { return Ok(Vec::new()) };
+        let mut versions = Vec::new();
+        for old in self.record.list_earlier_versions(entry) {
+            let landed = Vec::from_iter(old.commit().map(|commit| (old, commit)));
+            if self.refs.list_absent(landed, tip)?.is_empty() && !self.is_from_earlier_run(old)? {
+                versions.push(old.into());
+            }
+        }
+        Ok(versions)
+    }
+
+    /// The tick may mean that they've done the work themselves, so it isn't ours to take away.
+    fn find_persons_tick(&self, entry: &Entry) -> Option<String> {
+        let path = self.record.plan.as_ref()?;
+        // A plan that's gone has no ticks.
+        let copy = PlanFile::read(&self.refs.checkout.root, path, path, Phases::InOrder).ok()?;
+        let is_ticked = copy.find(&entry.part).is_some_and(|part| part.is_ticked);
+        is_ticked.then(|| path.clone())
+    }
+
     async fn revert(
         &self,
         entry: &Entry,
         explain: fn(LandError) -> WorkerError,
         stop: impl Future<Output = ()>,
     ) -> Result<Attempt> {
+        // An attempt that was killed may have left these.
+        let git = self.refs.git();
+        let branch = name_revert_branch(&self.record.name);
+        remove_worktree(git, &self.dir());
+        git.update_refs([(branch_ref(&branch), None)])?;
+
         let commit = match self.build_revert(entry)? {
             Attempt::Undone(Some(commit)) => commit,
             attempt => return Ok(attempt),
         };
 
-        let git = self.refs.git();
-        let branch = format!("team/{}-revert", self.record.name);
         let side = SideLanding {
             context: self.context,
             run: &self.record.name,
@@ -225,9 +250,7 @@ impl Subject<'_> {
         if foreign.contains(commit) {
             return Ok(None);
         }
-        if let Some(base) = &self.record.base {
-            foreign.extend(self.refs.fetch_branch(base)?);
-        }
+        foreign.extend(self.base.clone());
         // Whatever landed afterwards has this commit in its own history.
         let mut earlier = Vec::new();
         for other in foreign {

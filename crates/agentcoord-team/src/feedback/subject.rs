@@ -26,6 +26,8 @@ pub(super) struct Subject<'a> {
     pub(super) tasks: HashMap<Mark, Task>,
     /// Where its target is, unless that's gone.
     pub(super) tip: Option<CommitId>,
+    /// Where its base is, if it has one.
+    pub(super) base: Option<CommitId>,
 }
 
 /// Returns the name of the run that someone means by its branch or the path of its plan.
@@ -51,27 +53,30 @@ impl<'a> Subject<'a> {
             record: record.ok_or_else(|| TeamError::DamagedRecord(name.to_owned()))?,
             tasks: HashMap::new(),
             tip: None,
+            base: None,
             context,
             refs,
         };
+        // The run may have been merged on the remote.
+        if let Some(base) = &subject.record.base {
+            subject.base = subject.refs.fetch_branch(base)?;
+        }
         subject.update(|_| Ok(())).await?;
         Ok(subject)
     }
 
-    /// Opens the run that a task belongs to, and also returns the mark of its entry.
-    pub(super) async fn open_for(context: LandContext<'a>, task: &Task) -> Result<(Self, Mark)> {
+    /// Opens the run that has, or once had, a task.
+    pub(super) async fn open_for(context: LandContext<'a>, task: &Task) -> Result<Self> {
         let refs = Refs::new(context);
         let mark = Mark::of_task(task);
-        let not_in_run = || TeamError::NotInRun(task.into());
-
         Records(&refs).fetch()?;
-        let records = Records(&refs).list()?;
-        let record = records.iter().find(|record| record.find_current(&mark).is_some());
-        let subject = Self::open(context, &record.ok_or_else(not_in_run)?.name).await?;
 
-        let entry = subject.record.find_current(&mark).ok_or_else(not_in_run)?;
-        let mark = entry.mark.clone();
-        Ok((subject, mark))
+        for record in Records(&refs).list()? {
+            if record.entries.iter().chain(&record.retired).any(|entry| entry.mark == mark) {
+                return Self::open(context, &record.name).await;
+            }
+        }
+        Err(TeamError::NotInRun(task.into()))
     }
 
     /// Changes the latest version of the record, and then makes the queue match it.
@@ -101,21 +106,34 @@ impl<'a> Subject<'a> {
     /// Fails if the run's work has left its branch, so that it's too late to change that of `entry`, or the whole.
     pub(super) fn ensure_unmerged(&self, entry: Option<&Entry>) -> Result<()> {
         let record = &self.record;
-        let has_work = record.list_landed().next().is_some();
+        let is_earlier = match entry {
+            Some(entry) => self.is_from_earlier_run(entry)?,
+            None => false,
+        };
         let is_gone = match &self.tip {
-            _ if entry.is_some_and(|entry| entry.is_earlier) => true,
-            None => true,
             // A branch without work has nothing that its base lacks, but that doesn't make it merged.
-            Some(tip) => has_work && self.refs.is_in_base(record, tip)?,
+            Some(tip) => record.list_landed().next().is_some() && self.refs.is_in_base(record, tip)?,
+            None => true,
         };
 
-        if is_gone {
+        if is_earlier || is_gone {
             return Err(TeamError::AlreadyMerged {
                 branch: record.target.clone(),
                 plan: record.plan.clone(),
             });
         }
         Ok(())
+    }
+
+    /// Returns whether an entry's work belongs to a run that has ended. Only git knows that of a retired one.
+    pub(super) fn is_from_earlier_run(&self, entry: &Entry) -> Result<bool> {
+        match (entry.commit(), &self.base) {
+            _ if entry.is_earlier => Ok(true),
+            (Some(commit), Some(base)) if self.record.find_entry(&entry.mark).is_none() => {
+                Ok(self.refs.list_absent(vec![(entry, commit)], base)?.is_empty())
+            }
+            _ => Ok(false),
+        }
     }
 
     pub(super) fn dir(&self) -> PathBuf {

@@ -15,6 +15,7 @@ use crate::marks::Mark;
 use crate::record::{Message, Request};
 use crate::standing::RunStanding;
 use crate::threads::Threads;
+use crate::waits::is_waiting_for_others;
 
 /// The whole record is written again with each change, and a message is in each of its task's prompts.
 pub const MAX_MESSAGE_BYTES: usize = 16 << 10;
@@ -45,6 +46,8 @@ pub struct Told {
 pub enum Effect {
     /// It's in the prompt when an agent starts on the task, or continues.
     InPrompt,
+    /// The same, but the task is waiting for others.
+    AfterOthers,
     /// The agent's turn is stopped, and the next one has it.
     Interrupts,
     /// A plain command finishes its turn, and then gets another.
@@ -69,8 +72,10 @@ pub async fn tell(context: LandContext<'_>, addressee: Addressee<'_>, text: &str
             (subject, message.to_mark(), Effect::FollowUp)
         }
         Addressee::Task(task) => {
-            let (mut subject, mark) = Subject::open_for(context, task).await?;
-            let recipient = subject.record.find_recipient(subject.find_entry(&mark)?).mark.clone();
+            let mut subject = Subject::open_for(context, task).await?;
+            let entry = subject.record.find_current(&Mark::of_task(task));
+            let entry = entry.ok_or_else(|| TeamError::NotInRun(task.into()))?;
+            let recipient = subject.record.find_recipient(entry).mark.clone();
             let (mark, effect) = subject.tell_task(recipient, &message).await?;
             (subject, mark, effect)
         }
@@ -104,19 +109,12 @@ impl Subject<'_> {
     /// Also returns the mark of the entry that has got the message.
     async fn tell_task(&mut self, mark: Mark, message: &Message) -> Result<(Mark, Effect)> {
         let entry = self.find_entry(&mark)?;
-        let is_answer = if entry.is_done() {
+        if entry.is_done() {
             self.ensure_unmerged(Some(entry))?;
-            false
-        } else {
-            self.answer_question(&mark, &message.text).await?
-        };
-
+        }
         self.update(|record| {
             record.find_entry(&mark).ok_or(TeamError::Overtaken)?;
-            // This update copies an answer into the record by itself.
-            if !is_answer {
-                record.add_message(&mark, message.clone());
-            }
+            record.add_message(&mark, message.clone());
             Ok(())
         })
         .await?;
@@ -125,6 +123,7 @@ impl Subject<'_> {
         if self.record.find_entry(&message.to_mark()).is_some() {
             return Ok((message.to_mark(), Effect::FollowUp));
         }
+        let is_answer = self.answer_question(&mark, &message.text).await?;
         let Some(task) = self.tasks.get(&mark) else {
             return Ok((mark, Effect::InPrompt));
         };
@@ -137,13 +136,15 @@ impl Subject<'_> {
             TaskState::Landing | TaskState::Done => Effect::AfterLanding,
             TaskState::Active if has_coding_agent(task) => Effect::Interrupts,
             TaskState::Active => Effect::NextTurn,
-            TaskState::Ready | TaskState::Scheduled | TaskState::Blocked | TaskState::Waiting => Effect::InPrompt,
+            TaskState::Blocked => Effect::AfterOthers,
+            TaskState::Scheduled if is_waiting_for_others(task, self.tasks.values()) => Effect::AfterOthers,
+            TaskState::Ready | TaskState::Scheduled | TaskState::Waiting => Effect::InPrompt,
         };
         Ok((mark, effect))
     }
 
     /// Replies to the task's open question, and returns whether it has one.
-    async fn answer_question(&self, mark: &Mark, text: &str) -> Result<bool> {
+    async fn answer_question(&mut self, mark: &Mark, text: &str) -> Result<bool> {
         let threads = Threads::list(&self.store).await?;
         let questions = threads.read_questions(&self.store, mark).await?;
         let Some(question) = questions.into_iter().find(|question| question.answer.is_none()) else {
@@ -154,6 +155,8 @@ impl Subject<'_> {
         let actor = invocation.principal(IfUnknown::Register).await?.actor;
         let reply = PostMessage::new(question.thread, text).seal();
         invocation.connection().await?.run(&actor, reply).await?;
+        // This copies the answer into the record.
+        self.update(|_| Ok(())).await?;
         Ok(true)
     }
 

@@ -4,7 +4,7 @@ mod plan;
 mod side_landing;
 mod title;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use agentcoord::CoordinationClient;
@@ -15,7 +15,7 @@ use agentcoord_system::locks::LockFile;
 use self::plan::LandedPlan;
 pub use self::plan::PlanOutcome;
 pub use self::side_landing::Landing;
-pub(crate) use self::side_landing::{SideLanding, lock_branch, remove_worktree, work_on};
+pub(crate) use self::side_landing::{SideLanding, lock_branch, name_revert_branch, remove_worktree, work_on};
 use self::title::to_subject;
 use crate::error::{Result, TeamError};
 use crate::record::{Entry, EntryKind, Records, RunRecord};
@@ -71,6 +71,7 @@ impl<'a> Handover<'a> {
         let store = context.invocation.store().await?;
         record.copy_outcomes(&store, refs.git(), Some(&tip)).await?;
         ensure_no_open_follow_up(context, &record, &tip).await?;
+        ensure_no_interrupted_drop(&refs, &record, &dir, &tip)?;
         let absent = refs.list_absent(record.list_landed().collect(), &tip)?;
         let is_there = |entry: &&Entry| entry.is_done() && absent.iter().all(|(other, _)| other.mark != entry.mark);
         let done = record.list_items().filter(is_there).collect();
@@ -260,6 +261,22 @@ async fn ensure_no_open_follow_up(context: LandContext<'_>, record: &RunRecord, 
         tasks: record.list_open_follow_ups().map(Into::into).collect(),
         command: read_standing(context, &record).await?.command,
     })
+}
+
+/// The caller has the lock on the branch, so a revert that's there has been left by a command that was killed.
+fn ensure_no_interrupted_drop(refs: &Refs, record: &RunRecord, dir: &Path, tip: &CommitId) -> Result<()> {
+    let git = refs.git();
+    let leftover = name_revert_branch(&record.name);
+    let Some(revert) = git.find_commit(&branch_ref(&leftover))? else {
+        return Ok(());
+    };
+
+    remove_worktree(git, dir);
+    if refs.is_merged(&revert, tip)? {
+        return Ok(git.update_refs([(branch_ref(&leftover), None)])?);
+    }
+    let branch = record.target.clone();
+    Err(TeamError::DropInterrupted { branch, leftover })
 }
 
 /// Each machine's runner holds a shared lock.

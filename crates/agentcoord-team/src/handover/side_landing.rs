@@ -101,6 +101,11 @@ impl SideLanding<'_> {
     }
 }
 
+/// Returns the branch that has a revert for the run with this name, for as long as that's being landed.
+pub(crate) fn name_revert_branch(run: &str) -> String {
+    format!("team/{run}-revert")
+}
+
 /// Becomes the only command in this clone that lands the run in `dir`, or drops work from its `branch`.
 pub(crate) fn lock_branch(dir: &Path, branch: &str) -> Result<LockFile> {
     files::create_private_directories(dir).map_err(TeamError::io("create", dir))?;

@@ -87,7 +87,12 @@ impl Entry {
     pub(crate) fn list_remarks(&self) -> Vec<String> {
         let owed = self.messages.iter().filter(|message| message.is_owed());
         let owed = owed.map(|message| format!("no agent has acted on your message yet: {}", to_note(&message.text)));
-        self.remarks.iter().cloned().chain(owed).collect()
+        let mut remarks: Vec<String> = self.remarks.iter().cloned().chain(owed).collect();
+
+        if self.is_revert() && matches!(self.outcome, Some(Outcome::Unchanged { .. })) {
+            remarks.push("its agent has reverted nothing, so that work is still on the branch".to_owned());
+        }
+        remarks
     }
 
     /// Returns the label that its title starts with, such as `T1`.
@@ -108,6 +113,22 @@ impl RunRecord {
             let is_successor = |entry: &&Entry| self.find_dropped(entry).is_some_and(|old| old.mark == *mark);
             self.entries.iter().find(is_successor)
         })
+    }
+
+    /// Finds an entry whose work may be on the target, even if its item has left the plan.
+    pub(crate) fn find_undropped(&self, mark: &Mark) -> Option<&Entry> {
+        let mut retired = self.retired.iter().filter(|old| old.is_done() && !old.is_dropped);
+        self.find_entry(mark).or_else(|| retired.find(|old| old.mark == *mark))
+    }
+
+    /// Lists the retired entries that have landed under the same label, as before their item was reworded.
+    pub(crate) fn list_earlier_versions(&self, entry: &Entry) -> Vec<&Entry> {
+        let is_related = |old: &Entry| {
+            let has_label = entry.find_label().is_some_and(|(_, label)| label.starts(&old.part.title));
+            old.mark != entry.mark && (has_label || entry.repeats.as_ref() == Some(&old.mark))
+        };
+        let landed = self.retired.iter().filter(|old| old.commit().is_some() && !old.is_dropped);
+        landed.filter(|old| is_related(old)).collect()
     }
 
     /// Finds the entry that this one has replaced when its work was dropped.
@@ -171,7 +192,7 @@ impl RunRecord {
     }
 
     pub(crate) fn add_follow_up(&mut self, mark: Mark, request: Request) {
-        let about = request.about.as_ref().and_then(|mark| self.find_entry(mark));
+        let about = request.about.as_ref().and_then(|mark| self.find_undropped(mark));
         let summary = truncate(
             &to_note(request.text.trim().lines().next().unwrap_or("")),
             MAX_TITLE_CHARS,
@@ -192,7 +213,7 @@ impl RunRecord {
     /// Draws the consequences of the latest outcomes, and of the reverts that the target's `trailers` show.
     pub(super) fn apply_feedback(&mut self, trailers: Option<&Trailers>) {
         let mut dropped = Vec::new();
-        for entry in &self.entries {
+        for entry in self.entries.iter().chain(&self.retired) {
             if trailers.is_some_and(|trailers| trailers.is_dropped(&entry.mark)) {
                 dropped.push(entry.mark.clone());
             }
@@ -232,31 +253,32 @@ impl RunRecord {
     ///
     /// That has a new mark, because the old one's trailer stays on the target. So it can be retried like any other.
     pub(crate) fn drop_work(&mut self, mark: &Mark) {
-        let Some(position) = self.entries.iter().position(|entry| entry.mark == *mark) else {
-            return;
-        };
-        let old = &self.entries[position];
+        let Some(old) = self.find_undropped(mark) else { return };
         let family = self.list_family(old).into_iter();
         let undone = family.filter(|one| one.mark == *mark || one.is_done() && !one.is_revert());
         let undone: Vec<Mark> = undone.map(|one| one.mark.clone()).collect();
 
-        let new_mark = Mark::derive(mark.as_str());
-        let successor = Entry {
-            part: old.part.clone(),
-            id: new_mark.to_string(),
-            mark: new_mark,
-            outcome: Some(Outcome::Cancelled),
-            request: old.request.clone(),
-            effort: old.effort,
-            added_at: old.added_at.clone(),
-            repeats: Some(mark.clone()),
-            ..Entry::default()
-        };
-        self.entries.insert(position, successor);
+        // An item that has left the plan needs no successor.
+        if let Some(position) = self.entries.iter().position(|entry| entry.mark == *mark) {
+            let new_mark = Mark::derive(mark.as_str());
+            let successor = Entry {
+                part: old.part.clone(),
+                id: new_mark.to_string(),
+                mark: new_mark,
+                outcome: Some(Outcome::Cancelled),
+                request: old.request.clone(),
+                effort: old.effort,
+                added_at: old.added_at.clone(),
+                repeats: Some(mark.clone()),
+                ..Entry::default()
+            };
+            self.entries.insert(position, successor);
+        }
 
-        for mut entry in self.entries.extract_if(.., |entry| undone.contains(&entry.mark)) {
-            entry.is_dropped = true;
-            self.retired.push(entry);
+        let leaving = self.entries.extract_if(.., |entry| undone.contains(&entry.mark));
+        self.retired.extend(leaving);
+        for entry in &mut self.retired {
+            entry.is_dropped |= undone.contains(&entry.mark);
         }
     }
 

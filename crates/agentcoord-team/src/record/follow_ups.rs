@@ -24,23 +24,11 @@ impl RunRecord {
     /// Creates the tasks that the run's `tasks` lack, and returns whether that has given the team more to do.
     pub(crate) async fn queue_feedback(&self, connection: &Connection, tasks: &HashMap<Mark, Task>) -> Result<bool> {
         let mut has_new_work = false;
-        for entry in &self.entries {
-            let has_task = tasks.contains_key(&entry.mark);
-
+        for entry in self.entries.iter().filter(|entry| !tasks.contains_key(&entry.mark)) {
             if let Some(old) = self.find_dropped(entry).and_then(|old| tasks.get(&old.mark)) {
-                if !has_task {
-                    self.queue_as_cancelled(connection, entry, old).await?;
-                }
-                // It keeps its mark, which leads to its successor. That has its text now, so nothing takes it for the item.
-                let tags = old.tags.iter().filter(|tag| !self.tags().contains(tag));
-                let mut request = EditTask::new(old.id.clone())
-                    .tags(tags.cloned().collect())
-                    .description(None);
-                request.title = Some(format!("Dropped: {}", to_note(&old.title)));
-                connection.run(&Actor::System, request).await?;
+                self.queue_as_cancelled(connection, entry, old).await?;
             } else if let Some(request) = &entry.request
                 && entry.outcome.is_none()
-                && !has_task
             {
                 let task = NewTask {
                     description: Some(request.text.clone()),
@@ -51,7 +39,21 @@ impl RunRecord {
                 has_new_work |= create_once(connection, entry, task).await?;
             }
         }
+
+        let dropped = self.retired.iter().filter(|entry| entry.is_dropped);
+        for task in dropped.filter_map(|entry| tasks.get(&entry.mark)) {
+            self.take_out_of_run(connection, task).await?;
+        }
         Ok(has_new_work)
+    }
+
+    /// The task keeps its mark, which leads to its successor. It loses its text, or it would count for the plan's item.
+    async fn take_out_of_run(&self, connection: &Connection, task: &Task) -> Result<()> {
+        let tags = task.tags.iter().filter(|tag| !self.tags().contains(tag)).cloned();
+        let mut request = EditTask::new(task.id.clone()).tags(tags.collect()).description(None);
+        request.title = Some(format!("Dropped: {}", to_note(&task.title)));
+        connection.run(&Actor::System, request).await?;
+        Ok(())
     }
 
     /// A completed task can't change, so a cancelled copy stands for the dropped work from now on.

@@ -119,15 +119,15 @@ impl Team {
         for (part, entry) in facts.match_entries() {
             // A finished item may have been summed up in a sentence, which has no checkbox to be open.
             let is_open = !part.is_ticked && (part.key == entry.part.key || file.has_open_box(part));
-            if !is_open || !entry.is_finished() {
+            // A dropped item has lost its tick too, but that's no request to do it again.
+            let is_dropped = !entry.is_done() && survey.record.find_dropped(entry).is_some();
+            if !is_open || !entry.is_finished() || is_dropped {
                 continue;
             }
             let has_reopened_step = saved.is_some_and(|saved| file.reopens(part, &entry.part, &saved.file));
-            // The history has the tick that a dropped item has lost, but losing it was no request to do it again.
-            let is_dropped = !entry.is_done() && survey.record.find_dropped(entry).is_some();
             if has_reopened_step || entry.ticked_in.as_deref() == Some(copy) {
                 unticked.insert(entry.part.key.clone());
-            } else if !is_dropped {
+            } else {
                 candidates.push(entry);
             }
         }

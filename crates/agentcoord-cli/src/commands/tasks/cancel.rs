@@ -2,7 +2,7 @@
 
 use agentcoord::core::task::{CancelTask, RedriveTask, Task, TaskStatus};
 use agentcoord_caller::IfUnknown;
-use agentcoord_team::{Dropped, is_follow_up};
+use agentcoord_team::{Dropped, TaskName, is_follow_up};
 use serde::Serialize;
 
 use super::view::OneTask;
@@ -42,8 +42,7 @@ impl Render for DroppedView {
         }
         if self.0.follow_up.is_some() {
             render_how_to_continue(&self.0.run, page);
-        } else {
-            let id = &self.0.task.id;
+        } else if let Some(TaskName { id, .. }) = &self.0.successor {
             page.hint("To have it done again", &format!("agentcoord tell {id} MESSAGE"));
         }
     }

@@ -114,7 +114,7 @@ fn task_can_be_dropped_during_a_run_and_after_a_rebase() {
 }
 
 #[test]
-fn drop_that_is_killed_after_its_commit_still_counts() {
+fn drop_that_is_killed_is_either_complete_or_pointed_out() {
     let project = &project(&["T1", "T2"], "touch $task");
     run(project, 0, "team");
     let hook = "[ $1 = committed ] && grep -q ' refs/heads/team/plan$' && kill -9 $(cat $TOP/dropping); exit 0";
@@ -129,4 +129,42 @@ fn drop_that_is_killed_after_its_commit_still_counts() {
     assert_eq!(states(&run(project, 0, "team --json")), "cancelled landed");
     assert_eq!(read_plan(project, "team/plan"), "[ ] T1 [x] T2");
     assert_eq!(landed(project), "T2");
+
+    // One that's killed any earlier doesn't, but `land` points that out.
+    let script = "AGENTCOORD_CHECK='kill -9 $(cat $TOP/dropping)' \\
+        sh -c 'echo $$ > $TOP/dropping; exec agentcoord tasks cancel T2 --revert' || agentcoord land team/plan";
+    run(project, 5, script).assert_mentions(&["was interrupted"]);
+    run(project, 0, "agentcoord tasks cancel T2 --revert");
+    assert_eq!(landed(project), "");
+}
+
+#[test]
+fn work_that_has_left_the_plan_is_named_and_can_be_dropped() {
+    let project = &project(&["T1", "T2", "T3"], "touch $task-$turn");
+    run(project, 0, "team; sed -i.old 's/T2/T2 Reworded/' PLAN.md; rm PLAN.md.old; team; agentcoord tasks tick");
+
+    let dropped = run(project, 0, "agentcoord tasks cancel T2 --revert --json").data();
+    assert_eq!(dropped["still_ticked_in"], "PLAN.md");
+    assert_eq!(landed(project), "T1-1 T2-1 T3-1");
+    let earlier = dropped["other_versions"][0]["id"].as_str().unwrap();
+    run(project, 0, &format!("agentcoord tasks cancel {earlier} --revert"));
+    assert_eq!(landed(project), "T1-1 T3-1");
+}
+
+#[test]
+fn task_can_be_dropped_from_the_branch_that_it_has_landed_on_directly() {
+    let project = &project(&["T1", "T2"], "touch $task");
+    run(project, 0, "team --onto main; agentcoord tasks cancel T1 --revert");
+    assert_eq!(states(&run(project, 0, "team --onto main --json")), "cancelled landed");
+    assert_eq!(project.sh("repo", "ls T*; git status --short"), "T2");
+}
+
+#[test]
+fn run_that_has_been_merged_on_the_remote_is_left_alone() {
+    let project = &project(&["T1", "T2"], "touch $task").with_variable("AGENTCOORD_LAND_REMOTE", "shared");
+    let script = "git init -q --bare $TOP/shared; git remote add shared $TOP/shared; git push -q shared main; team
+        git -C $TOP/shared branch -f main team/plan";
+    run(project, 0, script);
+
+    run(project, 5, "agentcoord tasks cancel T1 --revert").assert_mentions(&["has been merged"]);
 }

@@ -40,12 +40,12 @@ fn listings_show_what_needs_a_person_and_nothing_internal() {
 }
 
 #[test]
-fn question_is_answered_and_a_failure_retried_with_the_commands_in_the_help() {
+fn question_is_answered_and_a_failure_retried_with_the_general_commands() {
     let project = after_first_run();
     run(&project, 0, "agentcoord board read").assert_mentions(&["Should the export use UTC"]);
 
     run(&project, 0, "agentcoord board reply T2 Use UTC, always").assert_mentions(&["repeat the command"]);
-    run(&project, 0, "touch ../fixed; agentcoord tasks retry T3").assert_mentions(&["repeat the command"]);
+    run(&project, 0, "touch ../fixed; agentcoord tasks retry T3").assert_mentions(&["to continue: agentcoord team PLAN.md"]);
     run(&project, 0, "team");
 
     assert_eq!(landed(&project), "T1 T2 T3");

@@ -157,17 +157,19 @@ fn stopped_run_takes_feedback_and_says_how_to_continue() {
         ],
     );
 
+    let text = "\u{feff}And test it\r\n".encode_utf16().flat_map(u16::to_le_bytes);
+    std::fs::write(project.path("utf-16"), Vec::from_iter(text)).unwrap();
     for (arguments, effect) in [
         ("T1 Rename it", "follow_up"),
-        ("T1 And test it", "in_prompt"),
+        ("T1 - < $TOP/utf-16", "in_prompt"),
         ("T2 Use UTC", "answers"),
         ("T3 Try harder", "retries"),
         ("T4 After all", "retries"),
-        ("T5 Still applies", "in_prompt"),
+        ("T5 Still applies --json", "after_others"),
         ("team/plan Add a changelog", "follow_up"),
         ("PLAN.md Never mind", "follow_up"),
     ] {
-        let told = run(project, 0, &format!("agentcoord tell {arguments} --json")).data();
+        let told = run(project, 0, &format!("agentcoord tell --json {arguments}")).data();
         assert_eq!(
             (&told["effect"], &told["run"]["running"]),
             (&effect.into(), &false.into()),
@@ -203,7 +205,7 @@ fn stopped_run_takes_feedback_and_says_how_to_continue() {
         &[
             "Rename it",
             "> And test it",
-            "> Still applies",
+            "> Still applies --json",
             "Add a changelog",
             "> Summary of T1",
         ],
@@ -248,6 +250,6 @@ fn bad_input_is_refused_and_an_agents_name_wins() {
     assert_eq!(tasks(project).len(), 5);
 
     run(project, 0, "agentcoord --as T1 agents register");
-    let posted = run(project, 0, "agentcoord --as other tell T1 Hello there --json").data();
+    let posted = run(project, 0, "agentcoord --as other tell T1 'Hello there' --json").data();
     assert_eq!(posted["thread"]["title"], "Hello there");
 }

@@ -155,7 +155,7 @@ fn terminal_has_a_row_for_each_active_task_and_keeps_serving_afterwards() {
     project.sh(".", "touch go");
     screen.until(|text| text.matches(" working ").count() == 2);
     project.sh(".", "touch go-First");
-    let shown = screen.until(|text| text.contains("First thing: landed") && text.matches(" working ").count() == 1);
+    let shown = screen.until(|text| text.contains("First thing: done") && text.matches(" working ").count() == 1);
     assert!(
         !shown.contains("is working on it") && !shown.contains("running the check"),
         "{shown}"
