@@ -90,7 +90,8 @@ const SHORTHANDS: &[(&str, [&str; 2])] = &[("unlock", ["locks", "release"]), ("m
 /// alone.
 pub(crate) fn expand_shorthand(mut words: Vec<OsString>, commands: impl Fn() -> Command) -> Vec<OsString> {
     // Most command lines contain none of these words, and building the clap definition takes time.
-    let may_be_shorthand = |word: &OsString| word == "lock" || word == "tell" || SHORTHANDS.iter().any(|(short, _)| word == short);
+    let may_be_shorthand =
+        |word: &OsString| word == "lock" || word == "tell" || SHORTHANDS.iter().any(|(short, _)| word == short);
     if !words.iter().any(may_be_shorthand) {
         return words;
     }
@@ -280,7 +281,10 @@ mod tests {
             ("message ann hi", "agents tell ann hi"),
             ("tell ann hi -o json -q", "tell ann hi -o json -q"),
             ("tell T2 - --json", "tell T2 - --json"),
-            ("tell --json T2 add a --help flag", "tell --json T2 -- add a --help flag"),
+            (
+                "tell --json T2 add a --help flag",
+                "tell --json T2 -- add a --help flag",
+            ),
             ("tell T2 use --force", "tell T2 -- use --force"),
             ("board message a", "board message a"),
             ("lock run -- make", "lock run -- make"),

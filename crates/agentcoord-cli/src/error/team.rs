@@ -74,7 +74,10 @@ impl From<TeamError> for CliError {
             }
             TeamError::DropInterrupted { leftover, .. } => refused
                 .next("to finish that, repeat", "agentcoord tasks cancel TASK --revert")
-                .next("or keep the task's work", format!("git branch -D {}", shell_quote(&leftover))),
+                .next(
+                    "or keep the task's work",
+                    format!("git branch -D {}", shell_quote(&leftover)),
+                ),
             TeamError::NothingToRevert(task) => {
                 refused.next("see where it stands", format!("agentcoord tasks show {}", task.id))
             }

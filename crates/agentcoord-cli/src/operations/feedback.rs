@@ -99,7 +99,9 @@ pub(crate) fn describe_told(told: &Told) -> String {
     let task = name_task(&told.task);
     match told.effect {
         Effect::InPrompt => format!("The agent that takes {task} will get your message in its prompt."),
-        Effect::AfterOthers => format!("{task} has to wait for other tasks. Its agent will get your message after that."),
+        Effect::AfterOthers => {
+            format!("{task} has to wait for other tasks. Its agent will get your message after that.")
+        }
         Effect::Interrupts => format!("Interrupting the agent on {task}. It continues with your message."),
         Effect::NextTurn => format!("The agent on {task} gets your message as soon as its current turn ends."),
         Effect::Answers => format!("That answers the question about {task}."),
@@ -147,7 +149,9 @@ pub(crate) fn describe_dropped(dropped: &Dropped) -> Vec<String> {
         ));
     }
     if let Some(plan) = &dropped.still_ticked_in {
-        lines.push(format!("Its item is ticked in your copy of {plan}. Untick it there too."));
+        lines.push(format!(
+            "Its item is ticked in your copy of {plan}. Untick it there too."
+        ));
     }
     lines
 }

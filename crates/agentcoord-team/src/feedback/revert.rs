@@ -87,7 +87,10 @@ pub async fn drop_result(
     };
     Ok(Dropped {
         task: (&entry).into(),
-        successor: subject.record.find_entry(&Mark::derive(mark.as_str())).map(TaskName::from),
+        successor: subject
+            .record
+            .find_entry(&Mark::derive(mark.as_str()))
+            .map(TaskName::from),
         other_versions: subject.list_other_versions(&entry)?,
         still_ticked_in: subject.find_persons_tick(&entry),
         run: subject.close(follow_up.is_none()).await?,

@@ -72,7 +72,12 @@ impl<'a> Subject<'a> {
         Records(&refs).fetch()?;
 
         for record in Records(&refs).list()? {
-            if record.entries.iter().chain(&record.retired).any(|entry| entry.mark == mark) {
+            if record
+                .entries
+                .iter()
+                .chain(&record.retired)
+                .any(|entry| entry.mark == mark)
+            {
                 return Self::open(context, &record.name).await;
             }
         }

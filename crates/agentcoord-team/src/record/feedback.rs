@@ -124,10 +124,15 @@ impl RunRecord {
     /// Lists the retired entries that have landed under the same label, as before their item was reworded.
     pub(crate) fn list_earlier_versions(&self, entry: &Entry) -> Vec<&Entry> {
         let is_related = |old: &Entry| {
-            let has_label = entry.find_label().is_some_and(|(_, label)| label.starts(&old.part.title));
+            let has_label = entry
+                .find_label()
+                .is_some_and(|(_, label)| label.starts(&old.part.title));
             old.mark != entry.mark && (has_label || entry.repeats.as_ref() == Some(&old.mark))
         };
-        let landed = self.retired.iter().filter(|old| old.commit().is_some() && !old.is_dropped);
+        let landed = self
+            .retired
+            .iter()
+            .filter(|old| old.commit().is_some() && !old.is_dropped);
         landed.filter(|old| is_related(old)).collect()
     }
 

@@ -141,7 +141,11 @@ fn drop_that_is_killed_is_either_complete_or_pointed_out() {
 #[test]
 fn work_that_has_left_the_plan_is_named_and_can_be_dropped() {
     let project = &project(&["T1", "T2", "T3"], "touch $task-$turn");
-    run(project, 0, "team; sed -i.old 's/T2/T2 Reworded/' PLAN.md; rm PLAN.md.old; team; agentcoord tasks tick");
+    run(
+        project,
+        0,
+        "team; sed -i.old 's/T2/T2 Reworded/' PLAN.md; rm PLAN.md.old; team; agentcoord tasks tick",
+    );
 
     let dropped = run(project, 0, "agentcoord tasks cancel T2 --revert --json").data();
     assert_eq!(dropped["still_ticked_in"], "PLAN.md");

@@ -45,7 +45,8 @@ fn question_is_answered_and_a_failure_retried_with_the_general_commands() {
     run(&project, 0, "agentcoord board read").assert_mentions(&["Should the export use UTC"]);
 
     run(&project, 0, "agentcoord board reply T2 Use UTC, always").assert_mentions(&["repeat the command"]);
-    run(&project, 0, "touch ../fixed; agentcoord tasks retry T3").assert_mentions(&["to continue: agentcoord team PLAN.md"]);
+    run(&project, 0, "touch ../fixed; agentcoord tasks retry T3")
+        .assert_mentions(&["to continue: agentcoord team PLAN.md"]);
     run(&project, 0, "team");
 
     assert_eq!(landed(&project), "T1 T2 T3");
