@@ -12,7 +12,9 @@ use serde::Serialize;
 use super::subject::Subject;
 use crate::error::{Result, TeamError};
 use crate::event::TaskName;
-use crate::handover::{Landing, SideLanding, lock_branch, name_revert_branch, remove_worktree};
+use crate::handover::{
+    Landing, SideLanding, lock_branch, name_revert_branch, remove_worktree, settle_interrupted_revert,
+};
 use crate::marks::{Mark, Trailers};
 use crate::plan::untick_dropped;
 use crate::record::{Entry, Request};
@@ -62,6 +64,10 @@ pub async fn drop_result(
 ) -> Result<Dropped> {
     let mut subject = Subject::open_for(context, task).await?;
     let _lock = lock_branch(&subject.dir(), &subject.record.target)?;
+    settle_interrupted_revert(context.landing_on(&subject.record.target), &subject.record.name).await?;
+    // The branch may have moved before we had the lock.
+    subject.update(|_| Ok(())).await?;
+
     let mark = Mark::of_task(task);
     let entry = match subject.record.find_undropped(&mark) {
         Some(entry) if entry.is_done() => entry.clone(),

@@ -15,7 +15,9 @@ use agentcoord_system::locks::LockFile;
 use self::plan::LandedPlan;
 pub use self::plan::PlanOutcome;
 pub use self::side_landing::Landing;
-pub(crate) use self::side_landing::{SideLanding, lock_branch, name_revert_branch, remove_worktree, work_on};
+pub(crate) use self::side_landing::{
+    SideLanding, lock_branch, name_revert_branch, remove_worktree, settle_interrupted_revert, work_on,
+};
 use self::title::to_subject;
 use crate::error::{Result, TeamError};
 use crate::record::{Entry, EntryKind, Records, RunRecord};
@@ -62,6 +64,7 @@ impl<'a> Handover<'a> {
         if refs.remote.is_some() {
             ensure_not_running_elsewhere(context, &record.name).await?;
         }
+        settle_interrupted_revert(context.landing_on(branch), &record.name).await?;
         let tip = find_reviewed_tip(&refs, branch)?;
         let on_base = context.landing_on(&base);
         refs.ensure_base_is_intact(branch, &tip, &base, &on_base.resolve_target()?)?;

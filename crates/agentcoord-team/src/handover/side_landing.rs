@@ -106,6 +106,26 @@ pub(crate) fn name_revert_branch(run: &str) -> String {
     format!("team/{run}-revert")
 }
 
+/// Withdraws a revert whose command was killed, unless it turns out to have landed. The caller has [`lock_branch`].
+pub(crate) async fn settle_interrupted_revert(context: LandContext<'_>, run: &str) -> Result<()> {
+    let branch = name_revert_branch(run);
+    for submission in context.queue.submissions()? {
+        if submission.branch == branch && submission.state.is_open() {
+            let ended = work_on(context, &submission.id, explain_plainly, std::future::ready(())).await?;
+            context.acknowledge(&ended)?;
+        }
+    }
+    Ok(())
+}
+
+fn explain_plainly(error: LandError) -> WorkerError {
+    WorkerError {
+        exit: 1,
+        message: error.to_string(),
+        next: Vec::new(),
+    }
+}
+
 /// Becomes the only command in this clone that lands the run in `dir`, or drops work from its `branch`.
 pub(crate) fn lock_branch(dir: &Path, branch: &str) -> Result<LockFile> {
     files::create_private_directories(dir).map_err(TeamError::io("create", dir))?;

@@ -44,7 +44,7 @@ fn working_agent_is_interrupted_and_continues_its_session() {
     assert_has(
         &output_of(project, 0, script),
         &[
-            "will get your message in its prompt",
+            "will get your message after that",
             "team/plan is running, with 2 of 2 tasks left",
             "won't take this task; to give it more work, run: agentcoord tell team/plan MESSAGE",
             "Interrupting the agent on",
