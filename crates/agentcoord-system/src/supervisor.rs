@@ -29,7 +29,13 @@ impl Supervisor {
     /// Prepares to run this many commands at once, which may raise the limit on open files.
     #[must_use]
     pub fn for_commands(commands: u16) -> Self {
-        Groups::allow_open_files(RESERVED_FILES + FILES_PER_COMMAND * u64::from(commands));
+        Self::with_open_files(RESERVED_FILES + FILES_PER_COMMAND * u64::from(commands))
+    }
+
+    /// Like [`Self::for_commands`], for a process that needs this many open files in all.
+    #[must_use]
+    pub fn with_open_files(files: u64) -> Self {
+        Groups::allow_open_files(files);
         Self(Arc::default())
     }
 

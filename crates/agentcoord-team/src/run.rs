@@ -33,6 +33,8 @@ use crate::worktrees::Pool;
 pub const SEAT_ROLE: &str = "team";
 /// How long to wait after the backend has failed.
 pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// A seat can have three tasks in the merge queue, each with about 25 open files. The rest is a margin.
+const FILES_PER_SEAT: u64 = 256;
 
 /// How a claim ends without the task being done.
 #[derive(Clone, Debug)]
@@ -85,13 +87,13 @@ impl Run {
         events: mpsc::UnboundedSender<Event>,
     ) -> Result<Self> {
         let StartedRun { team, baseline, locks } = started;
-        let seats = team.options.agents.iter().map(|agent| agent.seats);
+        let seats: u64 = team.options.agents.iter().map(|agent| u64::from(agent.seats)).sum();
         let catch_up = baseline.record.find_catch_up().map(|entry| entry.mark.to_tag());
 
         Ok(Self {
             connection: invocation.long_lived_connection().await?.clone(),
             pool: Pool::new(&team)?,
-            supervisor: Supervisor::for_commands(seats.fold(0, u16::saturating_add).saturating_mul(10)),
+            supervisor: Supervisor::with_open_files(FILES_PER_SEAT * (seats + 1)),
             stop: watch::Sender::new(None),
             changed: Notify::new(),
             efforts: Mutex::default(),

@@ -50,11 +50,16 @@ impl Groups {
 
     /// Raises the limit on open files to `needed`, as far as that's allowed.
     pub(crate) fn allow_open_files(needed: u64) {
-        let mut limit = getrlimit(Resource::Nofile);
-        if limit.current.is_some_and(|current| current < needed) {
-            limit.current = Some(needed.min(limit.maximum.unwrap_or(needed)));
-            // If this fails, a command that can't be started says why.
-            setrlimit(Resource::Nofile, limit).unwrap_or(());
+        // macOS reports no hard limit, but may refuse more than its `OPEN_MAX`.
+        const MACOS_OPEN_MAX: u64 = 10_240;
+
+        for wanted in [needed, needed.min(MACOS_OPEN_MAX)] {
+            let mut limit = getrlimit(Resource::Nofile);
+            if limit.current.is_some_and(|current| current < wanted) {
+                limit.current = Some(wanted.min(limit.maximum.unwrap_or(wanted)));
+                // If this fails, whatever runs out of files says so.
+                setrlimit(Resource::Nofile, limit).unwrap_or(());
+            }
         }
     }
 

@@ -189,3 +189,15 @@ fn deadline_stops_a_commit_hook() {
 
     run(&project, 6, script).assert_mentions(&["deadline"]);
 }
+
+#[test]
+fn ten_agents_fit_into_the_open_files_that_a_mac_starts_with() {
+    let items: Vec<String> = (1..=14).map(|number| format!("T{number}")).collect();
+    // Nothing lands until every task is in the merge queue.
+    let check = "! ls T* || until [ $(grep -c -e ': landing' $TOP/said) -ge 14 ]; do sleep 0.1; done";
+    let project = project(&Vec::from_iter(items.iter().map(String::as_str)), "touch $task").with_check(check);
+
+    let said = run(&project, 0, "ulimit -Sn 256; team -j 10 2> ../said; cat ../said").text();
+
+    assert!(said.contains("14 landed") && !said.contains("open files"), "{said}");
+}
