@@ -211,6 +211,9 @@ pub enum LandError {
     #[error("pull request #{0} was closed without being merged")]
     PullRequestClosed(u64),
 
+    #[error("pull request #{number} is still waiting for its checks on GitHub")]
+    PullRequestPending { number: u64, repository: String },
+
     #[error("pull request #{number} was accepted but hasn't been merged, probably because GitHub has queued it")]
     PullRequestNotMerged { number: u64, repository: String },
 }

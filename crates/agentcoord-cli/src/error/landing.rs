@@ -305,6 +305,13 @@ impl From<LandError> for CliError {
             LandError::PullRequestClosed(_) => refused
                 .next("open a new one", "agentcoord land --pr")
                 .next("or give the branch up", "agentcoord land --cancel"),
+            LandError::PullRequestPending { number, repository } => Self::new(Exit::Nothing, "PENDING", message)
+                .retryable()
+                .next(
+                    "watch them",
+                    format!("gh pr checks {number} --repo {repository} --watch"),
+                )
+                .next("keep waiting, and merge it", "agentcoord land --pr"),
             LandError::PullRequestNotMerged { number, repository } => Self::new(Exit::Refused, "REFUSED", message)
                 .next("show the status", format!("gh pr view {number} --repo {repository}")),
 

@@ -25,6 +25,36 @@ pub(crate) fn escape(text: &str) -> String {
     escaped
 }
 
+/// Like [`escape`], for a pull request. GitHub acts on `@name` and `fix #56` even after a backslash, but not in code.
+pub(crate) fn escape_for_github(text: &str) -> String {
+    let is_in_word = |c: char| c.is_alphanumeric() || "@#/:._-".contains(c);
+    let mut escaped = String::new();
+    let mut plain = String::new();
+
+    for piece in text.split_inclusive(|c| !is_in_word(c)) {
+        let word = piece.trim_end_matches(|c| !is_in_word(c)).trim_end_matches(['.', ':']);
+        if is_reference(word) {
+            escaped += &escape(&std::mem::take(&mut plain));
+            escaped.extend(["`", word, "`"]);
+            plain += &piece[word.len()..];
+        } else {
+            plain += piece;
+        }
+    }
+    escaped + &escape(&plain)
+}
+
+/// Recognizes a mention, an email address, and an issue's number or URL.
+fn is_reference(word: &str) -> bool {
+    let word = word.to_lowercase();
+    let has_number_after = |marker: &str| {
+        word.split(marker)
+            .skip(1)
+            .any(|rest| rest.starts_with(char::is_numeric))
+    };
+    word.contains('@') || ["#", "gh-", "/issues/", "/pull/"].into_iter().any(has_number_after)
+}
+
 fn is_syntax(before: &str, c: char, after: &str) -> bool {
     match c {
         // An underscore inside a word means nothing, and file names are easier to read without the backslash.
@@ -76,6 +106,29 @@ mod tests {
                 assert_eq!(parse(&document), (plain.replace("TEXT", sample), markup), "{document}");
             }
         }
+    }
+
+    #[test]
+    fn whatever_github_would_act_on_is_code() {
+        for (text, expected) in [
+            ("ask @ann, or @acme/web.", "ask `@ann`, or `@acme/web`."),
+            (
+                "doesn't fix #56 (or a/b#7, GH-8)",
+                "doesn't fix `#56` (or `a/b#7`, `GH-8`)",
+            ),
+            (
+                "closes https://github.com/a/b/issues/5",
+                "closes `https://github.com/a/b/issues/5`",
+            ),
+            ("C# and *é*", r"C\# and \*é\*"),
+        ] {
+            assert_eq!(escape_for_github(text), expected);
+        }
+
+        // An agent's own backticks can't end the code early.
+        let markdown = escape_for_github(r"`@ann` ``#5|\@bob`");
+        let code = Parser::new(&markdown).filter(|event| matches!(event, Event::Code(_)));
+        assert_eq!((code.count(), &parse(&markdown).0[..]), (3, r"`` ``|\`"));
     }
 
     #[test]

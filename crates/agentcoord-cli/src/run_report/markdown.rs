@@ -4,7 +4,7 @@ use agentcoord_team::TaskSummary;
 use agentcoord_util::text::{shorten_title, truncate};
 
 use super::{Concern, RunReport, TaskFacts};
-use crate::output::markdown::{code_block, escape};
+use crate::output::markdown::{code_block, escape_for_github};
 
 /// What each section may take. GitHub refuses a description of more than 65,536 characters.
 const CONCERNS_BYTES: usize = 20_000;
@@ -24,7 +24,11 @@ impl RunReport<'_> {
         let files = summary.changes.iter().flat_map(|changes| &changes.files);
 
         [
-            format!("**{}.** {}\n", escape(&self.headline()), escape(&self.totals())),
+            format!(
+                "**{}.** {}\n",
+                escape_for_github(&self.headline()),
+                escape_for_github(&self.totals())
+            ),
             write_section(
                 "Needs attention",
                 "",
@@ -42,7 +46,7 @@ impl RunReport<'_> {
                 "",
                 self.list_remarks()
                     .iter()
-                    .map(|remark| format!("- {}\n", escape(remark))),
+                    .map(|remark| format!("- {}\n", escape_for_github(remark))),
                 REMARKS_BYTES,
             ),
             write_section(
@@ -90,7 +94,7 @@ fn write_concern(concern: &Concern<'_>) -> String {
     let points = concern
         .points
         .iter()
-        .map(|point| format!("- {}\n", escape(&truncate(point, MAX_TEXT_CHARS))));
+        .map(|point| format!("- {}\n", escape_for_github(&truncate(point, MAX_TEXT_CHARS))));
     // A code block right after a list would become part of its last item.
     let quote = match concern.quote {
         "" => String::new(),
@@ -109,7 +113,7 @@ fn write_row(task: &TaskSummary) -> String {
     format!(
         "| {} | {state} | {commit} | {size} | {} |\n",
         write_title(&task.task.title),
-        escape(&cost)
+        escape_for_github(&cost)
     )
 }
 
@@ -123,5 +127,5 @@ fn write_summary(task: &TaskSummary) -> Option<String> {
 }
 
 fn write_title(title: &str) -> String {
-    escape(&truncate(shorten_title(title), MAX_TITLE_CHARS))
+    escape_for_github(&truncate(shorten_title(title), MAX_TITLE_CHARS))
 }

@@ -39,14 +39,15 @@ fn a_branch_lands_through_a_new_pull_request() {
 #[test]
 fn a_teams_run_lands_with_its_report_as_the_description() {
     let project = Project::new("");
-    let team = "printf '# Add payments\\n- [ ] Add it\\n' > PLAN.md; agentcoord team PLAN.md --yes -- sh -c 'touch work; echo CAVEAT: untested'";
+    let team = "printf '# Add payments\\n- [ ] Add it\\n' > PLAN.md; agentcoord team PLAN.md --yes -- sh -c 'touch work; echo CAVEAT: untested by @ann, so it may not fix \\#56'";
 
     project.sh("repo", &format!("{team}; agentcoord land team/plan --pr"));
 
     assert_eq!(project.github.state().pull_requests[0].title, "Add payments");
     let body = project.github.state().pull_requests[0].body.clone();
     assert!(
-        body.starts_with("**team/plan: 1 done.**") && body.contains("its agent says: untested"),
+        body.starts_with("**team/plan: 1 done.**")
+            && body.contains("its agent says: untested by `@ann`, so it may not fix `#56`"),
         "{body}"
     );
     assert_eq!(
@@ -56,6 +57,35 @@ fn a_teams_run_lands_with_its_report_as_the_description() {
         ),
         "work"
     );
+}
+
+#[test]
+fn required_checks_are_waited_for() {
+    let project = Project::new(TOPIC);
+    project.github.state().checks = vec![None, Some("PENDING"), Some("SUCCESS")];
+
+    project.sh("topic", "land --pr");
+
+    project.assert_main_has("log ours");
+    assert_eq!(project.count_pushes(), 1);
+}
+
+#[test]
+fn checks_that_outlast_the_wait_are_pending_and_only_failed_ones_are_a_refusal() {
+    let project = Project::new(TOPIC);
+    project.github.state().checks = vec![Some("PENDING")];
+    let output = project.expect("topic", 6, "export AGENTCOORD_LAND_TIMEOUT=3s; land --pr");
+    assert!(output.contains("still waiting for its checks"), "{output}");
+
+    project.sh(
+        "topic",
+        "enqueue --pr; until agentcoord land --wait 1s 2>&1 | grep 'checks of pull request #1 are running'; do :; done",
+    );
+    project.sh("topic", "agentcoord land --cancel");
+
+    project.github.state().checks = vec![Some("FAILURE")];
+    project.expect("topic", 5, "land --pr");
+    project.assert_main_has("log");
 }
 
 #[test]

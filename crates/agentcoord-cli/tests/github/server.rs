@@ -30,8 +30,10 @@ pub(crate) struct State {
     /// Allows only `SQUASH` or only `REBASE`, instead of every merge method.
     pub(crate) only_method: Option<&'static str>,
     pub(crate) has_merge_queue: bool,
-    /// Reports that branch protection blocks the merge, so that `gh` doesn't even ask for it.
+    /// Reports that the merge needs a review, so that `gh` doesn't even ask for it.
     pub(crate) is_blocked: bool,
+    /// The states of the required CI, of which each look at it takes one, until only the last is left.
+    pub(crate) checks: Vec<Option<&'static str>>,
     /// The errors for the next merges, one each.
     pub(crate) merge_errors: Vec<&'static str>,
     /// A branch that someone else merges just before the next merge.
@@ -143,7 +145,11 @@ impl State {
             Ok(self.list_pull_requests(&repository, variables))
         } else if query.contains("pullRequest(") {
             let index = variables["pr_number"].as_u64().unwrap() as usize - 1;
-            Ok(json!({ "repository": { "pullRequest": self.describe_pull_request(index) } }))
+            let mut request = self.describe_pull_request(index);
+            if query.contains("statusCheckRollup") {
+                request["commits"] = self.look_at_checks(index)?;
+            }
+            Ok(json!({ "repository": { "pullRequest": request } }))
         } else if query.contains("__type(") {
             // `gh` inspects the schema, under aliases, to find out whether the server has merge queues.
             let aliases = query
@@ -164,6 +170,21 @@ impl State {
             self.unexpected.push(query.to_owned());
             Err("the mock doesn't implement this query".to_owned())
         }
+    }
+
+    fn look_at_checks(&mut self, index: usize) -> Response {
+        let request = &self.pull_requests[index];
+        let head = self.open_repository(request).resolve_branch(&request.head)?;
+        let rollup = self
+            .checks
+            .first()
+            .copied()
+            .flatten()
+            .map(|state| json!({ "state": state }));
+        if self.checks.len() > 1 {
+            self.checks.remove(0);
+        }
+        Ok(json!({ "nodes": [{ "commit": { "oid": head, "statusCheckRollup": rollup } }] }))
     }
 
     fn list_pull_requests(&self, repository: &str, variables: &Value) -> Value {
@@ -187,6 +208,7 @@ impl State {
     fn describe_pull_request(&self, index: usize) -> Value {
         let request = &self.pull_requests[index];
         let number = index + 1;
+        let lacks_checks = self.checks.first().is_some_and(|state| *state != Some("SUCCESS"));
         let owner = if request.is_from_fork {
             "stranger"
         } else {
@@ -204,7 +226,8 @@ impl State {
             "baseRefName": request.base,
             "headRepositoryOwner": { "login": owner },
             "isCrossRepository": request.is_from_fork,
-            "mergeStateStatus": if self.is_blocked { "BLOCKED" } else { "CLEAN" },
+            "mergeStateStatus": if self.is_blocked || lacks_checks { "BLOCKED" } else { "CLEAN" },
+            "reviewDecision": self.is_blocked.then_some("REVIEW_REQUIRED"),
             "isMergeQueueEnabled": self.has_merge_queue,
             "isInMergeQueue": request.is_queued,
         })

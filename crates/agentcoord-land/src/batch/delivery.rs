@@ -1,6 +1,7 @@
 //! Lands a stack that has passed the check.
 
 use agentcoord::core::ids::Id;
+use agentcoord::settings::keys::LAND_TIMEOUT;
 use agentcoord_git::{CommitId, Interrupt};
 use agentcoord_util::text::summarize_paths;
 
@@ -209,7 +210,7 @@ impl Deliverer<'_> {
                 )?
                 .then(|| top.clone())
             }
-            Delivery::PullRequest(remote) => self.merge_pull_request(&stack[0], top, remote, notes)?,
+            Delivery::PullRequest(remote) => self.merge_pull_request(&stack[0], top, remote, notes).await?,
         };
 
         let Some(landed) = landed else { return Ok(false) };
@@ -217,7 +218,7 @@ impl Deliverer<'_> {
         Ok(true)
     }
 
-    fn merge_pull_request(
+    async fn merge_pull_request(
         &self,
         one: &Stacked,
         commit: &CommitId,
@@ -240,14 +241,20 @@ impl Deliverer<'_> {
             title: one.submission.options.title.as_deref(),
             description: one.submission.options.description.as_deref(),
             interrupt,
+            max_wait: self.environment.context.settings().duration(LAND_TIMEOUT),
         };
+        let queue = self.environment.context.queue;
         let record = |number| {
             let commit = commit.clone();
             let pushed = Some(PushedRequest { number, commit });
-            let queue = self.environment.context.queue;
             queue.update_one(&one.submission.id, |stored| stored.pull_request = pushed)
         };
-        let Some(merged) = request.land(self.state, record)? else {
+        let set_obstacle = |obstacle| queue.update_one(&one.submission.id, |stored| stored.obstacle = obstacle);
+        let announce_wait = |number| set_obstacle(Some(format!("the checks of pull request #{number} are running")));
+
+        let merged = request.land(self.state, record, announce_wait).await;
+        set_obstacle(None)?;
+        let Some(merged) = merged? else {
             return Ok(None);
         };
 

@@ -2,7 +2,9 @@
 
 use agentcoord_git::{CommitId, Git, GitError, Interrupt};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
+use super::readiness::{self, Status};
 use crate::error::{LandError, Result};
 
 const QUERY: &str = "query($owner: String!, $repo: String!, $headRefName: String!) {
@@ -123,19 +125,23 @@ impl GitHub {
     }
 
     pub(crate) fn list(&self, branch: &str, interrupt: &Interrupt) -> Result<Listing> {
-        let fields = [
-            ("query", QUERY),
-            ("owner", &self.owner),
-            ("repo", &self.name),
-            ("headRefName", branch),
-        ];
-        let fields = fields
-            .into_iter()
-            .flat_map(|(name, value)| ["--raw-field".to_owned(), format!("{name}={value}")]);
+        self.query(QUERY, ["--raw-field", &format!("headRefName={branch}")], interrupt)
+    }
+
+    /// Finds out what a pull request is waiting for.
+    pub(super) fn read_status(&self, number: u64, interrupt: &Interrupt) -> Result<Status> {
+        self.query(readiness::QUERY, ["--field", &format!("pr_number={number}")], interrupt)
+    }
+
+    /// Runs a query on the repository, with gh's arguments for one more variable.
+    fn query<T: DeserializeOwned>(&self, query: &str, variable: [&str; 2], interrupt: &Interrupt) -> Result<T> {
         let request = self
             .git
             .tool("gh", ["api", "graphql", "--hostname", &self.host])
-            .args(fields);
+            .args(["--raw-field", &format!("query={query}")])
+            .args(["--raw-field", &format!("owner={}", self.owner)])
+            .args(["--raw-field", &format!("repo={}", self.name)])
+            .args(variable);
         let response = request.until(interrupt).run().map_err(explain)?;
 
         let parse = || {

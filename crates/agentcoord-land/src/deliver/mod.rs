@@ -7,6 +7,7 @@ mod home;
 mod obstacles;
 mod pull_request;
 mod push;
+mod readiness;
 
 pub(crate) use fast_forward::{Detached, FastForward, ensure_movable, ensure_not_busy};
 pub use follow::follow;

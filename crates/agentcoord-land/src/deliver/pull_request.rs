@@ -1,11 +1,12 @@
 //! Lands one branch through a pull request.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use agentcoord_git::{CommitId, Git, Interrupt, branch_ref};
 
 use super::github::GitHub;
 use super::push::{INQUIRY_LIMIT, push_branch};
+use super::readiness::Readiness;
 use crate::error::{LandError, Result};
 use crate::history::LandedCommits;
 use crate::target::{Target, TargetState};
@@ -13,6 +14,10 @@ use crate::target::{Target, TargetState};
 /// Right after a push or another merge, GitHub may refuse a merge for a moment, or take a moment to show one.
 const ATTEMPTS: u32 = 3;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How long CI may take to report that it has started.
+const MAX_CHECKS_DELAY: Duration = Duration::from_secs(30);
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(15);
+const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 pub(crate) struct PullRequest<'a> {
     pub(crate) git: &'a Git,
@@ -26,12 +31,19 @@ pub(crate) struct PullRequest<'a> {
     pub(crate) title: Option<&'a str>,
     pub(crate) description: Option<&'a str>,
     pub(crate) interrupt: &'a Interrupt,
+    /// How long to wait for its CI.
+    pub(crate) max_wait: Duration,
 }
 
 impl PullRequest<'_> {
     /// Returns the target's new commit on the remote, or `None` if someone else moved it before we could merge.
-    /// `on_open` gets the pull request's number once it has our commit.
-    pub(crate) fn land(&self, state: &TargetState, on_open: impl Fn(u64) -> Result<()>) -> Result<Option<CommitId>> {
+    /// `on_open` gets the pull request's number once it has our commit, and `on_wait` gets it if its CI has to finish first.
+    pub(crate) async fn land(
+        &self,
+        state: &TargetState,
+        on_open: impl Fn(u64) -> Result<()>,
+        on_wait: impl Fn(u64) -> Result<()>,
+    ) -> Result<Option<CommitId>> {
         let github = GitHub::for_remote(self.git, self.remote, self.interrupt)?;
         // Nothing is pushed unless gh works. A reviewer may also have merged an earlier version during the check.
         github.list(self.branch, self.interrupt)?;
@@ -52,8 +64,14 @@ impl PullRequest<'_> {
         let number = listing.find_open(&self.target.branch).ok_or_else(not_found)?;
         on_open(number)?;
 
+        let readiness = self.wait_for_checks(&github, number, on_wait).await?;
+
         let mut merged = Ok(());
         for attempt in 1..=ATTEMPTS {
+            // A person was quicker.
+            if readiness == Readiness::Merged {
+                break;
+            }
             if Some(self.fetch_target(self.interrupt)?) != state.remote {
                 return Ok(None);
             }
@@ -85,6 +103,46 @@ impl PullRequest<'_> {
             number,
             repository: github.full_name(),
         }))
+    }
+
+    /// Waits for as long as unfinished CI may be what keeps the pull request from being merged.
+    async fn wait_for_checks(
+        &self,
+        github: &GitHub,
+        number: u64,
+        on_wait: impl Fn(u64) -> Result<()>,
+    ) -> Result<Readiness> {
+        let started = Instant::now();
+        let mut interval = RETRY_DELAY;
+        let mut readiness = Readiness::Decided;
+
+        loop {
+            // A token may lack the right to read checks, and a connection may drop. What we last knew then stands.
+            match github.read_status(number, self.interrupt) {
+                Ok(status) => readiness = status.judge(self.commit),
+                Err(error) => tracing::info!("could not read the checks of pull request #{number}: {error}"),
+            }
+
+            match readiness {
+                Readiness::Closed => return Err(LandError::PullRequestClosed(number)),
+                Readiness::ChecksPending if started.elapsed() >= self.max_wait => {
+                    let repository = github.full_name();
+                    return Err(LandError::PullRequestPending { number, repository });
+                }
+                Readiness::ChecksPending => on_wait(number)?,
+                Readiness::NoChecksYet if started.elapsed() < MAX_CHECKS_DELAY.min(self.max_wait) => {}
+                Readiness::NoChecksYet | Readiness::Decided | Readiness::Merged => return Ok(readiness),
+            }
+
+            let next_look = Instant::now() + interval;
+            while Instant::now() < next_look {
+                if self.interrupt.is_cancelled() {
+                    return Err(LandError::Cancelled);
+                }
+                tokio::time::sleep(CANCEL_POLL_INTERVAL).await;
+            }
+            interval = MAX_POLL_INTERVAL.min(interval * 2);
+        }
     }
 
     /// Replaces the branch on the remote, unless it has commits that we've never had.

@@ -199,5 +199,5 @@ fn ten_agents_fit_into_the_open_files_that_a_mac_starts_with() {
 
     let said = run(&project, 0, "ulimit -Sn 256; team -j 10 2> ../said; cat ../said").text();
 
-    assert!(said.contains("14 landed") && !said.contains("open files"), "{said}");
+    assert!(said.contains("14 done") && !said.contains("open files"), "{said}");
 }
