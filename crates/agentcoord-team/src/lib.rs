@@ -52,7 +52,7 @@ mod waits;
 mod workload;
 mod worktrees;
 
-pub use agent::{Agent, Cost, Grant, PRODUCTS, Places, Product};
+pub use agent::{Agent, Caveat, Cost, Grant, PRODUCTS, Places, Product};
 pub use amendment::save_outcomes;
 pub use changes::{Changes, FileChange};
 pub use error::{Result, TeamError};

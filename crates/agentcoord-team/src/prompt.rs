@@ -22,7 +22,8 @@ const MAX_SECTION_BYTES: usize = 8_000;
 /// No line starts with a keyword, or a command that echoes its prompt would seem to have given all four.
 const CLOSING_RULES: &str = "\
 Nobody reads anything but your last message. Summarize your work on the whole task there, for the commit's body. If \
-something is unfinished, unverified or unsafe, say so on a line that starts with `CAVEAT:`. Then end with exactly one of these lines:
+something is unverified or unsafe, say so on a line that starts with `CAVEAT:`. Required work that you can't finish is a \
+`QUESTION:`, not a caveat. Then end with exactly one of these lines:
 
 - If the task is finished: `DONE: <commit subject for the whole task>`
 - If it needs no change at all: `NOTHING NEEDED: <why>`

@@ -12,7 +12,7 @@ use agentcoord_plan::{Part, PartKey};
 use agentcoord_util::duration::now_millis;
 use serde::{Deserialize, Serialize};
 
-use crate::agent::{Cost, find_caveats};
+use crate::agent::{Caveat, Cost, find_caveats};
 use crate::changes::Changes;
 use crate::error::Result;
 use crate::event::{Stop, TaskName};
@@ -108,13 +108,12 @@ pub struct TaskSummary {
 
 impl TaskSummary {
     /// Lists what its agent has admitted to be unfinished or unverified.
-    pub fn list_caveats(&self) -> Vec<String> {
-        let is_landed = matches!(self.state, TaskState::Landed { .. });
-        self.summary
-            .as_deref()
-            .filter(|_| is_landed)
-            .map(find_caveats)
-            .unwrap_or_default()
+    pub fn list_caveats(&self) -> Vec<Caveat> {
+        match (&self.state, &self.summary) {
+            (TaskState::Landed { .. }, Some(summary)) => find_caveats(summary),
+            // The summary of any other task is the reason for its state, which is shown anyway.
+            _ => Vec::new(),
+        }
     }
 }
 

@@ -90,11 +90,10 @@ fn examine(task: &TaskSummary) -> Concern<'_> {
         });
     }
     concern.points.extend(task.remarks.iter().cloned());
-    concern.points.extend(
-        task.list_caveats()
-            .iter()
-            .map(|caveat| format!("its agent says: {caveat}")),
-    );
+    for caveat in task.list_caveats() {
+        let verb = if caveat.is_earlier { "said earlier" } else { "says" };
+        concern.points.push(format!("its agent {verb}: {}", caveat.text));
+    }
 
     let worktree = task.worktree.iter().map(|root| root.display().to_string());
     let places: Vec<String> = task.branches.iter().cloned().chain(worktree).collect();

@@ -4,6 +4,8 @@ use agentcoord::core::redact;
 use agentcoord_util::escape::escape_block;
 use serde::{Deserialize, Serialize};
 
+use super::caveats::{list_marked, mark_as_earlier};
+
 /// The word that starts a closing line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -21,14 +23,9 @@ const KEYWORDS: [(&str, Keyword); 4] = [
     ("QUESTION", Keyword::Question),
 ];
 const EMPHASIS: [char; 3] = ['*', '_', '`'];
-#[rustfmt::skip]
-const ADMISSIONS: [&str; 12] = [
-    "unfinished", "unverified", "untested", "not finish", "not implement", "not test", "not done", "todo", "couldn't",
-    "could not", "didn't", "isn't",
-];
 
 /// An agent's final message, with its secrets masked.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Closing {
     pub(crate) keyword: Option<Keyword>,
     /// What follows the keyword on its line.
@@ -69,6 +66,31 @@ impl Closing {
             is_buried,
         }
     }
+
+    /// Adds what the agent said earlier in the same turn, before something such as a Stop hook had it carry on.
+    pub(super) fn add_earlier(&mut self, earlier: Self) {
+        use Keyword::{Done, NothingNeeded, Question, WaitFor};
+
+        let kept = match (earlier.keyword, self.keyword) {
+            // It has settled its own question, so only its caveats still matter.
+            (Some(Question), Some(Done | NothingNeeded | WaitFor)) | (None, _) => {
+                let caveats = list_marked(&earlier.text).into_iter();
+                caveats.map(|caveat| caveat.to_line() + "\n").collect()
+            }
+            (Some(Question), None) => {
+                self.keyword = earlier.keyword;
+                self.line = earlier.line;
+                earlier.text
+            }
+            // An earlier `DONE:` doesn't stand, because whatever followed may have shown it to be wrong.
+            (Some(_), _) => earlier.text,
+        };
+
+        if !self.text.contains(kept.trim()) {
+            let kept = mark_as_earlier(&kept, &self.text);
+            self.text = format!("{}\n\n{}", kept.trim(), self.text).trim().to_owned();
+        }
+    }
 }
 
 /// Lists the lines outside code blocks, with their indices. A block of one line may just be a closing line's Markdown.
@@ -79,31 +101,6 @@ fn list_prose<'a>(lines: &[&'a str]) -> Vec<(usize, &'a str)> {
         .enumerate();
     let prose = blocks.filter(|(number, block)| number % 2 == 0 || block.len() == 1);
     prose.flat_map(|(_, block)| block.iter().copied()).collect()
-}
-
-/// Lists the lines of a summary that start with `CAVEAT:`, as the prompt asks. If there are none, any sentence that
-/// sounds like an admission is better shown than missed.
-pub(crate) fn find_caveats(summary: &str) -> Vec<String> {
-    let marked = summary.lines().filter_map(|line| {
-        let (start, rest) = line.split_once(':')?;
-        let word = start.trim_matches(|letter: char| !letter.is_alphabetic());
-        word.eq_ignore_ascii_case("CAVEAT")
-            .then(|| rest.trim_start_matches(['*', ' ']).to_owned())
-    });
-    let marked: Vec<String> = marked.collect();
-    if !marked.is_empty() {
-        return marked;
-    }
-
-    let is_admission = |sentence: &&str| {
-        let sentence = sentence.to_lowercase();
-        ADMISSIONS.iter().any(|words| sentence.contains(words)) && !sentence.contains("nothing")
-    };
-    let sentences = summary.lines().flat_map(|line| line.split_inclusive(". "));
-    sentences
-        .filter(is_admission)
-        .map(|sentence| sentence.trim().to_owned())
-        .collect()
 }
 
 /// A summary may have a heading such as `Done:`, so only the last line counts if it isn't in capitals.

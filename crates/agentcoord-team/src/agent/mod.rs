@@ -2,6 +2,7 @@
 
 mod additions;
 mod caches;
+mod caveats;
 mod closing;
 mod cost;
 mod health;
@@ -16,7 +17,9 @@ use agentcoord_util::environment::Environment;
 use self::additions::Additions;
 pub use self::additions::Places;
 pub(crate) use self::caches::Caches;
-pub(crate) use self::closing::{Closing, Keyword, find_caveats};
+pub use self::caveats::Caveat;
+pub(crate) use self::caveats::{append_caveats, find_caveats, list_marked, shorten_summary};
+pub(crate) use self::closing::{Closing, Keyword};
 pub use self::cost::Cost;
 pub(crate) use self::health::Health;
 pub(crate) use self::log::Log;

@@ -1,7 +1,8 @@
 //! The coding agents that we know how to run. Each reads its prompt from stdin, and prints a JSON event per line.
 
 use self::Fact::{
-    Call, Cost, CostOfStep, End, Error, Limit, Message, MessagePart, Refusal, ResetsAt, Session, Status, Subagent, Work,
+    Call, Cost, CostOfStep, End, Error, Interim, Limit, Message, MessagePart, Refusal, ResetsAt, Session, Status,
+    Subagent, Work,
 };
 use super::additions::Additions;
 
@@ -51,6 +52,8 @@ pub(super) enum Fact {
     Session,
     Message,
     MessagePart,
+    /// A message that's only reported as final if nothing follows it.
+    Interim,
     /// It's still working, so the text so far wasn't the final message.
     Work,
     /// The message is final.
@@ -109,6 +112,7 @@ pub static PRODUCTS: [Product; 5] = [
         rules: &[
             Rule(&[("/type", "system")], "/session_id", Session),
             Rule(&[("/type", "assistant")], "", Work),
+            Rule(&[("/type", "assistant"), ("/parent_tool_use_id", "null")], "/message/content/0/text", Interim),
             Rule(&[("/type", "result")], "/result", Message),
             Rule(&[("/type", "result")], "/total_cost_usd", Cost),
             Rule(&[("/type", "result")], "/api_error_status", Status),

@@ -1,6 +1,6 @@
 //! Picks out of an agent's output the few facts that a run needs. Anything else is only logged.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 
 use agentcoord::core::redact;
 use agentcoord_util::escape::excerpt;
@@ -34,7 +34,7 @@ pub(crate) struct Transcript {
     product: Option<&'static Product>,
     pub(crate) session: Option<String>,
     /// A coding agent's final message, or the end of another command's stdout.
-    pub(crate) message: String,
+    message: String,
     /// What its session has cost in dollars, including the turns before this one.
     pub(crate) session_cost: Option<f64>,
     /// When its usage limit ends, in Unix seconds.
@@ -47,7 +47,9 @@ pub(crate) struct Transcript {
     /// Whether the last thing that it printed says that it's going to retry a request.
     pub(super) is_held_up: bool,
     /// An agent can give several final messages, as when a background command ends. This is the first with a question.
-    question: Option<String>,
+    question: Option<Closing>,
+    /// The messages before the latest, oldest first. A Stop hook can have an agent carry on after any of them.
+    earlier: VecDeque<String>,
     /// The description of each call, by ID.
     calls: HashMap<String, String>,
     earlier_cost: f64,
@@ -98,10 +100,12 @@ impl Transcript {
             Fact::Message => self.replace_message(text),
             Fact::Work => self.replace_message(""),
             Fact::MessagePart => append(&mut self.message, text),
+            Fact::Interim => self.remember(text.to_owned()),
             Fact::End => {
                 self.has_ended = true;
-                if self.closing().keyword == Some(Keyword::Question) {
-                    self.question.get_or_insert_with(|| self.message.clone());
+                let closing = self.closing();
+                if closing.keyword == Some(Keyword::Question) {
+                    self.question = Some(closing);
                 }
             }
             Fact::Call(id) => {
@@ -134,10 +138,29 @@ impl Transcript {
 
     /// The model has answered, so any earlier error has passed.
     fn replace_message(&mut self, text: &str) {
-        text.clone_into(&mut self.message);
+        let replaced = std::mem::replace(&mut self.message, text.to_owned());
+        self.remember(replaced);
         self.has_ended = false;
         self.error = None;
         self.status = None;
+    }
+
+    fn remember(&mut self, message: String) {
+        if message.is_empty() || self.earlier.back() == Some(&message) {
+            return;
+        }
+        self.earlier.push_back(message);
+        while self.earlier.iter().map(String::len).sum::<usize>() > MAX_TEXT_BYTES {
+            self.earlier.pop_front();
+        }
+    }
+
+    /// Returns the latest message that contains `part`, or else the final one.
+    pub(crate) fn find_message_with(&self, part: &str) -> &str {
+        let mut messages = self.earlier.iter().chain([&self.message]);
+        messages
+            .rfind(|message| message.contains(part))
+            .unwrap_or(&self.message)
     }
 
     /// Returns what this turn has cost, if the agent says.
@@ -145,8 +168,24 @@ impl Transcript {
         Some((self.session_cost? - self.earlier_cost).max(0.0))
     }
 
+    /// Returns how the turn has ended, along with whatever still matters from its earlier messages.
     pub(crate) fn closing(&self) -> Closing {
-        Closing::parse(self.question.as_ref().unwrap_or(&self.message))
+        if let Some(question) = &self.question {
+            return question.clone();
+        }
+
+        let mut closing = Closing::parse(&self.message);
+        let mut is_settled = false;
+        for message in self.earlier.iter().rev() {
+            let earlier = Closing::parse(message);
+            let keyword = earlier.keyword;
+            if !(is_settled && keyword == Some(Keyword::Question)) {
+                closing.add_earlier(earlier);
+            }
+            // A question that the agent has got past stays settled, whatever comes after that.
+            is_settled |= keyword.is_some_and(|keyword| keyword != Keyword::Question);
+        }
+        closing
     }
 
     /// Returns whether a coding agent has ended its turn with a closing line, so that only its exit is left.
@@ -201,6 +240,8 @@ fn append(text: &mut String, more: &str) {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn read(name: &str, lines: &[&str]) -> Transcript {
@@ -222,6 +263,63 @@ mod tests {
         assert_eq!(read("codex", &[limit, talk]).find_outage(Some(0)), None);
         assert_eq!(read("other", &["quota"]).find_outage(Some(1)), None);
         assert_eq!(read("other", &[]).find_outage(Some(77)), Some(Outage::Login));
+    }
+
+    #[test]
+    fn later_message_erases_nothing_that_still_matters() {
+        use Keyword::{Done, Question};
+
+        for (messages, keyword, text) in [
+            (
+                "Trimmed.\nCAVEAT: a\nDONE: x|Testing.|It passes.\nDONE: x",
+                Some(Done),
+                "Trimmed.\nEARLIER CAVEAT: a\n\nIt passes.",
+            ),
+            (
+                "CAVEAT: a\nDONE: x|It passes.\nCAVEAT: a\nDONE: x",
+                Some(Done),
+                "It passes.\nCAVEAT: a",
+            ),
+            ("Trimmed.\nDONE: x|It fails.", None, "Trimmed.\n\nIt fails."),
+            (
+                "A or B.\nQUESTION: which?|QUESTION: so?",
+                Some(Question),
+                "A or B.\nwhich?\n\nso?",
+            ),
+            (
+                "A or B.\nQUESTION: which?|It passes.",
+                Some(Question),
+                "A or B.\nwhich?\n\nIt passes.",
+            ),
+            ("QUESTION: which?|Only A works.\nDONE: x", Some(Done), "Only A works."),
+            (
+                "QUESTION: which?|Took A.\nDONE: x|It passes.",
+                None,
+                "Took A.\n\nIt passes.",
+            ),
+        ] {
+            let mut claude = Vec::new();
+            let mut codex = Vec::new();
+            for text in messages.split('|') {
+                claude.push(
+                    json!({"type": "assistant", "parent_tool_use_id": null, "message": {"content": [{"text": text}]}}),
+                );
+                codex.push(json!({"item": {"type": "agent_message", "text": text}}));
+            }
+            claude.push(json!({"type": "assistant", "parent_tool_use_id": "1", "message": {"content": [{"text": "QUESTION: a subagent's"}]}}));
+            claude.push(json!({"type": "result", "result": messages.rsplit('|').next()}));
+            codex.push(json!({"type": "turn.completed"}));
+
+            for (name, events) in [("claude", claude), ("codex", codex)] {
+                let lines: Vec<String> = events.iter().map(Value::to_string).collect();
+                let closing = read(name, &Vec::from_iter(lines.iter().map(String::as_str))).closing();
+                assert_eq!(
+                    (closing.keyword, &closing.text[..]),
+                    (keyword, text),
+                    "{name}: {messages}"
+                );
+            }
+        }
     }
 
     #[test]

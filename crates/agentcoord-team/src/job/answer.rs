@@ -4,7 +4,7 @@ use agentcoord_util::text::summarize;
 
 use super::state::{Change, State};
 use super::{Job, Next};
-use crate::agent::{Closing, Keyword, Transcript, find_caveats};
+use crate::agent::{Caveat, Closing, Keyword, Transcript, append_caveats, find_caveats, list_marked, shorten_summary};
 use crate::error::Result;
 use crate::event::Event;
 use crate::marks::Mark;
@@ -31,19 +31,7 @@ impl Job<'_> {
         let closing = transcript.closing();
         let is_repeated = std::mem::replace(&mut self.record.keyword, closing.keyword) == closing.keyword;
         self.record.reminder = None;
-        // The reply to a reminder is often just the closing line.
-        let is_bare_reply = closing.text.is_empty() && self.state() == State::Unclear;
-        // A question comes back with its answer.
-        if !is_bare_reply && closing.keyword != Some(Keyword::Question) {
-            let text = if closing.text.is_empty() {
-                &closing.line
-            } else {
-                &closing.text
-            };
-            let messages = &mut self.record.messages;
-            messages.push(keep_end(text, MAX_SUMMARY_BYTES).to_owned());
-            messages.drain(..messages.len().saturating_sub(MAX_MESSAGES));
-        }
+        self.remember_message(&closing);
 
         let answer = match closing.keyword {
             Some(Keyword::Question) => Ok(self.ask(&closing.text).await?),
@@ -78,8 +66,50 @@ impl Job<'_> {
         }
     }
 
+    fn remember_message(&mut self, closing: &Closing) {
+        for caveat in list_marked(&closing.text) {
+            if !self.record.caveats.contains(&caveat.text) {
+                self.record.caveats.push(caveat.text);
+            }
+        }
+
+        let text = match (closing.keyword, closing.text.as_str()) {
+            // A question comes back with its answer.
+            (Some(Keyword::Question), _) => return,
+            // The reply to a reminder is often just the closing line.
+            (_, "") if self.state() == State::Unclear => return,
+            (_, "") => &closing.line,
+            (_, text) => text,
+        };
+        let messages = &mut self.record.messages;
+        messages.push(shorten_summary(text, MAX_SUMMARY_BYTES));
+        messages.drain(..messages.len().saturating_sub(MAX_MESSAGES));
+    }
+
+    /// Returns what the commit and the report say about the work.
+    fn write_summary(&self, is_midway: bool) -> String {
+        // A plain command may have printed nothing.
+        let message = self.record.messages.last().map_or("", String::as_str);
+        let summary = match &self.record.summary {
+            // Resolving a conflict changes neither the commit's message nor the summary, unless it adds a caveat.
+            Some(summary) if is_midway => append_caveats(summary, find_caveats(message)),
+            _ => message.to_owned(),
+        };
+
+        let earlier = self.record.caveats.iter().map(|text| Caveat {
+            text: text.clone(),
+            is_earlier: true,
+        });
+        append_caveats(&summary, earlier)
+    }
+
     async fn ask(&mut self, question: &str) -> Result<Next> {
-        let question = match keep_end(question, MAX_QUESTION_BYTES) {
+        // After a reminder, the options are in the message that lacked a closing line.
+        let question = match self.record.messages.last() {
+            Some(earlier) if self.state() == State::Unclear => format!("{earlier}\n\n{question}"),
+            _ => question.to_owned(),
+        };
+        let question = match keep_end(&question, MAX_QUESTION_BYTES) {
             "" => "The agent is blocked, but hasn't said why.",
             question => question,
         };
@@ -179,14 +209,7 @@ impl Job<'_> {
             }));
         }
 
-        // Resolving a conflict changes neither the commit's message nor the summary, unless it adds a caveat.
-        let message = self.record.messages.last().cloned().unwrap_or_default();
-        self.record.summary = Some(match self.record.summary.take().filter(|_| is_midway) {
-            Some(earlier) => find_caveats(&message)
-                .iter()
-                .fold(earlier, |all, one| format!("{all}\nCAVEAT: {one}")),
-            None => message,
-        });
+        self.record.summary = Some(self.write_summary(is_midway));
         if closing.keyword == Some(Keyword::Done) && !is_midway {
             self.record.subject = Some(closing.line.chars().take(MAX_SUBJECT_CHARS).collect());
         }

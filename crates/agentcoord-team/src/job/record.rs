@@ -55,6 +55,8 @@ pub(crate) struct JobRecord {
 
     /// What its agents have said at the end of their latest turns.
     pub(super) messages: Vec<String>,
+    /// The caveats from all its turns.
+    pub(super) caveats: Vec<String>,
     /// What they've said about the work that's to land, and the subject that they've chosen for its commit.
     pub(super) summary: Option<String>,
     pub(super) subject: Option<String>,

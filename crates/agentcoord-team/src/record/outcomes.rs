@@ -13,10 +13,11 @@ use agentcoord_plan::{Phases, PlanFile, TrackedPart};
 use serde_json::Value;
 
 use super::{Entry, Outcome, Records, RunRecord};
+use crate::agent::shorten_summary;
 use crate::error::{Result, TeamError};
 use crate::marks::{Mark, Trailers};
 use crate::refs::{MAX_RACES, Refs};
-use crate::tasks::{keep_end, list_tasks};
+use crate::tasks::list_tasks;
 use crate::threads::Threads;
 
 /// The whole record is written again with each change, so it only has the end of a long summary.
@@ -93,7 +94,7 @@ impl Entry {
         self.landed_on = result["onto"].as_str().and_then(|commit| CommitId::parse(commit).ok());
         let summary = result["summary"]
             .as_str()
-            .map(|text| redact::secrets(keep_end(text, MAX_SUMMARY_BYTES)).to_string());
+            .map(|text| redact::secrets(&shorten_summary(text, MAX_SUMMARY_BYTES)).to_string());
 
         Ok(match result["commit"].as_str().map(CommitId::parse) {
             Some(Ok(commit)) => Outcome::Landed { commit, summary },

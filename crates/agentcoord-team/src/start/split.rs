@@ -196,7 +196,7 @@ impl Team {
                 let errand = Errand { prompt, commit, log };
                 let Finished { ending, transcript } = self.send_on(agent, errand, std::future::pending()).await?;
                 let (how, pause) = match ending {
-                    Ending::Succeeded => return Ok(transcript.message),
+                    Ending::Succeeded => return Ok(transcript.find_message_with("\"tasks\"").to_owned()),
                     Ending::Failed(how) => (how, None),
                     Ending::Outage(Outage::Login) => ("it isn't logged in".to_owned(), None),
                     Ending::Outage(Outage::Limit) => ("it has hit a usage limit".to_owned(), Some(limits.pause)),

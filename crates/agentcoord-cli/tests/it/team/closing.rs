@@ -184,3 +184,29 @@ fn command_that_echoes_its_prompt_has_no_closing_line() {
 
     assert_eq!(project.sh("repo", "git log -1 --format=%s team/plan^"), "Echo");
 }
+
+#[test]
+fn caveats_options_and_the_split_survive_later_messages() {
+    let agent = r#"before_hook() { printf '{"type":"assistant","parent_tool_use_id":null,"message":{"content":[{"text":"%s"}]}}\n' "$1"; }
+        case $task$turn in
+        1) before_hook '{\"tasks\": [{\"id\": 1, \"title\": \"One\", \"lines\": [[1, 1]]}]}'; say 'The tests pass.';;
+        T11) say 'Postgres or SQLite would do.';;
+        T12) say 'QUESTION: which?';;
+        T13) touch bad; before_hook 'CAVEAT: URLs may break\nDONE: it'; say 'CAVEAT: it is slow\nDONE: it';;
+        T14) mv bad good; say 'Fixed.\nCAVEAT: it is slow\nDONE: it';;
+    esac"#;
+    let project = project(&["One"], agent);
+    let team = "PATH=$TOP/bin:$PATH agentcoord team PLAN.md --yes --with claude";
+    run(&project, 6, team).assert_mentions(&["| Postgres or SQLite would do.", "| which?"]);
+
+    let reply = "agentcoord board reply $(agentcoord board --tag team-question -o id) SQLite";
+    let output = run(&project, 0, &format!("{reply}; {team}"));
+
+    output.assert_mentions(&["its agent says: it is slow", "its agent said earlier: URLs may break"]);
+    let body = project.sh("repo", "git log -1 --format=%b team/plan^");
+    assert!(
+        body.starts_with("Fixed.\nCAVEAT: it is slow\nEARLIER CAVEAT: URLs may break\n\n"),
+        "{body}"
+    );
+    assert_eq!(project.count_lines("turns-"), 1);
+}
