@@ -58,4 +58,4 @@ pub use submission::{
 };
 pub use submit::{Draft, Plan, Request, TaskChoice};
 pub use target::{Delivery, Target, is_target_tag, target_of, target_tag};
-pub use worker::{LandingWorker, to_landing_result};
+pub use worker::{LandingWorker, summarize_log, to_landing_result};

@@ -1,20 +1,34 @@
 //! Rows at the bottom of the terminal that show work in progress, while everything else on stderr scrolls above them.
 
+use std::io;
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use agentcoord_util::escape::escape_line;
-use indicatif::{MultiProgress, ProgressBar, ProgressFinish, ProgressStyle};
+use console::Term;
+use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle, TermLike};
 
 use super::Colour;
 
 const TICK_INTERVAL: Duration = Duration::from_millis(200);
+const MAX_DRAWS_PER_SECOND: u8 = 20;
 
 static ROWS: OnceLock<MultiProgress> = OnceLock::new();
 
 /// Returns whether stderr is a terminal that can redraw lines.
 pub(crate) fn is_supported() -> bool {
-    !ROWS.get_or_init(MultiProgress::new).is_hidden()
+    !ROWS.get_or_init(open_rows).is_hidden()
+}
+
+fn open_rows() -> MultiProgress {
+    if ProgressDrawTarget::stderr().is_hidden() {
+        return MultiProgress::with_draw_target(ProgressDrawTarget::hidden());
+    }
+    // indicatif takes any terminal but its own for stdout.
+    console::set_colors_enabled(console::colors_enabled_stderr());
+
+    let terminal = Box::new(ClosableTerminal(Term::buffered_stderr()));
+    MultiProgress::with_draw_target(ProgressDrawTarget::term_like_with_hz(terminal, MAX_DRAWS_PER_SECOND))
 }
 
 /// Takes the rows off the screen while `write` runs.
@@ -34,7 +48,7 @@ impl LiveRow {
             Colour::Never => "{spinner} {wide_msg} {prefix} {elapsed:>3}",
             Colour::Auto | Colour::Always => "{spinner:.cyan} {wide_msg} {prefix:.cyan} {elapsed:>3.dim}",
         };
-        let bar = ROWS.get_or_init(MultiProgress::new).add(ProgressBar::new_spinner());
+        let bar = ROWS.get_or_init(open_rows).add(ProgressBar::new_spinner());
         let bar = bar
             .with_finish(ProgressFinish::AndClear)
             .with_message(escape_line(subject));
@@ -52,5 +66,54 @@ impl LiveRow {
 
     pub(crate) fn set_state(&self, state: &str) {
         self.0.set_prefix(escape_line(state));
+    }
+}
+
+/// A terminal that may be closed at any time. indicatif panics if it can't draw, so this hides the failure from it.
+/// The terminal is buffered, and only flushing writes to it.
+#[derive(Debug)]
+struct ClosableTerminal(Term);
+
+impl TermLike for ClosableTerminal {
+    fn flush(&self) -> io::Result<()> {
+        // Nobody is left to see the rows.
+        drop(self.0.flush());
+        Ok(())
+    }
+
+    fn width(&self) -> u16 {
+        self.0.width()
+    }
+
+    fn height(&self) -> u16 {
+        self.0.height()
+    }
+
+    fn move_cursor_up(&self, lines: usize) -> io::Result<()> {
+        self.0.move_cursor_up(lines)
+    }
+
+    fn move_cursor_down(&self, lines: usize) -> io::Result<()> {
+        self.0.move_cursor_down(lines)
+    }
+
+    fn move_cursor_right(&self, columns: usize) -> io::Result<()> {
+        self.0.move_cursor_right(columns)
+    }
+
+    fn move_cursor_left(&self, columns: usize) -> io::Result<()> {
+        self.0.move_cursor_left(columns)
+    }
+
+    fn write_line(&self, line: &str) -> io::Result<()> {
+        self.0.write_line(line)
+    }
+
+    fn write_str(&self, text: &str) -> io::Result<()> {
+        self.0.write_str(text)
+    }
+
+    fn clear_line(&self) -> io::Result<()> {
+        self.0.clear_line()
     }
 }

@@ -14,7 +14,7 @@ use agentcoord_build_queue::BuildQueue;
 use agentcoord_git::Interrupt;
 use agentcoord_system::locks::LockFile;
 
-pub use self::recording::to_landing_result;
+pub use self::recording::{summarize_log, to_landing_result};
 use self::review::review;
 pub(crate) use self::settle::{retire, settle};
 use self::waiter::Waiter;

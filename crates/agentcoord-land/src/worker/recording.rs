@@ -3,6 +3,7 @@
 //! A submission's own worker records its outcome, whichever worker moved the target. A missing line of history must
 //! never change a landing's result, so failures here are only logged.
 
+use std::path::Path;
 use std::time::Duration;
 
 use agentcoord::CoordinationClient;
@@ -11,7 +12,7 @@ use agentcoord::core::principal::Principal;
 use agentcoord::core::redact;
 use agentcoord::outcome::{self, Evidence, Landing, LandingResult, Outcome};
 use agentcoord_caller::person_name;
-use agentcoord_check::last_lines;
+use agentcoord_check::{last_lines, read_log_end};
 use agentcoord_util::duration::millis;
 use agentcoord_util::text::truncate;
 
@@ -24,6 +25,10 @@ const MAX_LINE_CHARS: usize = 120;
 
 /// How long a landing waits for an unavailable backend before it gives up on a record.
 const MAX_RECORDING_WAIT: Duration = Duration::from_secs(5);
+
+/// How Node.js starts the last line of its report on an uncaught error, and how long such a report may be.
+const NODE_FOOTER: &str = "Node.js v";
+const MAX_NODE_REPORT_BYTES: u64 = 16_000;
 
 /// What test runners and compilers put on the line that names a failure.
 const FAILURE_MARKERS: [&str; 12] = [
@@ -150,10 +155,31 @@ fn describe_failure(failure: &FailedCheck) -> String {
     }
 
     let summary = format!("`{}` failed ({why})", redact::message(command));
-    match find_telling_line(&last_lines(log)) {
-        Some(line) => format!("{summary}: {}", truncate(&redact::secrets(line), MAX_LINE_CHARS)),
+    match summarize_log(log) {
+        Some(line) => format!("{summary}: {}", truncate(&redact::secrets(&line), MAX_LINE_CHARS)),
         None => summary,
     }
+}
+
+/// Returns the line of a failed check's log that best says what went wrong.
+pub fn summarize_log(log: &Path) -> Option<String> {
+    let mut lines = last_lines(log);
+
+    // The stack and the error's properties follow its message, which may therefore be far from the end.
+    if lines.pop_if(|line| line.starts_with(NODE_FOOTER)).is_some()
+        && let Ok(report) = read_log_end(log, MAX_NODE_REPORT_BYTES)
+        && let Some(message) = report.lines().rfind(|line| is_node_error(line))
+    {
+        return Some(message.to_owned());
+    }
+    find_telling_line(&lines).map(str::to_owned)
+}
+
+/// Recognizes `TypeError: …` and `AssertionError [ERR_ASSERTION]: …`. The errors that caused one are indented.
+fn is_node_error(line: &str) -> bool {
+    line.split([':', ' '])
+        .next()
+        .is_some_and(|name| name.ends_with("Error"))
 }
 
 /// Picks the first line of a check's output that names a failure, or else the last line.

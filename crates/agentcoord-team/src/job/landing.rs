@@ -12,7 +12,7 @@ use agentcoord_check::last_lines;
 use agentcoord_git::CommitId;
 use agentcoord_land::{
     AutoMergeScope, ConflictKind, ConflictedFile, Conflicts, FailedCheck, LandError, LandingFailure, Options, Plan,
-    Request, State, Submission, TaskChoice, Withdrawal, WorkerError, describe_outcome,
+    Request, State, Submission, TaskChoice, Withdrawal, WorkerError, describe_outcome, summarize_log,
 };
 use agentcoord_util::escape::excerpt;
 use agentcoord_util::text::summarize_paths;
@@ -286,6 +286,10 @@ impl Job<'_> {
             "Your work hasn't landed, because {why}. Fix that.\n\n{}\n\n{advice}",
             quote(output)
         );
+        let gist = match &log {
+            Some(log) => summarize_log(log),
+            None => output.trim().lines().next_back().map(str::to_owned),
+        };
         self.set_feedback(Some(feedback), log);
         self.run.add_effort(
             &self.mark,
@@ -297,11 +301,11 @@ impl Job<'_> {
 
         Ok(match self.set_back(Change::Reject, why)? {
             Next::Release(Release::Fail(why)) => {
-                let last_line = excerpt(output.trim().lines().next_back().unwrap_or_default());
-                Next::Release(Release::Fail(format!(
-                    "{why} on the last of {} tries: {last_line}",
-                    self.max_tries
-                )))
+                let reason = format!("{why} on the last of {} tries", self.max_tries);
+                Next::Release(Release::Fail(match gist {
+                    Some(gist) => format!("{reason}: {}", excerpt(&gist)),
+                    None => reason,
+                }))
             }
             next => next,
         })

@@ -11,6 +11,7 @@ mod view;
 use std::pin::pin;
 
 use agentcoord_land::LandError;
+use agentcoord_system::signals::Signal;
 use agentcoord_team::{Options, StartedRun, Summary, Team, TeamError};
 use anyhow::Context as _;
 use tokio::sync::{mpsc, oneshot};
@@ -204,7 +205,12 @@ async fn follow(context: &Context, started: StartedRun) -> Result<(Summary, Opti
                 Some(event) => printer.print(&event),
                 None => break,
             },
-            exit = signals.next() => {
+            caught = signals.wait() => {
+                // A terminal that closes can send this twice, once by itself and once through the shell.
+                if caught == Signal::HUP && interrupt.is_none() {
+                    continue;
+                }
+                let exit = Exit::from(caught);
                 // The agents die with this process, and the next run picks up their work.
                 if interrupt.take().is_none() {
                     return Err(CliError::new(exit, "INTERRUPTED", "interrupted; run the same command to continue"));

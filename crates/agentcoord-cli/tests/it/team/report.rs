@@ -167,3 +167,36 @@ fn terminal_has_a_row_for_each_active_task_and_keeps_serving_afterwards() {
     screen.drain();
     assert_eq!(running.finish().exit, 0);
 }
+
+#[test]
+fn failed_node_check_is_summarized_by_its_error() {
+    let crash =
+        r"echo 'AssertionError [ERR_ASSERTION]: no total'; seq -f '    at step%g' 30; printf '\nNode.js v20.1.0\n'";
+    let project = project(&["One"], "touch bad").with_check(&format!("test ! -e bad || {{ {crash}; false; }}"));
+
+    let summary = run(&project, 8, "team --json").data();
+
+    let reason = summary["tasks"][0]["reason"].as_str().unwrap();
+    assert!(
+        reason.ends_with("tries: AssertionError [ERR_ASSERTION]: no total"),
+        "{reason}"
+    );
+}
+
+#[test]
+fn closing_the_terminal_leaves_a_report() {
+    // While it's being stopped, the agent sends the second hangup, as a shell would.
+    let agent = "trap 'kill -HUP $PPID; exit' TERM; touch work $TOP/started; sleep 600 & wait";
+    let project = project(&["One"], agent);
+    let script = project.path("agent");
+    let command = ["team", "PLAN.md", "--yes", "--", "sh", script.to_str().unwrap()];
+    let person = project.person("repo").variable("TERM", "xterm");
+    let (running, mut screen) = person.on_screen((80, 40), &command);
+    screen.shows(" working ");
+    project.sh(".", "until [ -e started ]; do sleep 0.05; done");
+
+    drop(screen);
+    running.finish();
+
+    run(&project, 0, "agentcoord report team/plan").assert_mentions(&["1 unfinished", "team/plan-"]);
+}
