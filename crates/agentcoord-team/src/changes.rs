@@ -54,6 +54,7 @@ impl Changes {
             let (removed, path) = rest.split_once('\t')?;
             Some(FileChange {
                 path: path.to_owned(),
+                // Git prints dashes for a binary file.
                 added: added.parse().unwrap_or_default(),
                 removed: removed.parse().unwrap_or_default(),
                 deleted: deleted.contains(path),
@@ -81,51 +82,49 @@ impl Changes {
     }
 }
 
-/// What a run's target has changed, and what each task that ends with a certain commit has.
-#[derive(Debug, Default)]
-pub(crate) struct RunChanges {
-    pub(crate) whole: Option<Changes>,
-    pub(crate) by_commit: BTreeMap<CommitId, Changes>,
-}
-
 impl Team {
-    pub(crate) fn measure_run(&self, record: &RunRecord, tip: Option<&CommitId>) -> Result<RunChanges> {
+    /// Measures each task that's on the target, by its last commit.
+    pub(crate) fn measure_tasks(&self, record: &RunRecord, tip: &CommitId) -> Result<BTreeMap<CommitId, Changes>> {
         let git = self.refs.git();
-        let mut changes = RunChanges::default();
-        let Some(tip) = tip else { return Ok(changes) };
-
         let ends = record
             .list_landed()
             .flat_map(|(entry, commit)| entry.landed_on.iter().chain([commit]));
         let on_target = git.filter_ancestors(ends, tip)?;
 
+        let mut by_commit = BTreeMap::new();
         for (entry, commit) in record.list_landed().filter(|(_, commit)| on_target.contains(commit)) {
             let from = match &entry.landed_on {
                 Some(from) if on_target.contains(from) => from.clone(),
                 _ => git.parent_of(commit)?,
             };
-            changes
-                .by_commit
-                .insert(commit.clone(), Changes::between(git, &from, commit)?);
+            by_commit.insert(commit.clone(), Changes::between(git, &from, commit)?);
         }
-        if changes.by_commit.is_empty() {
-            return Ok(changes);
+        Ok(by_commit)
+    }
+
+    /// Measures the whole target, if any of its `tasks` has landed.
+    pub(crate) fn measure_run(
+        &self,
+        record: &RunRecord,
+        tip: &CommitId,
+        tasks: &BTreeMap<CommitId, Changes>,
+    ) -> Result<Option<Changes>> {
+        if tasks.is_empty() {
+            return Ok(None);
         }
+        let git = self.refs.git();
+        let base = match &record.base {
+            Some(base) => self.refs.fetch_branch(base)?,
+            None => None,
+        };
 
         // Without a base, the run begins where its first task does.
-        let base = record
-            .base
-            .as_ref()
-            .map(|base| self.refs.fetch_branch(base))
-            .transpose()?
-            .flatten();
         let fork = git.command(["merge-base", "--octopus", tip.as_str()]);
         let fork = match &base {
             Some(base) => fork.arg(base),
-            None => fork.args(changes.by_commit.values().map(|task| &task.from)),
+            None => fork.args(tasks.values().map(|task| &task.from)),
         };
-        changes.whole = Some(Changes::between(git, &CommitId::parse(fork.run()?)?, tip)?);
-        Ok(changes)
+        Changes::between(git, &CommitId::parse(fork.run()?)?, tip).map(Some)
     }
 
     /// Measures what a task's branch adds to the target.

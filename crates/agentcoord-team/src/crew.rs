@@ -9,7 +9,7 @@ use agentcoord_util::duration::{millis, now_millis};
 use crate::agent::{Agent, Ending, Finished, Health, Outage};
 use crate::errand::Errand;
 use crate::error::Result;
-use crate::event::Event;
+use crate::event::{Event, RetiredAgent};
 use crate::run::Run;
 
 const CLOCK_INTERVAL: Duration = Duration::from_millis(250);
@@ -29,34 +29,68 @@ pub(crate) struct Crew<'run> {
 
 impl<'run> Crew<'run> {
     pub(crate) fn new(run: &'run Run, agent: Agent) -> Self {
+        let mut health = Health::default();
+        if run.team.proven_agents.lock().contains(agent.name()) {
+            health.record_success();
+        }
+
         Self {
             run,
             agent,
             paused_until: AtomicU64::new(0),
-            health: parking_lot::Mutex::default(),
+            health: health.into(),
         }
     }
 
     /// Learns from how a turn has ended, and pauses or retires the agent if that's called for.
     pub(crate) fn record(&self, Finished { ending, transcript }: &Finished) {
         let limit_pause = self.run.team.options.limits.pause;
-        let words = || transcript.last_words();
+        let words = transcript.last_words();
+        let is_plain = self.agent.product.is_none();
 
         match ending {
-            Ending::Succeeded => self.health.lock().record_success(),
-            Ending::Outage(Outage::Limit) => {
+            Ending::Succeeded => {
                 self.health.lock().record_success();
-                let resets_at = transcript.resets_at.map(|seconds| seconds.saturating_mul(1_000));
-                let until = resets_at.filter(|at| *at > now_millis());
-                let reason = format!("it has hit a usage limit: {}", words());
-                self.pause(until.unwrap_or(now_millis() + millis(limit_pause)), reason);
+                // A command's exit code 77 is final, but a coding agent that has finished a turn is clearly logged in.
+                if !is_plain {
+                    self.reinstate();
+                }
             }
-            Ending::Outage(Outage::Login) => self.retire(format!("it isn't logged in: {}", words())),
-            Ending::Outage(Outage::Error) => self.back_off(limit_pause, &words()),
-            Ending::Failed(_) if self.agent.product.is_none() => {
-                self.back_off(limit_pause.min(MAX_COMMAND_PAUSE), &words());
+            Ending::Outage(Outage::Limit) => {
+                // Its model has answered, if only to say that.
+                self.health.lock().record_success();
+                let until = match transcript.resets_at.map(|seconds| seconds.saturating_mul(1_000)) {
+                    Some(at) if at > now_millis() => at,
+                    _ => now_millis() + millis(limit_pause),
+                };
+                self.pause(until, format!("it has hit a usage limit: {words}"));
             }
+            Ending::Outage(Outage::Login) if is_plain => self.retire(format!("it isn't logged in: {words}")),
+            Ending::Outage(Outage::Login) => self.retry_if_it_has_worked(format!("it isn't logged in: {words}")),
+            Ending::Outage(Outage::Error) => self.back_off(limit_pause, &words),
+            Ending::Failed(_) if is_plain => self.back_off(limit_pause.min(MAX_COMMAND_PAUSE), &words),
             Ending::Failed(_) | Ending::Stopped => {}
+        }
+    }
+
+    /// Deals with a failure that usually needs a person. It can also pass, as when the agent is renewing its login or
+    /// updating itself.
+    pub(crate) fn retry_if_it_has_worked(&self, reason: String) {
+        let has_worked = self.health.lock().has_worked();
+        if has_worked {
+            self.back_off(self.run.team.options.limits.pause, &reason);
+        } else {
+            self.retire(reason);
+        }
+    }
+
+    /// Returns whether this outage would retire the agent, although a trivial prompt might still work.
+    pub(crate) fn deserves_probe(&self, outage: Outage) -> bool {
+        match outage {
+            Outage::Error => self.is_hopeless(),
+            // Agents that start together race to renew their login.
+            Outage::Login => self.agent.product.is_some() && !self.health.lock().has_worked(),
+            Outage::Limit => false,
         }
     }
 
@@ -75,7 +109,7 @@ impl<'run> Crew<'run> {
         Ok(finished.ending == Ending::Succeeded)
     }
 
-    pub(crate) fn is_hopeless(&self) -> bool {
+    fn is_hopeless(&self) -> bool {
         self.health.lock().is_hopeless(Instant::now())
     }
 
@@ -97,10 +131,26 @@ impl<'run> Crew<'run> {
         }
     }
 
-    pub(crate) fn retire(&self, reason: String) {
+    fn retire(&self, reason: String) {
         if self.paused_until.swap(RETIRED, Ordering::SeqCst) != RETIRED {
             let agent = self.agent.name().to_owned();
+            self.run.retired_agents.lock().push(RetiredAgent {
+                agent: agent.clone(),
+                reason: reason.clone(),
+            });
             self.run.report(Event::Retired { agent, reason });
+        }
+    }
+
+    fn reinstate(&self) {
+        let swap = self
+            .paused_until
+            .compare_exchange(RETIRED, 0, Ordering::SeqCst, Ordering::SeqCst);
+        if swap.is_ok() {
+            let agent = self.agent.name();
+            self.run.retired_agents.lock().retain(|retired| retired.agent != agent);
+            let text = format!("{agent} works after all, so it gets tasks again");
+            self.run.report(Event::Note { text });
         }
     }
 

@@ -10,7 +10,7 @@ use agentcoord_system::supervisor::Supervisor;
 use tokio::process::Command;
 use tokio::sync::Notify;
 
-use crate::agent::{Agent, Finished, Log, Process, Transcript};
+use crate::agent::{Agent, Ending, Finished, Log, Process, Transcript};
 use crate::error::{Result, TeamError};
 use crate::team::Team;
 
@@ -62,6 +62,9 @@ impl Team {
 
         let finished = finished.map_err(TeamError::io("write", errand.log))?;
         self.cost.lock().add(agent, &finished.transcript);
+        if finished.ending == Ending::Succeeded {
+            self.proven_agents.lock().insert(agent.name());
+        }
         Ok(finished)
     }
 }

@@ -169,6 +169,17 @@ pub enum TeamError {
     #[error("{0} was saved just as it was being ticked")]
     PlanBeingEdited(String),
 
+    #[error("the remote can't be reached: {0}")]
+    RemoteUnavailable(Box<LandError>),
+
+    /// `has_passed` is whether it has ever passed on the commit that the branch is at.
+    #[error("the setup fails on {branch}, without any task's changes ({why})")]
+    SetupFails {
+        branch: String,
+        why: String,
+        has_passed: bool,
+    },
+
     #[error("`{command}` fails on {branch} ({why}), before any agent has changed anything")]
     TargetFails {
         command: String,
@@ -183,6 +194,15 @@ impl TeamError {
     /// Returns whether the backend is unavailable, or a session or a claim has ended. Another try may get further.
     pub(crate) fn is_temporary(&self) -> bool {
         matches!(self, Self::Land(LandError::Coordination(_) | LandError::Caller(_)))
+    }
+
+    /// Returns whether someone has deleted or rewritten the target, which only a person can put right.
+    pub(crate) fn is_tampering(&self) -> bool {
+        matches!(
+            self,
+            Self::BranchGone(_)
+                | Self::Land(LandError::NoTarget(_) | LandError::Diverged { .. } | LandError::RemovedFromRemote { .. })
+        )
     }
 
     /// Returns whether the backend doesn't have what was asked for.

@@ -70,6 +70,15 @@ pub enum Stop {
     CostCap,
     /// None of its agents works.
     NoAgents,
-    /// The target fails the check by itself, or landings keep running into the same kind of error.
+    /// The target is broken, or something that the run needs keeps failing.
     Outage(String),
+}
+
+/// A kind of agent that a run has given up on.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RetiredAgent {
+    /// Its name.
+    pub agent: String,
+    /// Why it gets no more tasks.
+    pub reason: String,
 }

@@ -18,9 +18,8 @@ const MAX_REMARKS: usize = 50;
 
 impl Run {
     pub(crate) async fn finish(&self) -> Result<Summary> {
-        let store = self.connection.store().await?;
-
         let mut record = self.baseline.record.clone();
+        // If the target is gone, publishing fails too, and the report says so.
         if !self.baseline.is_over
             && let Ok(tip) = self.find_target()
         {
@@ -28,23 +27,30 @@ impl Run {
         }
 
         // The work is safe in any case, and the next start does this again.
-        if let Err(error) = self.publish(&mut record).await {
-            let text = format!("the run's branch and its record may not be up to date: {error}");
-            self.report(Event::Note { text });
-        }
-        self.stop_listening(&mut record).await?;
+        let published = self.publish(&mut record).await;
+        let last_messages = self.stop_listening(&mut record).await;
 
-        let summary = Summary {
-            stopped: self.stop.borrow().clone().flatten(),
-            ..self.summarize(&store, record.clone()).await?
+        // Even a run that ends with an error leaves a report.
+        let (mut summary, result) = match self.summarize(record.clone()).await {
+            Ok(summary) => (summary, Ok(())),
+            Err(error) => (self.summarize_without_queue(record.clone(), &error), Err(error)),
         };
+        if let Err(error) = published {
+            summary.add_gap(
+                "The run's branch, ticks and record may be out of date until you run it again",
+                &error,
+            );
+        }
+        if let Err(error) = last_messages {
+            summary.add_gap("Messages that arrived at the very end are missing", &error);
+        }
         if !self.baseline.is_over
             && let Err(error) = self.ask_for_review(&summary, &record).await
         {
             let text = format!("the report on the run may not have been saved, or put in your inbox: {error}");
             self.report(Event::Note { text });
         }
-        Ok(summary)
+        result.map(|()| summary)
     }
 
     /// From here on, `tell` says that the team has stopped. Whatever it has accepted until now has to be in the summary.

@@ -1,7 +1,13 @@
 //! Reads and moves a run's branches outside the merge queue, here and on the remote.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
 use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT};
-use agentcoord_git::{Attributes, Checkout, CommitId, Git, Interrupt, RepoPath, TreeEntry, TreeId, branch_ref};
+use agentcoord_git::{
+    Attributes, Checkout, CommitId, Git, GitError, Interrupt, RepoPath, TreeEntry, TreeId, branch_ref,
+};
 use agentcoord_land::{
     Delivery, LandContext, LandError, Target, ensure_nothing_is_restored, find_free_name, follow, has_landed,
     push_branch, record_merge,
@@ -15,12 +21,15 @@ use crate::error::{Result, TeamError};
 pub(crate) const MAX_RACES: usize = 10;
 /// How many commits of the base are tried as the one that has merged a branch.
 const MAX_MERGE_CANDIDATES: usize = 20;
+/// The pauses before the remote is tried again. They're short, because a person may be waiting for a run to start or stop.
+const RETRY_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Refs {
     pub(crate) checkout: Checkout,
     pub(crate) remote: Option<String>,
     pub(crate) limit: Interrupt,
+    pub(crate) has_reached_remote: Arc<AtomicBool>,
 }
 
 /// Where a branch was at one moment. Moving it fails if that's no longer true.
@@ -42,6 +51,7 @@ impl Refs {
             checkout: context.checkout.clone(),
             remote: settings.value(LAND_REMOTE).map(str::to_owned),
             limit: Interrupt::after(settings.duration(LAND_TIMEOUT)),
+            has_reached_remote: Arc::default(),
         }
     }
 
@@ -88,14 +98,55 @@ impl Refs {
         let Some(remote) = &self.remote else {
             return Ok(git.find_commit(&branch_ref(branch))?);
         };
-        let listing = git.command(["ls-remote", "--", remote, &branch_ref(branch)]);
-        if listing.until(&self.limit).text()?.is_empty() {
-            return Ok(None);
+        self.read_remote(|| {
+            if !self.is_on_remote(branch, &self.limit)? {
+                return Ok(None);
+            }
+            let target = to_target(branch, remote);
+            target.fetch(git, &self.limit)?;
+            Ok(git.find_commit(&target.tracking_ref(remote))?)
+        })
+    }
+
+    pub(crate) fn is_on_remote(&self, branch: &str, limit: &Interrupt) -> Result<bool> {
+        let Some(remote) = &self.remote else { return Ok(false) };
+        let listing = self.git().command(["ls-remote", "--", remote, &branch_ref(branch)]);
+        Ok(!listing.until(limit).text()?.is_empty())
+    }
+
+    /// Runs git commands that read from the remote, and repeats them if they fail although it has been reached before.
+    pub(crate) fn read_remote<T>(&self, read: impl Fn() -> Result<T>) -> Result<T> {
+        let mut result = read();
+        for pause in RETRY_PAUSES {
+            let has_failed = matches!(result, Err(TeamError::Land(LandError::Git(GitError::Failed { .. }))));
+            if !has_failed || !self.has_reached_remote.load(Ordering::SeqCst) {
+                break;
+            }
+            std::thread::sleep(pause);
+            result = read();
         }
 
-        let target = to_target(branch, remote);
-        target.fetch(git, &self.limit)?;
-        Ok(git.find_commit(&target.tracking_ref(remote))?)
+        self.has_reached_remote.fetch_or(result.is_ok(), Ordering::SeqCst);
+        result
+    }
+
+    /// Moves a ref on the remote with `push`. One that fails may still have gone through, so `fetch` then finds out
+    /// where the ref is.
+    pub(crate) fn write_remote(
+        from: Option<&CommitId>,
+        to: &CommitId,
+        push: impl Fn() -> Result<()>,
+        fetch: impl Fn() -> Result<Option<CommitId>>,
+    ) -> Result<()> {
+        let mut pauses = RETRY_PAUSES.into_iter();
+        while let Err(error) = push() {
+            match fetch()? {
+                Some(now) if now == *to => break,
+                now if now.as_ref() != from => return Err(TeamError::Overtaken),
+                _ => std::thread::sleep(pauses.next().ok_or(error)?),
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn locate(&self, branch: &str) -> Result<Position> {
@@ -130,11 +181,12 @@ impl Refs {
     pub(crate) fn move_branch(&self, from: &Position, to: &CommitId) -> Result<()> {
         let git = self.git();
         let branch = &from.branch;
-        if let Some(remote) = self.remote.as_ref().filter(|_| from.remote.as_ref() != Some(to))
-            && let Err(error) = push_branch(git, remote, branch, from.remote.as_ref(), to, &self.limit)
+        let expected = from.remote.as_ref();
+        if let Some(remote) = &self.remote
+            && expected != Some(to)
         {
-            let has_moved = self.fetch_branch(branch)? != from.remote;
-            return Err(if has_moved { TeamError::Overtaken } else { error.into() });
+            let push = || Ok(push_branch(git, remote, branch, expected, to, &self.limit)?);
+            Self::write_remote(expected, to, push, || self.fetch_branch(branch))?;
         }
         self.move_local_branch(from, to)
     }

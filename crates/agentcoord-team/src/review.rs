@@ -23,6 +23,8 @@ use crate::team::RUNS_DIR;
 pub(crate) const SUMMARY_FILE: &str = "summary.json";
 /// The tag of a thread that asks for a review. Its link is the run's branch.
 const REVIEW_TAG: &str = "team-review";
+/// The same for a thread about a run that has stopped early, with nothing to review.
+const STOP_TAG: &str = "team-stopped";
 /// Earlier releases only had the branch in the thread's title, followed by this.
 const RELEASED_TITLE_END: &str = " is ready for your review";
 
@@ -62,7 +64,8 @@ pub fn is_awaiting_review(context: LandContext<'_>, branch: &str) -> Result<Opti
 /// Takes a branch out of the inbox.
 pub async fn close_review(connection: &Connection, branch: &str) -> Result<()> {
     for Mail { thread, .. } in connection.store().await?.questions().await? {
-        if find_reviewed_branch(&thread) == Some(branch) {
+        let is_about_stop = thread.tags.iter().any(|tag| tag == STOP_TAG) && thread.link.as_deref() == Some(branch);
+        if is_about_stop || find_reviewed_branch(&thread) == Some(branch) {
             connection
                 .run(&Actor::System, UpdateThread::to(thread.key, ThreadStatus::Resolved))
                 .await?;
@@ -103,7 +106,7 @@ impl Refs {
 }
 
 impl Run {
-    /// Saves the summary, and tells people if the branch has work that its base lacks.
+    /// Saves the summary, and tells people if the branch has work that its base lacks, or the run has stopped early.
     pub(crate) async fn ask_for_review(&self, summary: &Summary, record: &RunRecord) -> Result<()> {
         DurableFile::new(self.team.dir().join(SUMMARY_FILE)).write(summary)?;
 
@@ -114,23 +117,52 @@ impl Run {
             .iter()
             .filter(|task| matches!(task.state, TaskState::Landed { .. }))
             .count();
-        if landed == 0 || !self.team.refs.awaits_review(record)? {
-            return Ok(());
-        }
-
         let branch = shell_quote(&summary.target);
-        let text = format!(
-            "It has {landed} of {} tasks. See `agentcoord report {branch}`, and then run `agentcoord land {branch}`.",
+        let count = format!(
+            "It has {landed} of {} tasks. See `agentcoord report {branch}`",
             summary.tasks.len()
         );
+        let stop = explain_early_stop(summary);
+
+        let (tag, news, text) = if landed > 0 && self.team.refs.awaits_review(record)? {
+            let review = format!("{count}, and then run `agentcoord land {branch}`.");
+            (
+                REVIEW_TAG,
+                "is ready for your review",
+                Vec::from_iter(stop.into_iter().chain([review])).join("\n"),
+            )
+        } else if let Some(stop) = stop {
+            (
+                STOP_TAG,
+                "has stopped early",
+                format!("{stop}\n{count}. To continue, repeat the command that started it."),
+            )
+        } else {
+            return Ok(());
+        };
         let thread = OpenThread {
             to: vec![Principal::ANY_PERSON.to_string()],
             mentions: Vec::new(),
-            tags: vec![REVIEW_TAG.to_owned()],
+            tags: vec![tag.to_owned()],
             link: Some(summary.target.clone()),
-            ..OpenThread::new(format!("{} is ready for your review", summary.target), Some(text))
+            ..OpenThread::new(format!("{} {news}", summary.target), Some(text))
         };
         self.connection.run(&Actor::System, thread.seal()).await?;
         Ok(())
+    }
+}
+
+/// Says why a run has left work undone. Failed tasks and questions are in the inbox already.
+fn explain_early_stop(summary: &Summary) -> Option<String> {
+    let has = |is_wanted: fn(&TaskState) -> bool| summary.tasks.iter().any(|task| is_wanted(&task.state));
+
+    match summary.describe_stop() {
+        Some(stop) if has(|state| matches!(state, TaskState::Unfinished | TaskState::Blocked | TaskState::Lost)) => {
+            Some([vec![stop], summary.describe_retired_agents()].concat().join("\n"))
+        }
+        _ if has(|state| matches!(state, TaskState::Lost | TaskState::Missing { .. })) => {
+            Some("Some of its tasks have gone missing.".to_owned())
+        }
+        _ => None,
     }
 }

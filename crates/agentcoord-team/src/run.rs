@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use agentcoord::core::ids::{Id, IdPrefix, Token};
@@ -21,8 +20,9 @@ use serde_json::{Value, json};
 use tokio::sync::{Notify, mpsc, watch};
 
 use crate::error::{Result, TeamError};
-use crate::event::{Event, Stop, TaskName};
+use crate::event::{Event, RetiredAgent, Stop, TaskName};
 use crate::marks::{Mark, Trailers};
+use crate::outages::Outages;
 use crate::record::{Effort, RunRecord};
 use crate::started::{Baseline, RunLocks, StartedRun};
 use crate::tasks::{list_tasks, to_note};
@@ -72,8 +72,9 @@ pub(crate) struct Run {
     /// What each task has taken since the record was last updated, by mark.
     pub(crate) efforts: Mutex<BTreeMap<Mark, Effort>>,
     landed: Mutex<Trailers>,
-    /// How many landings in a row have ended without a verdict.
-    pub(crate) landing_errors: AtomicU32,
+    pub(crate) outages: Outages,
+    /// The kinds of agent that get no more tasks.
+    pub(crate) retired_agents: Mutex<Vec<RetiredAgent>>,
     /// These stay open to the end, because a task can come back to a seat that has left.
     sessions: Mutex<Vec<CoordinationClient>>,
     /// The marks of the tasks that have a job.
@@ -101,7 +102,8 @@ impl Run {
             tag: watch::Sender::new(catch_up.unwrap_or_else(|| baseline.record.tags().swap_remove(0))),
             latest: Mutex::new(Arc::new(baseline.record.clone())),
             recording: tokio::sync::Mutex::default(),
-            landing_errors: AtomicU32::default(),
+            outages: Outages::new(),
+            retired_agents: Mutex::default(),
             sessions: Mutex::default(),
             jobs: Mutex::default(),
             team,

@@ -57,7 +57,10 @@ pub fn run(
 
     let outcome = std::thread::scope(|scope| {
         let stop = runtime.block_on(lead(run, workloads, scope, interrupted));
-        run.stop(stop.as_ref().map_or(None, Clone::clone));
+        run.stop(match &stop {
+            Ok(reason) => reason.clone(),
+            Err(error) => Some(Stop::Outage(error.to_string())),
+        });
         stop
     });
 
@@ -68,8 +71,8 @@ pub fn run(
         run.close_sessions().await;
 
         run.pool.remove_free();
-        outcome?;
-        run.finish().await
+        let summary = run.finish().await;
+        outcome.and(summary)
     })
 }
 
@@ -89,7 +92,9 @@ async fn lead<'scope, 'run>(
         let crew = &workload.crew;
         for _ in 0..crew.agent.seats {
             let mut candidates = (1..).map(|number| format!("{}-{number}", crew.agent.name()));
-            let name = candidates.find(|name| names.insert(name.clone())).unwrap_or_default();
+            let name = candidates
+                .find(|name| names.insert(name.clone()))
+                .expect("the numbers never end");
 
             let runtime = Handle::current();
             scope.spawn(move || runtime.block_on(occupy_seat(workload, &name, scope)));
@@ -132,11 +137,15 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
         }
 
         let retired = run.baseline.record.retired.iter().find(|entry| entry.mark == mark);
-        let unnamed = || TaskName {
-            id: mark.to_string(),
-            title: retired.map(|entry| entry.part.title.clone()).unwrap_or_default(),
+        let name = match task {
+            Some(task) => task.into(),
+            // Its task has been deleted, but its work still has to be parked.
+            None => TaskName {
+                id: mark.to_string(),
+                title: retired.map_or_else(String::new, |entry| entry.part.title.clone()),
+            },
         };
-        let Some(job) = Job::take_over(run, task.map_or_else(unnamed, TaskName::from), &mark)? else {
+        let Some(job) = Job::take_over(run, name, &mark)? else {
             continue;
         };
         let is_wanted = match task {
@@ -235,9 +244,13 @@ impl Watch<'_, '_> {
             .iter()
             .any(|task| can_make_progress(task) && !is_waiting_for_others(task, &tasks))
         {
-            let has_agents = !self.workloads.iter().all(|workload| workload.crew.is_retired());
-            let stop = (!has_agents).then_some(Stop::NoAgents);
-            return Ok(stop.or(run.is_over_budget().then_some(Stop::CostCap)).map(Some));
+            if self.workloads.iter().all(|workload| workload.crew.is_retired()) {
+                return Ok(Some(Some(Stop::NoAgents)));
+            }
+            if run.is_over_budget() {
+                return Ok(Some(Some(Stop::CostCap)));
+            }
+            return Ok(None);
         }
 
         self.idle_looks = idle_looks;

@@ -72,6 +72,7 @@ impl<'scope, 'run> Seat<'scope, 'run> {
     async fn claim(&self) -> (TaskDetail, Option<SemaphorePermit<'run>>) {
         loop {
             self.crew.wait_until_available().await;
+            self.run.outages.wait_until_over().await;
             let room = self.run.pool.reserve().await;
 
             let tag = self.run.tag.borrow().clone();
@@ -87,12 +88,12 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         let release = match self.try_start(&detail, room).await {
             Ok(Ok(job)) => return Some(job),
             Ok(Err(release)) => release,
-            Err(error) if error.is_temporary() => Release::Snooze(RETRY_DELAY, error.to_string()),
             // Every other task would run into the same problem.
-            Err(error) => {
+            Err(error) if error.is_tampering() => {
                 self.run.stop(Some(Stop::Outage(error.to_string())));
                 Release::Requeue
             }
+            Err(error) => self.run.recover_from(&(&detail.task).into(), &error),
         };
         self.run.release(&(&detail.task).into(), release).await;
         None
@@ -113,10 +114,13 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         }
         // Tasks land before they're done, so only a target that's read after this is sure to have their work.
         let is_waiting = run.list_awaited(task).await?.iter().any(is_open);
-        let target = run.land_context().fetch_target()?;
+        let target = run.fetch_target()?;
 
-        // Another machine may have landed it, or the backend may have lost its completion.
-        if run.complete_if_landed(&task.into(), &mark, &target).await? {
+        // Another machine may have landed it, or the backend may have lost its completion. If our own push may have
+        // gone through, the job finds that out itself, because it still has the summary and the files to deal with.
+        let record = run.team.read_job(&mark)?;
+        let is_submitted = record.progress.state == State::Ready && record.is_for(detail);
+        if !is_submitted && run.complete_if_landed(&task.into(), &mark, &target).await? {
             return Ok(Err(Release::Requeue));
         }
 

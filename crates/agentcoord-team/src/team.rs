@@ -1,6 +1,6 @@
 //! What a run is asked to do, and everything that's verified before an agent starts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -131,6 +131,8 @@ pub struct Team {
     /// A Unix time in milliseconds.
     pub(crate) started_at: u64,
     pub(crate) cost: Mutex<Cost>,
+    /// The names of the agents that have finished an errand, such as splitting the plan.
+    pub(crate) proven_agents: Mutex<BTreeSet<&'static str>>,
 }
 
 impl Team {
@@ -209,6 +211,7 @@ impl Team {
             queue: context.queue.clone(),
             started_at: now_millis(),
             cost: Mutex::default(),
+            proven_agents: Mutex::default(),
             options,
             work,
             target,

@@ -8,8 +8,7 @@ use tokio::sync::{Mutex, mpsc};
 use crate::crew::Crew;
 use crate::error::Result;
 use crate::job::{Job, Next};
-use crate::run::{RETRY_DELAY, Release};
-use crate::tasks::to_note;
+use crate::run::Release;
 
 #[derive(Debug)]
 pub(crate) struct Workload<'run> {
@@ -59,10 +58,8 @@ impl<'run> Workload<'run> {
                 }
             }
             Ok(Next::Release(release)) => job.release(release).await,
-            Err(error) if error.is_temporary() => job.release(Release::Snooze(RETRY_DELAY, error.to_string())).await,
-            Err(_) if self.crew.run.is_stopping() => job.release(Release::Requeue).await,
             Err(error) => {
-                let release = job.postpone(to_note(&error.to_string()));
+                let release = job.run.recover_from(&job.task, &error);
                 job.release(release).await;
             }
         }

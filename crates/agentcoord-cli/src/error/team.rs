@@ -213,6 +213,9 @@ impl From<TeamError> for CliError {
                 format!("git update-ref -d {}", shell_quote(&name)),
             ),
             TeamError::TargetStuck { .. } | TeamError::PlanBeingEdited(_) => refused,
+            TeamError::RemoteUnavailable(_) | TeamError::SetupFails { .. } => {
+                Self::new(Exit::Failed, "FAILED", message).retryable()
+            }
             TeamError::Overtaken => Self::new(Exit::Failed, "FAILED", message)
                 .retryable()
                 .notes(vec!["run the same command again".to_owned()]),

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use agentcoord_team::{LeftOutItem, TaskName, TaskState, TaskSummary};
+use agentcoord_team::{LeftOutItem, Stop, TaskName, TaskState, TaskSummary};
 
 use super::{RunReport, describe_state};
 use crate::output::Tone;
@@ -12,6 +12,8 @@ use crate::output::Tone;
 pub(crate) struct Concern<'a> {
     pub(crate) tone: Tone,
     pub(crate) task: Option<&'a TaskName>,
+    /// What it's about, if that isn't a task.
+    pub(crate) topic: &'static str,
     /// What's the matter, with a line for each point.
     pub(crate) points: Vec<String>,
     /// A question, or the end of a log.
@@ -22,7 +24,7 @@ pub(crate) struct Concern<'a> {
 }
 
 impl<'a> RunReport<'a> {
-    /// Lists what needs attention, with failures first.
+    /// Lists what needs attention, with the reason for a stop first, and then the failures.
     pub(crate) fn list_concerns(self) -> Vec<Concern<'a>> {
         let left_out = self
             .0
@@ -31,6 +33,7 @@ impl<'a> RunReport<'a> {
             .filter(|item| item.is_required)
             .map(|item| Concern {
                 tone: Tone::Warn,
+                topic: "The plan",
                 points: describe_left_out(item),
                 next: Some(advise_on_left_out(item).to_owned()),
                 ..Concern::default()
@@ -45,9 +48,41 @@ impl<'a> RunReport<'a> {
             .chain(self.0.tasks.iter().map(examine))
             .chain(abandoned)
             .collect();
-        concerns.retain(|concern| !concern.points.is_empty());
         concerns.sort_by_key(|concern| (concern.tone != Tone::Bad, concern.next.is_none()));
+        concerns.splice(..0, [self.examine_stop(), self.examine_gaps()]);
+        concerns.retain(|concern| !concern.points.is_empty());
         concerns
+    }
+
+    fn examine_stop(self) -> Concern<'a> {
+        let tone = match self.0.stopped {
+            Some(Stop::NoAgents | Stop::Outage(_)) => Tone::Bad,
+            Some(Stop::Interrupted | Stop::Deadline | Stop::CostCap) | None => Tone::Warn,
+        };
+        Concern {
+            tone,
+            topic: "The run",
+            points: self
+                .0
+                .describe_stop()
+                .into_iter()
+                .chain(self.0.describe_retired_agents())
+                .collect(),
+            ..Concern::default()
+        }
+    }
+
+    fn examine_gaps(self) -> Concern<'a> {
+        let mut points = self.0.gaps.clone();
+        if !points.is_empty() {
+            points.insert(0, "This report is incomplete.".to_owned());
+        }
+        Concern {
+            tone: Tone::Warn,
+            topic: "This report",
+            points,
+            ..Concern::default()
+        }
     }
 }
 

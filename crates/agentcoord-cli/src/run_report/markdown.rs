@@ -90,7 +90,7 @@ fn write_section(heading: &str, header: &str, items: impl Iterator<Item = String
 fn write_concern(concern: &Concern<'_>) -> String {
     let heading = concern
         .task
-        .map_or("The plan".to_owned(), |task| write_title(&task.title));
+        .map_or(concern.topic.to_owned(), |task| write_title(&task.title));
     let points = concern
         .points
         .iter()

@@ -198,6 +198,8 @@ impl Checker<'_> {
             notes,
             is_target_broken: false,
             review: None,
+            involves_setup: false,
+            commit: None,
             key: key.clone(),
         };
 
@@ -262,7 +264,10 @@ impl Checker<'_> {
             }
             Verdict::Failed(Step::Setup, how) => {
                 let setup = recipe.command(Step::Setup);
-                Ok(Err(failure(setup, format!("setup: {how}"), notes)))
+                Ok(Err(FailedCheck {
+                    involves_setup: true,
+                    ..failure(setup, format!("setup: {how}"), notes)
+                }))
             }
             Verdict::Failed(Step::Check, how) => Ok(Err(failure(&recipe.check, how.to_string(), notes))),
             Verdict::Stopped => Err(LandError::Cancelled),

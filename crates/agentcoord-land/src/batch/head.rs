@@ -101,8 +101,10 @@ impl Head<'_> {
             };
             (top, Ok(Some(Pass { run, notes: Vec::new() })))
         } else if let Some(mut failure) = failure_of(&stack[0]) {
+            failure.commit = Some(stack[0].replayed.commit.clone());
             if let Some(of_target) = checker.check_target(&stack[0]).await? {
                 failure.is_target_broken = true;
+                failure.involves_setup |= of_target.involves_setup;
                 failure.notes.retain(|note| !of_target.notes.contains(note));
                 failure.notes.splice(..0, of_target.notes);
             }

@@ -181,6 +181,12 @@ pub struct FailedCheck {
     /// Set if the command was the review, rather than the check.
     #[serde(default)]
     pub review: Option<ReviewFailure>,
+    /// Whether the setup is what failed, with the branch or on the target alone.
+    #[serde(default)]
+    pub involves_setup: bool,
+    /// The branch on top of the target, with the files that were checked.
+    #[serde(default)]
+    pub commit: Option<CommitId>,
     /// The tree and the commands.
     pub(crate) key: String,
 }

@@ -72,6 +72,8 @@ pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Re
                 seconds: started.elapsed().as_secs(),
                 review: Some(verdict),
                 is_target_broken: false,
+                involves_setup: false,
+                commit: None,
                 notes: Vec::new(),
                 command,
                 why,

@@ -111,10 +111,13 @@ fn parse_line(line: &str, is_last: bool) -> Option<(Keyword, &str)> {
     let (_, keyword) = KEYWORDS.into_iter().find(|(known, _)| is_match(known))?;
 
     // Emphasis that's still open at the colon ends right after it, or at the end of the line.
-    let opened = start[..start.find(word)?].rsplit(' ').next().unwrap_or_default();
+    let before = &start[..start.find(word)?];
+    let opened = before.rsplit_once(' ').map_or(before, |(_, last)| last);
     let open = opened.trim_matches(|mark| !EMPHASIS.contains(&mark));
-    let closed = rest.strip_prefix(open).or(rest.trim_end().strip_suffix(open));
-    let rest = closed.filter(|_| !start.ends_with(EMPHASIS)).unwrap_or(rest);
+    let rest = match rest.strip_prefix(open).or(rest.trim_end().strip_suffix(open)) {
+        Some(inside) if !start.ends_with(EMPHASIS) => inside,
+        _ => rest,
+    };
     let rest = rest.trim();
     let unquoted = rest.strip_prefix('`').and_then(|rest| rest.strip_suffix('`'));
     let rest = unquoted.filter(|inside| !inside.contains('`')).unwrap_or(rest);

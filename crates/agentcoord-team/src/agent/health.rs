@@ -1,14 +1,14 @@
-//! Decides how long to pause a kind of agent that keeps failing, and when to give up on it.
+//! Decides how long to pause something that keeps failing, such as a kind of agent, and when to give up.
 
 use std::time::{Duration, Instant};
 
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
-/// How long an agent may fail without a success in between.
+/// How long it may fail without a success in between.
 const PATIENCE: Duration = Duration::from_secs(3_600);
 /// If it has never worked, it probably isn't set up, and the person may still be watching.
 const FIRST_PATIENCE: Duration = Duration::from_secs(60);
 
-/// How a kind of agent has been doing.
+/// How it has been doing.
 #[derive(Debug, Default)]
 pub(crate) struct Health {
     has_worked: bool,
@@ -17,12 +17,15 @@ pub(crate) struct Health {
 }
 
 impl Health {
-    /// Records that its model has answered, even if only to say that a usage limit has been reached.
     pub(crate) fn record_success(&mut self) {
         *self = Self {
             has_worked: true,
             ..Self::default()
         };
+    }
+
+    pub(crate) fn has_worked(&self) -> bool {
+        self.has_worked
     }
 
     /// Returns how long to pause it.

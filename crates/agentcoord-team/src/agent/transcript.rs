@@ -80,7 +80,9 @@ impl Transcript {
         for Rule(conditions, pointer, fact) in product.rules {
             let is_met =
                 |(pointer, wanted): &(&str, &str)| event.pointer(pointer).is_some_and(|value| is_match(value, wanted));
-            if let Some(value) = event.pointer(pointer).filter(|_| conditions.iter().all(is_met)) {
+            if conditions.iter().all(is_met)
+                && let Some(value) = event.pointer(pointer)
+            {
                 self.record(*fact, value, &event);
             }
         }
@@ -93,6 +95,7 @@ impl Transcript {
     }
 
     fn record(&mut self, fact: Fact, value: &Value, event: &Value) {
+        // Agents change their formats, so a value of another type counts as empty instead of failing the turn.
         let text = value.as_str().unwrap_or_default();
 
         match fact {
@@ -233,8 +236,11 @@ fn is_match(value: &Value, wanted: &str) -> bool {
 fn append(text: &mut String, more: &str) {
     text.push_str(more);
     if text.len() > 2 * MAX_TEXT_BYTES {
-        let start = (text.len() - MAX_TEXT_BYTES..text.len()).find(|at| text.is_char_boundary(*at));
-        text.drain(..start.unwrap_or_default());
+        let mut start = text.len() - MAX_TEXT_BYTES;
+        while !text.is_char_boundary(start) {
+            start += 1;
+        }
+        text.drain(..start);
     }
 }
 

@@ -1,12 +1,15 @@
 //! Gets a job's worktree ready: its branch, the latest landings, its dependencies, and the setup.
 
-use agentcoord_check::{Contents, PreparedWorktree, ScratchSettings, Verdict, find_shell};
+use std::path::Path;
+
+use agentcoord_check::{Contents, PreparedWorktree, ScratchSettings, Verdict, find_shell, last_lines};
 use agentcoord_git::{CommitId, branch_ref};
 use agentcoord_land::LandError;
 
 use super::{Job, State, WORKTREE_NUMBER};
 use crate::error::{Result, TeamError};
 use crate::record::EntryKind;
+use crate::tasks::quote;
 
 impl Job<'_> {
     pub(super) async fn fill(&mut self, target: &CommitId, kind: EntryKind) -> Result<()> {
@@ -21,6 +24,7 @@ impl Job<'_> {
                 EntryKind::CatchUp => {
                     git.update_refs([(name.clone(), Some(&self.begin_catch_up(target)?))])?;
                     self.record.progress.state = State::Ready;
+                    self.save()?;
                 }
             }
         }
@@ -36,22 +40,18 @@ impl Job<'_> {
             }
         }
 
-        let shell = find_shell(team.settings.environment());
-        let log = self.log_path().with_extension("setup.log");
-        let mut runner = team.check_runner(&shell, &log);
-        runner
-            .variables
-            .push((WORKTREE_NUMBER.to_owned(), self.number.to_string()));
-        runner.variables.extend(team.list_store_variables());
-        let verdict = if prepared.needs_setup() {
-            runner.set_up(&mut prepared, &team.recipe, self.run.stopped()).await?
-        } else {
-            Verdict::Passed
-        };
-        // If the task's own changes have broken the setup, its agent has to repair that.
-        if is_new {
-            team.require_pass(verdict, &prepared, &team.target, log)
-                .inspect_err(|_| drop(git.update_refs([(name, None)])))?;
+        if prepared.needs_setup() {
+            let log = self.log_path().with_extension("setup.log");
+            let verdict = self.set_up(&mut prepared, &log).await?;
+            if is_new {
+                let result = self.run.require_setup(verdict, target, &log);
+                if result.is_err() {
+                    git.update_refs([(name, None)])?;
+                }
+                result?;
+            } else if verdict != Verdict::Passed {
+                self.retry_setup(&mut prepared, target, &log).await?;
+            }
         }
 
         self.variables = prepared.variables();
@@ -59,6 +59,30 @@ impl Job<'_> {
         self.restore_ignored_work();
         self.record.worktree = Some(self.number);
         self.save()
+    }
+
+    async fn set_up(&self, prepared: &mut PreparedWorktree, log: &Path) -> Result<Verdict> {
+        let team = &self.run.team;
+        let shell = find_shell(team.settings.environment());
+        let mut runner = team.check_runner(&shell, log);
+        runner
+            .variables
+            .push((WORKTREE_NUMBER.to_owned(), self.number.to_string()));
+        runner.variables.extend(team.list_store_variables());
+        Ok(runner.set_up(prepared, &team.recipe, self.run.stopped()).await?)
+    }
+
+    /// If the setup passes without the task's changes, and then fails with them again, its agent has to repair that.
+    async fn retry_setup(&mut self, prepared: &mut PreparedWorktree, target: &CommitId, log: &Path) -> Result<()> {
+        self.run.try_setup_on(target, log).await?;
+
+        if let Verdict::Failed(_, failure) = self.set_up(prepared, log).await? {
+            self.record.reminder = Some(format!(
+                "The project's setup command fails with your changes ({failure}), but not without them. Fix that.\n\n{}",
+                quote(&last_lines(log).join("\n"))
+            ));
+        }
+        Ok(())
     }
 
     /// Brings the target into the branch, and returns whether that has changed anything. The work may be left parked.

@@ -1,6 +1,6 @@
 //! Tells an agent's work from the files that its worktree was given, which may be secrets and are never committed.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use agentcoord_check::{PreparedWorktree, ScratchSettings, is_generated};
 use agentcoord_git::{RepoPath, StatusEntry};
@@ -8,7 +8,7 @@ use agentcoord_util::digest::short_digest;
 
 use super::Job;
 use super::submodule_state::Submodule;
-use crate::error::{Result, TeamError};
+use crate::error::Result;
 use crate::prompt::ATTACHMENTS_DIR;
 
 impl Job<'_> {
@@ -46,6 +46,7 @@ impl Job<'_> {
 
         self.record.installed = installed.into_iter().collect();
         self.record.provided = prepared.provided_files().into_iter().collect();
+        self.record.stamps = self.stamp_foreign_files();
         self.record.loose = loose.into_iter().map(|path| self.digest(path)).collect();
         self.record.setup_edits = select(StatusEntry::is_only_edited)
             .map(|path| self.digest(path))
@@ -60,7 +61,9 @@ impl Job<'_> {
         let untouched = edits.into_iter().filter(|edit| self.digest(edit.0.clone()) == *edit);
         let paths: Vec<RepoPath> = untouched.map(|(path, _)| path).collect();
 
-        if let Some(commit) = self.record.filled_from.as_ref().filter(|_| !paths.is_empty()) {
+        if let Some(commit) = &self.record.filled_from
+            && !paths.is_empty()
+        {
             let restore = self
                 .worktree
                 .git
@@ -71,48 +74,7 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Lists what the agent may expect to land, although it isn't committed. Call this once everything else is.
-    pub(super) fn list_uncommitted_work(&self) -> Result<Vec<RepoPath>> {
-        let mut withheld = self.worktree.git.uncommitted_files(&[])?;
-        withheld.retain(|path| !self.is_generated(path) && !self.record.loose.contains(&self.digest(path.clone())));
-        withheld.retain(|path| !self.record.submodules.contains_key(path));
-        Ok([self.list_ignored_work()?, withheld].concat())
-    }
-
-    /// Lists the ignored files and directories that the agent has added, apart from the usual output of tools.
-    fn list_ignored_work(&self) -> Result<Vec<RepoPath>> {
-        let known = || self.record.installed.iter().chain(&self.record.provided);
-        let is_known = |path: &RepoPath| known().any(|other| other.starts_with(path) || path.starts_with(other));
-
-        let mut paths = self.worktree.git.ignored_paths()?;
-        paths.retain(|path| !self.is_generated(path) && !is_known(path));
-        Ok(paths)
-    }
-
-    /// A branch can't hold those, so they wait beside the worktrees until the job continues.
-    pub(super) fn set_ignored_work_aside(&mut self) -> Result<()> {
-        for path in self.list_ignored_work()? {
-            move_file(&path.under(&self.worktree.root), &path.under(&self.aside_dir()))?;
-            self.record.set_aside.push(path);
-        }
-        Ok(())
-    }
-
-    pub(super) fn restore_ignored_work(&mut self) {
-        let paths = std::mem::take(&mut self.record.set_aside);
-        let restore = |path: &RepoPath| move_file(&path.under(&self.aside_dir()), &path.under(&self.worktree.root));
-
-        // Whatever can't be put back stays where it is.
-        if paths.iter().filter(|path| restore(path).is_err()).count() == 0 {
-            drop(std::fs::remove_dir_all(self.aside_dir()));
-        }
-    }
-
-    fn aside_dir(&self) -> PathBuf {
-        self.run.pool.aside_dir().join(self.mark.as_str())
-    }
-
-    fn is_generated(&self, path: &RepoPath) -> bool {
+    pub(super) fn is_generated(&self, path: &RepoPath) -> bool {
         is_generated(
             &ScratchSettings::from_settings(&self.run.team.settings),
             &self.worktree.root,
@@ -120,7 +82,8 @@ impl Job<'_> {
         )
     }
 
-    fn digest(&self, path: RepoPath) -> (RepoPath, String) {
+    pub(super) fn digest(&self, path: RepoPath) -> (RepoPath, String) {
+        // A file that's gone counts as empty.
         let content = std::fs::read(path.under(&self.worktree.root)).unwrap_or_default();
         (path, short_digest([content]))
     }
@@ -128,11 +91,4 @@ impl Job<'_> {
 
 fn holds_installation(dir: &Path) -> bool {
     dir.ends_with("node_modules") || dir.join("pyvenv.cfg").is_file()
-}
-
-fn move_file(from: &Path, to: &Path) -> Result<()> {
-    let created = to.parent().map_or(Ok(()), std::fs::create_dir_all);
-    created
-        .and_then(|()| std::fs::rename(from, to))
-        .map_err(TeamError::io("move", from))
 }

@@ -1,7 +1,6 @@
 //! Takes a task's work through the merge queue, and decides what follows from the outcome.
 
 use std::path::PathBuf;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use agentcoord::CoordinationClient;
@@ -12,7 +11,7 @@ use agentcoord_check::last_lines;
 use agentcoord_git::CommitId;
 use agentcoord_land::{
     AutoMergeScope, ConflictKind, ConflictedFile, Conflicts, FailedCheck, LandError, LandingFailure, Options, Plan,
-    Request, State, Submission, TaskChoice, Withdrawal, WorkerError, describe_outcome, summarize_log,
+    Request, State, Submission, TaskChoice, Withdrawal, WorkerError, describe_outcome, follow, summarize_log,
 };
 use agentcoord_util::escape::excerpt;
 use agentcoord_util::text::summarize_paths;
@@ -21,16 +20,13 @@ use serde_json::json;
 use super::state::Change;
 use super::{Job, Next};
 use crate::agent::Keyword;
-use crate::error::Result;
+use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop};
 use crate::handover::work_on;
+use crate::outages::Cause;
 use crate::record::Effort;
 use crate::run::Release;
 use crate::tasks::quote;
-
-/// After this many landings in a row without a verdict, something needs a person.
-const MAX_LANDING_ERRORS: u32 = 3;
-const LANDING_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 const CONFLICT_ADVICE: &str = "Your finished work conflicts with what others have landed, and the worktree is in the \
     middle of merging the two. Edit these files so that they keep what both sides intended, and remove the conflict \
@@ -40,7 +36,7 @@ const CONFLICT_ADVICE: &str = "Your finished work conflicts with what others hav
 impl Job<'_> {
     /// Commits the agent's work and submits it under the seat's claim.
     pub(crate) async fn submit(&mut self, seat: &CoordinationClient) -> Result<Next> {
-        let target = self.run.land_context().fetch_target()?;
+        let target = self.run.fetch_target()?;
         if self.run.find_landing(&self.mark, &target)?.is_some() {
             return self.finish_without_landing().await;
         }
@@ -158,18 +154,14 @@ impl Job<'_> {
         let run = self.run;
         let task = self.task.clone();
         let outcome = describe_outcome(submission);
-        let errors = run.landing_errors.swap(0, Ordering::SeqCst);
+        if self.may_be_outage_of_setup(submission).await? {
+            return Ok(Next::Work);
+        }
         let remark = self.remark_on_dependencies(submission).await;
 
         match &submission.state {
             State::Landed { commit, .. } => {
-                let commit = commit.to_string();
-                let seconds = self.started.elapsed().as_secs();
-                // The backend may have been away when the merge queue tried this.
-                let result = json!({"commit": commit, "onto": submission.landed_on, "summary": self.record.summary});
-                run.complete(&task.id, result).await?;
-                run.report(Event::Landed { task, commit, seconds });
-                self.remark_on_uncommitted_work().await;
+                self.finish_landed(commit, submission.landed_on.as_ref()).await?;
                 for text in submission
                     .notes
                     .iter()
@@ -194,29 +186,63 @@ impl Job<'_> {
                 self.reject_after(submission, failure)
             }
             State::Failed(_) => {
-                run.landing_errors.store(errors, Ordering::SeqCst);
-                Ok(Next::Release(self.postpone(outcome)))
+                // The merge queue only keeps an error's words, so ask the remote whether it's to blame.
+                let cause = match run.fetch_target() {
+                    Err(TeamError::RemoteUnavailable(_)) => Cause::Remote,
+                    _ => Cause::Other,
+                };
+                Ok(Next::Release(run.postpone(&task, cause, &outcome)))
             }
             _ => Ok(Next::Release(Release::Requeue)),
         }
     }
 
-    /// Deals with an error that says nothing about the work, so the task keeps its attempt.
-    pub(crate) fn postpone(&self, reason: String) -> Release {
-        if self.run.landing_errors.fetch_add(1, Ordering::SeqCst) + 1 >= MAX_LANDING_ERRORS {
-            self.run.stop(Some(Stop::Outage(reason.clone())));
+    /// Installing can fail for a moment. So a task is only blamed if the setup fails twice with its changes, and passes
+    /// on the target after each time. If it fails there too, this is an error.
+    async fn may_be_outage_of_setup(&mut self, submission: &Submission) -> Result<bool> {
+        let was_suspect = std::mem::take(&mut self.record.is_setup_suspect);
+        let State::Failed(LandingFailure::CheckFailed(failure)) = &submission.state else {
+            return Ok(false);
+        };
+        if !failure.involves_setup {
+            return Ok(false);
         }
 
-        let release = Release::Snooze(LANDING_RETRY_DELAY, reason.clone());
-        let task = self.task.clone();
-        self.run.report(Event::PutBack { task, reason });
-        release
+        let log = self.log_path().with_extension("setup.log");
+        self.run.try_setup_on(&failure.onto, &log).await?;
+        self.record.is_setup_suspect = !was_suspect;
+        Ok(!was_suspect)
+    }
+
+    async fn finish_landed(&self, commit: &CommitId, onto: Option<&CommitId>) -> Result<()> {
+        let run = self.run;
+        run.outages.record_success(Cause::Setup);
+        run.outages.record_success(Cause::Other);
+
+        // The backend may have been away when the merge queue tried this.
+        let result = json!({"commit": commit, "onto": onto, "summary": self.record.summary});
+        run.complete(&self.task.id, result).await?;
+        run.report(Event::Landed {
+            task: self.task.clone(),
+            commit: commit.to_string(),
+            seconds: self.started.elapsed().as_secs(),
+        });
+        self.keep_uncommitted_work().await
     }
 
     /// Deals with a branch that adds nothing. Another machine may have landed the task in the meantime.
     async fn finish_without_landing(&mut self) -> Result<Next> {
         let target = self.run.find_target()?;
+        let git = &self.worktree.git;
+        // Our own push has gone through, although we never heard back.
+        if let Some(commit) = self.run.find_landing(&self.mark, &target)?
+            && git.messages([&commit])? == git.messages([&git.resolve_head()?])?
+        {
+            self.finish_landed(&commit, None).await?;
+            return Ok(Next::Finish);
+        }
         if self.run.complete_if_landed(&self.task, &self.mark, &target).await? {
+            self.keep_uncommitted_work().await?;
             return Ok(Next::Finish);
         }
         let Some(dropped) = self.record.before_conflict.take() else {
@@ -243,20 +269,8 @@ impl Job<'_> {
         let task = self.task.clone();
         let reason = reason.to_owned();
         self.run.report(Event::Unchanged { task, reason });
-        self.remark_on_uncommitted_work().await;
+        self.keep_uncommitted_work().await?;
         Ok(Next::Finish)
-    }
-
-    /// The check can only notice a missing file if it needs it.
-    async fn remark_on_uncommitted_work(&self) {
-        let ignored = self.list_uncommitted_work().unwrap_or_default();
-        if !ignored.is_empty() {
-            let remark = format!(
-                "these haven't landed, because git ignores them or they were untracked before: {}",
-                summarize_paths(&ignored)
-            );
-            self.run.remark_on(&self.task, &self.mark, vec![remark]).await;
-        }
     }
 
     fn reject_after(&mut self, submission: &Submission, failure: &FailedCheck) -> Result<Next> {
@@ -264,6 +278,15 @@ impl Job<'_> {
         let log = Some(failure.log.clone());
         if failure.review.is_some() {
             return self.reject("the review rejected it", &output, "", log);
+        }
+
+        // The merge queue can combine what a plain rebase can't, and the agent needs the code that has failed.
+        if let Some(checked) = &failure.commit
+            && let Some(obstacle) = follow(&self.worktree, &self.branch, [&submission.tip, checked])?
+        {
+            let text = format!("its worktree lacks some of the code that failed the check, because {obstacle}");
+            let task = self.task.clone();
+            self.run.report(Event::Remark { task, text });
         }
 
         let mut advice = format!(

@@ -8,6 +8,7 @@ mod dependencies;
 mod filling;
 mod follow_up;
 mod foreign;
+mod ignored;
 mod landing;
 mod leftovers;
 mod nested;
@@ -125,7 +126,11 @@ impl<'a> Job<'a> {
         self.run.fetch_feedback().await;
         self.run.collect_mail(seat, &self.mark).await?;
 
-        if self.state() == State::Ready && !self.run.list_pending(&self.mark)?.is_empty() {
+        // A push may have gone through unnoticed, and then the message is too late for this task.
+        if self.state() == State::Ready
+            && !self.run.list_pending(&self.mark)?.is_empty()
+            && self.run.find_landing(&self.mark, &self.run.find_target()?)?.is_none()
+        {
             self.apply(Change::Edit)?;
         }
         Ok(())

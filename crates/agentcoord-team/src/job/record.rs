@@ -36,10 +36,12 @@ pub(crate) struct JobRecord {
     pub(super) installed: BTreeSet<RepoPath>,
     /// Those that git didn't ignore even then, with a digest of each.
     pub(super) loose: Vec<(RepoPath, String)>,
+    /// The size and time of each file that was copied or added, except dependencies and build output.
+    pub(super) stamps: Vec<(RepoPath, String)>,
     /// What the submodules had once the setup had run.
     pub(super) submodules: BTreeMap<RepoPath, Submodule>,
     /// The ignored files that its agent has written, which are set aside while it's parked.
-    pub(super) set_aside: Vec<RepoPath>,
+    pub(crate) set_aside: Vec<RepoPath>,
     /// The files that got conflict markers when the tasks that it has waited for were merged in.
     pub(super) marked: Vec<RepoPath>,
     /// Whether the last commit with its trailer was made by the runner, which may therefore replace it.
@@ -52,6 +54,9 @@ pub(crate) struct JobRecord {
     pub(crate) session: Option<Session>,
     /// How many turns in a row have ended with an error of the agent's.
     pub(super) errors: u32,
+    /// Whether the setup failed in its last landing, and passed on the target right afterwards.
+    #[serde(skip)]
+    pub(super) is_setup_suspect: bool,
 
     /// What its agents have said at the end of their latest turns.
     pub(super) messages: Vec<String>,

@@ -102,7 +102,7 @@ impl Turn<'_, '_> {
             job.record.session = None;
         }
 
-        if is_task_suspect || outage == Outage::Error && self.crew.is_hopeless() {
+        if is_task_suspect || self.crew.deserves_probe(outage) {
             let works = self.crew.probe(&job.log_path()).await?;
             if works && is_task_suspect {
                 let words = finished.transcript.last_words();
@@ -188,7 +188,7 @@ impl Turn<'_, '_> {
             Ok(supervised) => supervised,
             Err(error) => {
                 self.crew
-                    .retire(format!("{} can't be started: {error}", agent.program()));
+                    .retry_if_it_has_worked(format!("{} can't be started: {error}", agent.program()));
                 session.close().await?;
                 return Ok(Finished {
                     ending: Ending::Stopped,

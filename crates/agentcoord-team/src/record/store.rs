@@ -27,9 +27,11 @@ impl Records<'_> {
             return Ok(());
         };
         let _lock = self.lock_fetching()?;
-        let fetch = git.command(["fetch", "--quiet", "--no-tags", "--no-prune", "--no-recurse-submodules"]);
-        let fetch = fetch.args(["--no-write-fetch-head", "--", remote, &format!("+{PREFIX}*:{FETCHED}*")]);
-        fetch.until(&self.0.limit).run()?;
+        self.0.read_remote(|| {
+            let fetch = git.command(["fetch", "--quiet", "--no-tags", "--no-prune", "--no-recurse-submodules"]);
+            let fetch = fetch.args(["--no-write-fetch-head", "--", remote, &format!("+{PREFIX}*:{FETCHED}*")]);
+            Ok(fetch.until(&self.0.limit).run()?)
+        })?;
 
         for fetched in git.list_refs(FETCHED)? {
             let name = fetched.replacen(FETCHED, PREFIX, 1);
@@ -114,35 +116,30 @@ impl Records<'_> {
         let parents = record.version.iter().flat_map(|version| ["-p", version.as_str()]);
         let commit = CommitId::parse(commit.args(parents).run()?)?;
 
-        // A push only succeeds if it's a fast-forward.
-        let expected = record.version.as_ref().map_or("", CommitId::as_str);
-        let written = match &self.0.remote {
-            Some(remote) => {
-                let push = git.command([
-                    "push",
-                    "--quiet",
-                    "--no-follow-tags",
-                    "--recurse-submodules=no",
-                    "--",
-                    remote,
-                ]);
-                let pushed = push.arg(format!("{commit}:{name}")).until(&self.0.limit).run();
-                pushed.and_then(|_| git.update_refs([(name.clone(), Some(&commit))]))
+        let old = record.version.as_ref();
+        if let Some(remote) = &self.0.remote {
+            // A push only succeeds if it's a fast-forward.
+            let push = || {
+                let push = git.command(["push", "--quiet", "--no-follow-tags", "--recurse-submodules=no"]);
+                let push = push.args(["--", remote, &format!("{commit}:{name}")]);
+                push.until(&self.0.limit).run()?;
+                Ok(git.update_refs([(name.clone(), Some(&commit))])?)
+            };
+            let fetch = || {
+                self.fetch()?;
+                Ok(git.find_commit(&name)?)
+            };
+            Refs::write_remote(old, &commit, push, fetch)?;
+        } else {
+            let expected = old.map_or("", CommitId::as_str);
+            if let Err(error) = git.command(["update-ref", &name, commit.as_str(), expected]).run() {
+                let has_changed = git.find_commit(&name)?.as_ref() != old;
+                return Err(if has_changed {
+                    TeamError::Overtaken
+                } else {
+                    error.into()
+                });
             }
-            None => git
-                .command(["update-ref", &name, commit.as_str(), expected])
-                .run()
-                .map(drop),
-        };
-
-        if let Err(error) = written {
-            self.fetch()?;
-            let has_changed = git.find_commit(&name)? != record.version;
-            return Err(if has_changed {
-                TeamError::Overtaken
-            } else {
-                error.into()
-            });
         }
         record.version = Some(commit);
         Ok(())

@@ -198,9 +198,13 @@ impl Team {
                 let (how, pause) = match ending {
                     Ending::Succeeded => return Ok(transcript.find_message_with("\"tasks\"").to_owned()),
                     Ending::Failed(how) => (how, None),
-                    Ending::Outage(Outage::Login) => ("it isn't logged in".to_owned(), None),
+                    Ending::Outage(Outage::Login)
+                        if agent.product.is_none() || !self.proven_agents.lock().contains(agent.name()) =>
+                    {
+                        ("it isn't logged in".to_owned(), None)
+                    }
                     Ending::Outage(Outage::Limit) => ("it has hit a usage limit".to_owned(), Some(limits.pause)),
-                    Ending::Outage(Outage::Error) | Ending::Stopped => {
+                    Ending::Outage(Outage::Error | Outage::Login) | Ending::Stopped => {
                         let now = Instant::now();
                         let pause = (!health.is_hopeless(now)).then(|| health.record_error(now, limits.pause));
                         ("it has failed".to_owned(), pause)

@@ -31,7 +31,7 @@ use crate::operations::checks::missing_check_error;
 use crate::operations::landings::Repository;
 use crate::output::{self, Format, Page, Render};
 use crate::process::Signals;
-use crate::run_report::RunReport;
+use crate::run_report::{RunReport, find_run};
 
 /// Runs the plan.
 ///
@@ -155,13 +155,22 @@ async fn follow_to_end(context: &Context, args: &Args, started: StartedRun) -> R
     let report = team.dir().join("report.md");
     let is_split_by_agent = team.splits_with_agent();
     let digest = team.work.file().map(|file| file.digest.clone());
-    let (summary, signal) = follow(context, started).await?;
+    let target = team.target.clone();
+    let save_report = |summary: &Summary| {
+        if !summary.had_ended
+            && let Err(error) = std::fs::write(&report, RunReport(summary).to_markdown())
+        {
+            context.note(&format!("could not save the report in {}: {error}", report.display()));
+        }
+    };
 
-    if !summary.had_ended
-        && let Err(error) = std::fs::write(&report, RunReport(&summary).to_markdown())
-    {
-        context.note(&format!("could not save the report in {}: {error}", report.display()));
-    }
+    let (summary, signal) = follow(context, started).await.inspect_err(|_| {
+        // A run that ends with an error still leaves a summary, unless it never got going.
+        if let Ok(summary) = find_run(context, &target) {
+            save_report(&summary);
+        }
+    })?;
+    save_report(&summary);
     // If the plan is gone, nothing has been added to it.
     let latest = read_plan(context, args).ok();
     Ok(Ended {

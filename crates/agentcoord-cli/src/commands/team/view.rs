@@ -40,7 +40,7 @@ pub(crate) struct Ended {
 
 impl Ended {
     fn render(&self, page: &mut Page) {
-        let Summary { tasks, stopped, .. } = &self.summary;
+        let tasks = &self.summary.tasks;
         RunReport(&self.summary).render(page);
         page.gap();
 
@@ -50,18 +50,6 @@ impl Ended {
                 page.line("To tick what was done earlier, run `agentcoord tasks tick`.");
             }
             return page.line("That run has ended, and the plan has nothing new. To do it all again, add --fresh.");
-        }
-        if let Some(stop) = stopped {
-            page.toned(
-                Tone::Warn,
-                match stop {
-                    Stop::Interrupted => "The run was interrupted.".to_owned(),
-                    Stop::Deadline => "The run has reached its deadline.".to_owned(),
-                    Stop::CostCap => "The run has reached its cost cap.".to_owned(),
-                    Stop::NoAgents => "None of the agents can work, for the reasons above.".to_owned(),
-                    Stop::Outage(why) => format!("The run can't continue: {why}"),
-                },
-            );
         }
         if self.has_plan_changed {
             page.toned(Tone::Warn, "The plan has changed during the run.");

@@ -15,7 +15,7 @@ fn check_sees_the_persons_ignored_files_but_not_the_agents() {
         "change .gitignore lib/ build/ '*.local'; touch own.local; team",
     );
 
-    assert!(prompt(&project, "One").contains("untracked before:\n\n> src/lib\n"));
+    assert!(prompt(&project, "One").contains("untracked before:\n\n> src/lib/util\n"));
     assert!(
         output.stdout.contains("untracked before: notes.local"),
         "{}",
@@ -175,4 +175,61 @@ fn server_and_nested_worktrees_end_with_their_turn() {
         &format!("git show {}:draft; git show {}:First", branches[1], branches[0]),
     );
     assert_eq!(project.sh("repo", "git worktree list | wc -l | xargs"), "1");
+}
+
+#[test]
+fn ignored_files_that_an_agent_has_written_or_edited_are_kept() {
+    let agent = r#"case $task$turn in
+        T11) echo mine >> .env; echo 'QUESTION: more?';;
+        T12) echo mine >> CLAUDE.local.md; mkdir -p web/lib lib/__pycache__ dist; echo mine | tee lib/new.py > web/lib/helper.js
+            touch T1 lib/__pycache__/new.pyc dist/app.js lib/debug.log;;
+        T21) cat .env CLAUDE.local.md lib/* > T2;;
+    esac"#;
+    let project = project(&["T1", "T2 (after T1)"], agent).with_variable("AGENTCOORD_LAND_REMOTE", "origin");
+    let files = "change .gitignore .env '*.local.md' lib/ dist/; for f in .env CLAUDE.local.md lib/old.py; do put $f theirs; done";
+    run(&project, 6, &format!("{files}; add_origin; team"))
+        .assert_mentions(&["ignored files that its agent has written"]);
+
+    let reply = "agentcoord board reply $(agentcoord board --tag team-question -o id) yes";
+    let summary = run(&project, 0, &format!("{reply} > /dev/null; team --json")).data();
+
+    let remark = summary["tasks"][0]["remarks"][0].as_str().unwrap();
+    let (_, dir) = remark.split_once("versions are in ").unwrap();
+    assert_eq!(
+        project.sh(
+            "repo",
+            &format!("cd {dir}; find . -type f | LC_ALL=C sort | xargs; cat .env | xargs")
+        ),
+        "./.env ./CLAUDE.local.md ./lib/new.py ./web/lib/helper.js\ntheirs mine"
+    );
+    assert_eq!(summary["tasks"][1]["remarks"], serde_json::json!([]));
+    // Neither the person, the next task nor the remote gets any of it.
+    for command in ["cat .env CLAUDE.local.md lib/*", "git show team/plan:T2"] {
+        assert_eq!(
+            project.sh("repo", &format!("{command} | xargs")),
+            "theirs theirs theirs"
+        );
+    }
+    assert_eq!(project.sh("server", "git log --all --oneline -G mine"), "");
+}
+
+#[test]
+fn agent_fixes_the_very_code_that_failed_the_check() {
+    // Only the merge queue can combine the two additions.
+    let agent = r#"case $task$turn in
+        A1) until [ -e $TOP/turns-B ]; do sleep 0.05; done; printf '\n\ndef test_a():\n    assert "a"\n' >> test_x.py;;
+        B1) until git grep -q test_a team/plan; do sleep 0.05; done; printf '\n\ndef test_b():\n    assert "b"\n' >> test_x.py;;
+        B2) cmp test_x.py $TOP/checked; touch fixed;;
+    esac"#;
+    let check = "cp test_x.py $TOP/checked; test -e fixed || [ $(grep -c def test_x.py) -lt 3 ]";
+    let project = project(&["A", "B"], agent).with_check(check);
+
+    run(
+        &project,
+        0,
+        "change test_x.py 'def test_old():' '    assert True'; team -j 2",
+    );
+
+    assert_eq!(project.count_lines("turns-B"), 2);
+    assert_eq!(project.sh("repo", "git rev-list --count main..team/plan^"), "2");
 }

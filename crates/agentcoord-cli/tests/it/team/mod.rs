@@ -15,6 +15,7 @@ mod machines;
 mod outages;
 mod records;
 mod report;
+mod retries;
 mod runs;
 mod simulation;
 mod splitting;

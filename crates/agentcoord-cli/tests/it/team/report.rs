@@ -198,5 +198,6 @@ fn closing_the_terminal_leaves_a_report() {
     drop(screen);
     running.finish();
 
-    run(&project, 0, "agentcoord report team/plan").assert_mentions(&["1 unfinished", "team/plan-"]);
+    run(&project, 0, "agentcoord report team/plan").assert_mentions(&["was interrupted", "team/plan-"]);
+    run(&project, 0, "agentcoord inbox").assert_mentions(&["team/plan has stopped early"]);
 }

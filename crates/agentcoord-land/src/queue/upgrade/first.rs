@@ -156,6 +156,8 @@ fn convert(
             onto,
             notes: Vec::new(),
             is_target_broken: false,
+            involves_setup: false,
+            commit: None,
             review: None,
             key: String::new(),
         })),
