@@ -113,7 +113,7 @@ fn setup_that_only_fails_with_a_tasks_changes_is_its_to_fix() {
     run(&project, 6, "team");
 
     let reply = "agentcoord board reply $(agentcoord board --tag team-question -o id) because";
-    run(&project, 0, &format!("{reply}; team")).assert_mentions(&["landed after 1 fix"]);
+    run(&project, 0, &format!("{reply}; team")).assert_mentions(&["done after 1 fix"]);
 
     project.sh(".", "grep 'fails with your changes' warned");
     assert!(prompt(&project, "One").contains("> no such package"));
