@@ -7,7 +7,7 @@
 //! $ cargo run -p agentcoord --example basic_usage redis://127.0.0.1:6379
 //! ```
 
-use agentcoord::{Backend, Ballot, CoordinationClient, Decision, NewTask, Result, SessionBuilder, ThreadPriority};
+use agentcoord::{Ballot, CoordinationClient, Decision, NewTask, Result, SessionBuilder, ThreadPriority};
 use serde_json::json;
 
 /// Builds a session in a temporary workspace, so that the example leaves nothing behind.

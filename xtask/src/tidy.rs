@@ -22,7 +22,7 @@ use crate::report;
 /// A rule's name, and the function that checks it.
 type Rule = (&'static str, fn(&Tree) -> Result<Vec<String>>);
 
-const RULES: [Rule; 18] = [
+const RULES: [Rule; 19] = [
     ("dependency edges", dependencies::edges),
     ("no import cycles", circles::circles),
     ("independent commands", thin_cli::independent_commands),
@@ -40,6 +40,7 @@ const RULES: [Rule; 18] = [
     ("no machine-specific paths or hosts", files::no_foreign_places),
     ("links", links::resolve),
     ("crate packages", release::complete_crates),
+    ("crate keywords", release::searchable_crates),
     ("release jobs", release::scripted_jobs),
 ];
 

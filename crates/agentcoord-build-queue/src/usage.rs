@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
-use agentcoord::core::store::Backend;
 use agentcoord_util::duration::format_ago;
 use agentcoord_util::escape::quote;
 use serde::{Deserialize, Serialize};

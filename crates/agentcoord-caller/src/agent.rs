@@ -12,7 +12,6 @@ use agentcoord::core::agent::{Identity, Register, RegisterAgent, UpdateAgent};
 use agentcoord::core::boxed;
 use agentcoord::core::ids::{Id, SHORT_ID};
 use agentcoord::core::op::Actor;
-use agentcoord::core::store::Backend;
 use agentcoord::settings::keys;
 use agentcoord::{Error, Noun, Store};
 use agentcoord_util::suggest;

@@ -6,7 +6,6 @@ use agentcoord::core::boxed;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
-use agentcoord::core::store::Backend;
 use agentcoord::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 

@@ -11,7 +11,6 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::Actor;
 use agentcoord::core::owner::{Lane, Owner};
-use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun, Store};
 
 use crate::agent::IfUnknown;

@@ -6,7 +6,6 @@ use agentcoord::core::boxed;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::op::sha256;
 use agentcoord::core::principal::Principal;
-use agentcoord::core::store::Backend;
 use agentcoord::state_file::CacheFile;
 use agentcoord_util::duration::now_millis;
 use serde::{Deserialize, Serialize};

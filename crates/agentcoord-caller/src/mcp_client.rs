@@ -7,7 +7,6 @@ use std::cmp::Reverse;
 
 use agentcoord::core::agent::{ProcessIdentity, Register};
 use agentcoord::core::boxed;
-use agentcoord::core::store::Backend;
 use agentcoord::process;
 use tokio::sync::Mutex;
 

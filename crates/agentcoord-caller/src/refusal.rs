@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use agentcoord::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::lock::{Conflict, Lock, LockPath};
-use agentcoord::core::store::Backend;
 use agentcoord::outcome::Refusal;
 
 /// Describes a request for `wanted` that ran into `conflicts`. If several agents are in the way, it names the first that

@@ -43,6 +43,7 @@ pub mod script;
 pub mod snapshot;
 pub mod store;
 mod string_enum;
+mod system_times;
 pub mod table;
 pub mod task;
 pub mod time;

@@ -7,16 +7,16 @@
 //! *Wall time* (milliseconds since the Unix epoch) is used for display and for calendar dates, such as task start times
 //! and audit timestamps.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
 use crate::ids::Epoch;
 use crate::limits;
 
-/// Milliseconds on the namespace's lease clock.
+/// Milliseconds on the namespace's lease clock. This isn't a date, and can only be compared with other lease times.
 pub type LeaseMs = u64;
-/// Milliseconds since 1970-01-01T00:00:00Z.
+/// Milliseconds since 1970-01-01T00:00:00Z. [`system_time`] converts it.
 pub type WallMs = u64;
 
 /// Means that nothing is due. It's later than any real time, and a double can represent it exactly.
@@ -154,6 +154,15 @@ pub fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
+/// Converts a wall time to a `SystemTime`. Times after the year 9999 are clamped, because not every system can
+/// represent them.
+#[must_use]
+pub fn system_time(wall: WallMs) -> SystemTime {
+    const END_OF_YEAR_9999: WallMs = 253_402_300_799_999;
+
+    SystemTime::UNIX_EPOCH + Duration::from_millis(wall.min(END_OF_YEAR_9999))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -179,6 +188,15 @@ mod tests {
             boot_id: boot_id.into(),
             boot,
         }
+    }
+
+    #[test]
+    fn any_wall_time_converts_to_a_system_time() {
+        assert_eq!(
+            system_time(1_500),
+            SystemTime::UNIX_EPOCH + Duration::from_millis(1_500)
+        );
+        assert_eq!(system_time(u64::MAX), system_time(NEVER));
     }
 
     #[test]

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Csn;
-use agentcoord::core::store::Backend;
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
 use agentcoord::core::time::WallMs;

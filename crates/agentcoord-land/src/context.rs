@@ -1,7 +1,6 @@
 //! What every step of a landing works with.
 
 use agentcoord::core::ids::{Id, IdPrefix};
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Issue, Task};
 use agentcoord::settings::keys::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord::settings::{CommittedSettings, REPOSITORY_FILE, Settings};

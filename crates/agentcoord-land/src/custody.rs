@@ -13,7 +13,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CompleteTask, DelegateTask, FailTask, SnoozeTask, Task, TaskStatus};
-use agentcoord::task_state::{LANDING_NOTE, MERGE_QUEUE_AGENT};
+use agentcoord::task_state::{MERGE_QUEUE_AGENT, write_landing_note};
 use agentcoord::{Connection, CoordinationClient, Error, OutcomeKind, audit};
 use agentcoord_git::CommitId;
 use agentcoord_util::escape::excerpt;
@@ -89,7 +89,7 @@ impl Custody<'_> {
             token: claim.token,
             to: claim.holder.clone(),
             lease: None,
-            note: Some(format!("{branch}{LANDING_NOTE}{}", target.branch)),
+            note: Some(write_landing_note(branch, &target.branch)),
         };
 
         let agent = Actor::Session(claim.agent_session.clone());

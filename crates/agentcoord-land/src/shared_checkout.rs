@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use agentcoord::core::store::Backend;
 use agentcoord::location::AgentLocation;
 use agentcoord_caller::{CallerError, IfUnknown};
 use agentcoord_commit::{EndangeredFile, list_endangered_files};

@@ -3,7 +3,6 @@
 use std::error::Error as _;
 
 use agentcoord::core::lock::Lock;
-use agentcoord::core::store::Backend;
 use agentcoord::{CoordinationClient, Error, Noun, lock_path};
 use pyo3::prelude::*;
 use pyo3::types::IntoPyDict;

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::LockPath;
-use agentcoord::core::store::Backend;
 use agentcoord::{CoordinationClient, Error, FileLock, LockBuilder, Noun};
 use pyo3::prelude::*;
 use pyo3::types::PyList;

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use agentcoord::core::ids::{Id, IdPrefix, Token};
 use agentcoord::core::op::Actor;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{CompleteTask, FailTask, ReleaseTask, SnoozeTask, Task, TaskDetail, TaskStatus};
 use agentcoord::settings::keys::LAND_TIMEOUT;
 use agentcoord::{Connection, CoordinationClient, audit};

@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::lock::LockPath;
-use agentcoord::core::store::Backend;
 use agentcoord::process::{self, Liveness};
 use agentcoord::state_file::DurableFile;
 use agentcoord_git::branch_ref;

@@ -2,7 +2,6 @@
 
 use agentcoord::Store;
 use agentcoord::core::redact;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 use agentcoord_util::escape::{escape_block, excerpt};
 

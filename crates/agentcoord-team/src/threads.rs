@@ -5,7 +5,6 @@
 use agentcoord::Store;
 use agentcoord::attention::QUESTION_TAG;
 use agentcoord::core::board::{Thread, ThreadFilter, ThreadStatus};
-use agentcoord::core::store::Backend;
 use agentcoord_util::escape::mention_author;
 
 use crate::error::Result;

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use agentcoord_core::approval::{ApprovalStatus, CancelApproval, Consumed, RequestApproval};
 use agentcoord_core::ids::IdPrefix;
-use agentcoord_core::store::Backend;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Result, boxed};
 use tokio::time::Instant;
@@ -48,7 +47,32 @@ impl From<&Consumed> for Decision {
 impl CoordinationClient {
     /// Asks a person to approve an action.
     ///
-    /// Await the builder to submit the request, then call [`Approval::decision`] to wait for the outcome.
+    /// Await the builder to submit the request, then call [`Approval::decision`] to wait for the outcome. People vote
+    /// with the `agentcoord` command or on its dashboard. To record a vote from a test or from your own UI, call
+    /// [`Connection::vote`](crate::Connection::vote).
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// use agentcoord::Decision;
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// let approval = coord
+    ///     .request_approval("deploy", "Deploy v2 to production")
+    ///     .payload(r#"{"version": 2}"#)
+    ///     .expires_in(Duration::from_secs(600))
+    ///     .await?;
+    /// println!("To approve this, run `agentcoord approve {}`", approval.id());
+    /// # coord.connection().vote("ada", &approval.look().await?, agentcoord::Ballot::approve()).await?;
+    ///
+    /// match approval.decision().await? {
+    ///     Decision::Approved => println!("Deploying"),
+    ///     other => println!("Not deploying: {other:?}"),
+    /// }
+    /// # Ok(coord.close().await?) }
+    /// ```
     pub fn request_approval(
         &self,
         action_type: impl Into<String>,
@@ -118,7 +142,8 @@ impl ApprovalBuilder<'_> {
         self
     }
 
-    /// Sets an idempotency key. A later request with the same key returns the same approval.
+    /// Sets an idempotency key. A later request with the same key returns the same approval, so a task that's
+    /// interrupted while it waits doesn't ask twice.
     pub fn key(mut self, key: impl Into<String>) -> Self {
         self.request.key = Some(key.into());
         self

@@ -20,6 +20,16 @@ const PAGE_SIZE: usize = 32;
 
 impl CoordinationClient {
     /// Starts a thread with its first message. Await the builder to post it.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// let posted = coord.post_thread("API changed", "I added /health").to("@human").tag("api").await?;
+    /// let reply = coord.reply(posted.thread, "I also added /ready").await?;
+    /// assert_eq!(reply.messages, 2);
+    /// # Ok(coord.close().await?) }
+    /// ```
     pub fn post_thread(&self, title: impl Into<String>, message: impl Into<String>) -> ThreadBuilder<'_> {
         ThreadBuilder {
             client: self,
@@ -37,6 +47,22 @@ impl CoordinationClient {
 
     /// Returns up to `limit` of this agent's unread messages. They stay unread until you call
     /// [`CoordinationClient::mark_read`].
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let workspace = agentcoord::TempWorkspace::new()?;
+    /// # let amber = workspace.session("amber").await?;
+    /// # let heron = workspace.session("heron").await?;
+    /// amber.post_thread("API changed", "I added /health").to("@heron").await?;
+    ///
+    /// let inbox = heron.inbox(10).await?;
+    /// assert_eq!(inbox.items[0].message.content, "I added /health");
+    /// heron.mark_read(&inbox).await?;
+    /// # amber.close().await?;
+    /// # heron.close().await?;
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     /// `Unavailable` if the backend is unreachable.
@@ -71,6 +97,22 @@ impl CoordinationClient {
     /// Returns a stream of this agent's messages, starting with the oldest unread one.
     ///
     /// Each message is delivered at least once, because it's only marked as read when you ask for the next one.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let workspace = agentcoord::TempWorkspace::new()?;
+    /// # let amber = workspace.session("amber").await?;
+    /// # let heron = workspace.session("heron").await?;
+    /// amber.post_thread("API changed", "I added /health").to("@heron").await?;
+    ///
+    /// let mut mailbox = heron.mailbox();
+    /// let mail = mailbox.next().await?;
+    /// heron.reply(mail.thread.key, "Thanks").await?;
+    /// # amber.close().await?;
+    /// # heron.close().await?;
+    /// # Ok(()) }
+    /// ```
     #[must_use]
     pub fn mailbox(&self) -> Updates<Mail> {
         let mailbox = Mailbox {

@@ -74,6 +74,21 @@ impl fmt::Debug for EventStream {
 impl CoordinationClient {
     /// Returns a stream of the events after number `since`. Pass `None` to receive only new events.
     ///
+    /// ```
+    /// use agentcoord::StreamItem;
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// let mut events = coord.events(None).await?;
+    /// coord.create_task("Build the site").await?;
+    ///
+    /// if let StreamItem::Event(event) = events.next().await? {
+    ///     println!("{} at {:?}", event.verb, event.at());
+    /// }
+    /// # Ok(coord.close().await?) }
+    /// ```
+    ///
     /// # Errors
     /// `Unavailable` if the backend is unreachable.
     pub async fn events(&self, since: Option<Csn>) -> Result<Updates<StreamItem>> {

@@ -3,6 +3,8 @@
 //! There's no server to set up. Processes on one machine share an SQLite database, and Redis connects several machines.
 //! Python programs, the `agentcoord` command and coding agents can all join the same workspace.
 //!
+//! The crate runs on [Tokio](https://tokio.rs). Payloads and results can be any type that implements serde's traits.
+//!
 //! # A short tour
 //!
 //! Everything starts with a session, the [`CoordinationClient`]. Here a planner hands out tasks and collects the
@@ -53,8 +55,7 @@
 //!
 //! # Where to look next
 //!
-//! You make changes through the session. To list and search, get the [`Store`] from [`CoordinationClient::store`], and
-//! import the [`Backend`] trait to access its components.
+//! You make changes through the session. To list and search, get the [`Store`] from [`CoordinationClient::store`].
 //!
 //! | To | Start with | Read with |
 //! |---|---|---|
@@ -62,9 +63,13 @@
 //! | limit concurrency across processes | [`CoordinationClient::semaphore`] | [`Semaphore::holders`] |
 //! | say what an agent is doing | [`CoordinationClient::working_on`] | [`AgentRegistry`] |
 //! | hand out work and collect results | [`NewTask`], [`Worker`], [`CoordinationClient::wait_tasks`] | [`TaskQueue`] |
+//! | shut a worker down gracefully | [`Worker::until`], [`Worker::grace`] | [`WorkerSummary`] |
 //! | exchange messages | [`CoordinationClient::post_thread`] | [`Board`] |
-//! | ask a person | [`CoordinationClient::request_approval`] | [`ApprovalWorkflow`] |
+//! | ask a person | [`CoordinationClient::request_approval`], [`Connection::vote`] | [`ApprovalWorkflow`] |
 //! | record a decision | [`CoordinationClient::log_decision`] | [`AuditLog`] |
+//!
+//! A field that holds a date in milliseconds has a method of the same name that returns a `SystemTime`, such as
+//! `task.created_at()`.
 //!
 //! For a longer guide, see `docs/guides/rust.md` in the repository. The [`core`] crate has the raw requests and
 //! records, which most programs never need.
@@ -174,7 +179,7 @@ pub use agentcoord_core::{
     task::{Backoff, CreatedTask, Dependency, Task as TaskInfo, TaskDetail, TaskFilter, TaskQueue, TaskStatus},
 };
 
-// Internals that have been released, and so have to keep compiling. `cargo xtask ci api` documents them to check that.
+// Internals that have been released, and so have to keep compiling. The `semver` stage reveals them to check that.
 #[cfg_attr(not(document_internals), doc(hidden))]
 #[rustfmt::skip]
 pub use {

@@ -12,7 +12,6 @@ use agentcoord_core::ids::Token;
 use agentcoord_core::lock::{Acquire, AcquireLock, Grant, LockMode, LockPath, ReleaseLock, RenewLock};
 use agentcoord_core::op::Verb;
 use agentcoord_core::owner::Lane;
-use agentcoord_core::store::Backend;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
 use futures_util::future::join;
@@ -33,6 +32,23 @@ impl CoordinationClient {
     ///
     /// Like Tokio's `Mutex`, locks aren't reentrant, so two locks on the same file conflict even if they come from the
     /// same client. To nest locks, acquire the inner one with [`FileLock::lock_file`].
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// use agentcoord::Error;
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// let lock = coord.lock_file("src/api.rs").intent("Add /health").await?;
+    /// assert!(matches!(coord.lock_file("src/").await, Err(Error::Held { .. })));
+    /// lock.release().await?;
+    ///
+    /// // A name locks something that isn't a file. This guard releases the lock when it's dropped.
+    /// let _database = coord.lock_file("@database").wait(Duration::from_secs(60)).await?;
+    /// # Ok(coord.close().await?) }
+    /// ```
     #[track_caller]
     pub fn lock_file<Kind>(&self, path: impl PathLike<Kind>) -> LockBuilder {
         LockBuilder::new(self.clone(), None, [path.into_path()])

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use agentcoord_core::ids::Id;
 use agentcoord_core::lock::{Grant, Lock, LockPath};
-use agentcoord_core::store::Backend;
 use agentcoord_core::{Error, Noun, Result};
 use futures_util::future::select_all;
 use tokio::time::Instant;
@@ -25,12 +24,14 @@ impl CoordinationClient {
     ///
     /// There's nothing to create or delete. If callers disagree about the number of permits, the largest applies.
     ///
-    /// ```no_run
-    /// # async fn example(coord: agentcoord::CoordinationClient) -> agentcoord::Result<()> {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
     /// let permit = coord.semaphore("ollama", 4).acquire().await?;
     /// // At most four callers get here at the same time.
-    /// permit.release().await
-    /// # }
+    /// permit.release().await?;
+    /// # Ok(coord.close().await?) }
     /// ```
     #[must_use]
     pub fn semaphore(&self, name: impl Into<String>, permits: usize) -> Semaphore {

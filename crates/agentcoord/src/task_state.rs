@@ -4,6 +4,7 @@ use agentcoord_core::record::TaskRecord;
 use agentcoord_core::task::TaskStatus;
 
 /// What stands between the branch and its target in the note of a task that the merge queue holds.
+/// Releases have stored it, so it can't be reworded.
 pub const LANDING_NOTE: &str = " is in the merge queue for ";
 /// The name of the agent that holds such a task, without its number.
 pub const MERGE_QUEUE_AGENT: &str = "merge-queue";
@@ -19,10 +20,20 @@ pub fn is_holder_name(name: &str) -> bool {
         .is_some_and(|suffix| suffix.is_empty() || is_number(suffix))
 }
 
-/// The merge queue's note names two branches and nothing else, unlike a progress note that quotes it.
+/// Writes the note of a task that the merge queue holds. Nothing else in the task's record says so, and the event log
+/// has no more than that record.
+#[must_use]
+pub fn write_landing_note(branch: &str, target: &str) -> String {
+    format!("{branch}{LANDING_NOTE}{target}")
+}
+
+/// Recognizes what [`write_landing_note`] returns.
 fn is_landing_note(note: &str) -> bool {
-    note.split_once(LANDING_NOTE)
-        .is_some_and(|(branch, target)| !branch.contains(' ') && !target.contains(' '))
+    let Some((branch, target)) = note.split_once(LANDING_NOTE) else {
+        return false;
+    };
+    // Branch names have no spaces, unlike a progress note that quotes this one.
+    !branch.contains(' ') && !target.contains(' ')
 }
 
 /// Where a task stands.

@@ -20,6 +20,24 @@ pub(super) fn complete_crates(tree: &Tree) -> Result<Vec<String>> {
         .collect())
 }
 
+/// Finds published crates that a search of the registry by keyword or category would miss.
+pub(super) fn searchable_crates(tree: &Tree) -> Result<Vec<String>> {
+    let mut problems = Vec::new();
+
+    for file in tree.files() {
+        let is_manifest = file.path.starts_with("crates/") && file.path.ends_with("/Cargo.toml");
+        if !is_manifest || file.text.contains("\npublish = false") {
+            continue;
+        }
+        for field in ["keywords", "categories"] {
+            if !file.text.lines().any(|line| line.starts_with(field)) {
+                problems.push(format!("{} has no {field}", file.path));
+            }
+        }
+    }
+    Ok(problems)
+}
+
 /// Finds steps in the release workflow that don't run a script from `packaging/`, and so can't be tried locally.
 pub(super) fn scripted_jobs(tree: &Tree) -> Result<Vec<String>> {
     let workflow = tree.files().find(|file| file.path == WORKFLOW);
@@ -52,6 +70,16 @@ mod tests {
             ("crates/b/Cargo.toml", "[package]\npublish = false\n"),
         ];
         assert_eq!(finds(complete_crates, &files), 1);
+    }
+
+    #[test]
+    fn every_published_crate_has_keywords_and_categories() {
+        holds(searchable_crates);
+        let files = [
+            ("crates/a/Cargo.toml", "[package]\nkeywords.workspace = true\n"),
+            ("crates/b/Cargo.toml", "[package]\npublish = false\n"),
+        ];
+        assert_eq!(finds(searchable_crates, &files), 1);
     }
 
     #[test]

@@ -3,7 +3,6 @@
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
-use agentcoord::core::store::Backend;
 use agentcoord::process;
 
 use crate::error::BuildQueueError;

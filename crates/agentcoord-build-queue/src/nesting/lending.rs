@@ -9,7 +9,6 @@ use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::LockPath;
-use agentcoord::core::store::Backend;
 use agentcoord::process::{self, Liveness};
 use agentcoord::state_file::CacheFile;
 use agentcoord_caller::Invocation;

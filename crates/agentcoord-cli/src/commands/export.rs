@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use agentcoord::Store;
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::board::{Board, ThreadFilter, ThreadStatus};
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
 
 use crate::context::Context;

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use agentcoord::activity::WaitingFor;
 use agentcoord::core::agent::{Suspect, Suspicion};
-use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord_util::duration;
 use serde::Serialize;

@@ -8,7 +8,6 @@ use std::process::Stdio;
 
 use agentcoord::core::ids::Id;
 use agentcoord::core::principal::Principal;
-use agentcoord::core::store::Backend;
 use agentcoord_caller::{McpAgent, McpClient, is_team_worktree};
 use agentcoord_http::BearerToken;
 use agentcoord_mcp::{Caller, Command, Output, Runner};

@@ -2,7 +2,6 @@
 
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::principal::Principal;
-use agentcoord::core::store::Backend;
 use agentcoord_caller::{IfUnknown, is_agent};
 use serde::Serialize;
 

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use agentcoord::attention::{Backlog, Omitted};
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::outage::name_server;
 use agentcoord::settings::keys::STUCK_AFTER;

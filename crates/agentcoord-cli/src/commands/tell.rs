@@ -1,6 +1,5 @@
 //! `tell`: gives feedback to a team's task or run, or writes to an agent.
 
-use agentcoord::core::store::Backend;
 use agentcoord_team::{RunStanding, Told};
 use serde::Serialize;
 

@@ -1,7 +1,6 @@
 //! Turns path arguments into lock paths.
 
 use agentcoord::core::lock::LockPath;
-use agentcoord::core::store::Backend;
 use agentcoord::{Error, Spelling};
 use agentcoord_build_queue::SLOT_PREFIX;
 

@@ -1,7 +1,6 @@
 //! Lists agents for the commands that show them, leaving out any whose process has died.
 
 use agentcoord::core::agent::Agent;
-use agentcoord::core::store::Backend;
 use agentcoord::task_state::is_holder_name;
 use agentcoord_history::narration::COMMAND_ROLE;
 

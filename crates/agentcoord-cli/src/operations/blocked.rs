@@ -11,7 +11,6 @@ use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::Actor;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::{Event, LockRecord, SessionRecord, TaskRecord};
-use agentcoord::core::store::Backend;
 use agentcoord::outcome::{self, Outcome, Record, Refusal};
 use agentcoord_history::is_internal_lock;
 use agentcoord_history::records::written_records;

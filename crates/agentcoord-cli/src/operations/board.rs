@@ -4,7 +4,6 @@ use agentcoord::attention::{Need, QUESTION_TAG};
 use agentcoord::core::board::{Board, Mail, Posted, Thread, address};
 use agentcoord::core::ids::{IdPrefix, SHORT_ID};
 use agentcoord::core::op::Verb;
-use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun, Store};
 use agentcoord_caller::{IfUnknown, is_agent};
 use agentcoord_plan::TaskLabel;

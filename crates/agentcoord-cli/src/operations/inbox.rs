@@ -1,7 +1,6 @@
 //! Reads what needs a person, for `inbox` and the dashboard.
 
 use agentcoord::attention::{Backlog, Omitted};
-use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::STUCK_AFTER;
 
 use super::blocked::{find_blocks, view_needs};

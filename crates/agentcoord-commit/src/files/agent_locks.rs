@@ -6,7 +6,6 @@ use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath, ReleaseLock};
 use agentcoord::core::owner::Owner;
-use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun, Spelling};
 use agentcoord_caller::{Invocation, LockOwner};
 use agentcoord_git::{Checkout, RepoPath};

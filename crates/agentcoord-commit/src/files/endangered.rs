@@ -5,7 +5,6 @@ use std::fmt;
 use agentcoord::Store;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
-use agentcoord::core::store::Backend;
 use agentcoord_util::escape::mention;
 
 use super::agent_locks::applies_in_checkout;

@@ -3,7 +3,6 @@
 use agentcoord::Store;
 use agentcoord::activity::Activity;
 use agentcoord::core::lock::Lock;
-use agentcoord::core::store::Backend;
 use agentcoord_caller::{SUBAGENT_ROLE, is_in_owner_chain};
 
 use crate::error::Result;

@@ -6,7 +6,6 @@ use agentcoord::Spelling;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{LockMode, LockPath};
-use agentcoord::core::store::Backend;
 use agentcoord_caller::{Invocation, LockOwner, is_agent, is_in_owner_chain};
 
 use super::agent_locks::applies_in_checkout;

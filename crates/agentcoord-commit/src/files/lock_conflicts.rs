@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use agentcoord::core::store::Backend;
 use agentcoord_caller::{Invocation, LockOwner, is_agent};
 use agentcoord_git::{Git, RepoPath};
 

@@ -424,7 +424,9 @@ impl Policy {
             Self::NotCapable => "this task requires a capability that you don't have",
             Self::Exhausted => "this workspace has run out of fencing tokens; create a new workspace",
             Self::NoSession => "this operation requires a registered agent",
-            Self::IdTaken => "this ID already belongs to another record",
+            Self::IdTaken => {
+                "this ID already belongs to another record; to reuse a `NewTask`, copy it with `with_new_id`"
+            }
             Self::LockUpgrade => "cannot upgrade a shared lock to an exclusive one; release it, then lock it again",
             Self::TooDeep => {
                 "commands that hold locks, tasks and guards are nested more than 16 levels deep; release some first"

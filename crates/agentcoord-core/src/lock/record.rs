@@ -34,7 +34,8 @@ record! {
         ticket: Ticket;
         /// The reason for the lock.
         intent: String,
-        /// Its own deadline.
+        /// Its own deadline on the [lease clock](crate::time). For a real time, use
+        /// [`Lock::deadline_at`](super::Lock::deadline_at()).
         deadline: LeaseMs,
         /// The deadline for the waiter to confirm the lock. Only set until it's confirmed.
         offer: LeaseMs;

@@ -56,7 +56,8 @@ fn decode_records<T: Record>(keys: &[String], stored: Vec<Option<Vec<u8>>>) -> R
     Ok(records)
 }
 
-/// The six components that a backend provides.
+/// The six components that a backend provides. [`Store`] has the same methods, so you only need this trait in generic
+/// code.
 pub trait Backend: fmt::Debug + Send + Sync {
     /// Returns which kind of backend this is.
     fn kind(&self) -> EngineKind;
@@ -74,7 +75,9 @@ pub trait Backend: fmt::Debug + Send + Sync {
     fn audit(&self) -> &dyn AuditLog;
 }
 
-/// Implements the six components on top of any [`Engine`]. Clones share the same one.
+/// Read access to a workspace, for listing and searching its locks, agents, tasks, messages, approvals and audit log.
+///
+/// It works on top of any [`Engine`], which its clones share.
 #[derive(Clone)]
 pub struct Store {
     engine: Arc<dyn Engine>,
@@ -124,6 +127,48 @@ impl Store {
     #[must_use]
     pub fn new(engine: Arc<dyn Engine>) -> Self {
         Self { engine }
+    }
+
+    /// Returns which kind of backend this is.
+    #[must_use]
+    pub fn kind(&self) -> EngineKind {
+        self.engine.kind()
+    }
+
+    /// Returns the queries for file locks.
+    #[must_use]
+    pub fn locks(&self) -> &dyn FileLocks {
+        self
+    }
+
+    /// Returns the queries for agents.
+    #[must_use]
+    pub fn agents(&self) -> &dyn AgentRegistry {
+        self
+    }
+
+    /// Returns the queries for tasks.
+    #[must_use]
+    pub fn tasks(&self) -> &dyn TaskQueue {
+        self
+    }
+
+    /// Returns the queries for threads and messages.
+    #[must_use]
+    pub fn board(&self) -> &dyn Board {
+        self
+    }
+
+    /// Returns the queries for approvals.
+    #[must_use]
+    pub fn approvals(&self) -> &dyn ApprovalWorkflow {
+        self
+    }
+
+    /// Returns the queries for the audit log.
+    #[must_use]
+    pub fn audit(&self) -> &dyn AuditLog {
+        self
     }
 
     /// Returns the underlying `Engine`, for operations that no component offers.

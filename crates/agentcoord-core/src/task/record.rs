@@ -48,7 +48,8 @@ record! {
         ticket: Ticket,
         /// When it was claimed.
         claimed_at: WallMs,
-        /// The claim's deadline.
+        /// The claim's deadline on the [lease clock](crate::time). For a real time, use
+        /// [`Task::deadline_at`](super::Task::deadline_at()).
         deadline: LeaseMs,
         /// When it finished.
         completed_at: WallMs;
@@ -76,7 +77,8 @@ record! {
         backoff: Backoff,
         /// The earliest wall time at which it can be claimed.
         not_before: WallMs,
-        /// When it will be retried after a failure.
+        /// When it will be retried after a failure, on the [lease clock](crate::time). For a real time, use
+        /// [`Task::next_attempt_at`](super::Task::next_attempt_at()).
         retry_at: LeaseMs,
         /// The number of records it has for failed and lost attempts.
         failed_attempts: u32,

@@ -8,7 +8,6 @@ mod subjects;
 
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::Event;
-use agentcoord::core::store::Backend;
 use agentcoord::outcome::Record;
 use agentcoord::task_state::is_holder_name;
 use agentcoord::{Connection, Result};

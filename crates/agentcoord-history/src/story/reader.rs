@@ -4,7 +4,6 @@ use std::collections::VecDeque;
 
 use agentcoord::attention::QUESTION_TAG;
 use agentcoord::core::record::{Event, MessageRecord, TaskRecord, ThreadRecord};
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::Task;
 use agentcoord::core::time::WallMs;
 use agentcoord::outcome::{Outcome, Record};

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use agentcoord::Store;
 use agentcoord::core::agent::Agent as AgentRecord;
-use agentcoord::core::store::Backend;
 use agentcoord::settings::Settings;
 use agentcoord_util::escape::{escape_line, mention, quote_excerpt};
 

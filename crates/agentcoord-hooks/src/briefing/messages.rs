@@ -4,7 +4,6 @@ use agentcoord::core::board::{Inbox, Mail, OpenThread, ReadInbox, ThreadPriority
 use agentcoord::core::boxed;
 use agentcoord::core::op::sha256;
 use agentcoord::core::principal::Principal;
-use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun};
 use agentcoord_caller::Invocation;
 use agentcoord_util::escape::{mention_author, quote_excerpt};

@@ -4,7 +4,6 @@ use agentcoord::Error;
 use agentcoord::core::agent::Deregister;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
-use agentcoord::core::store::Backend;
 use agentcoord_caller::{
     CodingAgent, Conversation, IfUnknown, Invocation, nearest_coding_agent, session_id_from_process,
 };

@@ -9,7 +9,6 @@ use agentcoord::Store;
 use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath, PathState};
-use agentcoord::core::store::Backend;
 use agentcoord_caller::{is_in_owner_chain, is_team_worktree};
 use agentcoord_commit::is_on_file;
 use agentcoord_git::{Git, RepoPath};

@@ -12,7 +12,6 @@ use std::path::{Path, PathBuf};
 use agentcoord::core::boxed;
 use agentcoord::core::lock::{Lock, LockPath, PathState, ReleaseLock};
 use agentcoord::core::op::Actor;
-use agentcoord::core::store::Backend;
 use agentcoord::{Connection, Error, Noun, Spelling};
 use agentcoord_git::{Checkout, CommitId, GitError, RepoPath, find_root, read_head};
 

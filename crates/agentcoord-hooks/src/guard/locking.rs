@@ -6,7 +6,6 @@ use std::path::Path;
 use agentcoord::core::agent::Agent as AgentRecord;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, LockPath, ReleaseLock};
-use agentcoord::core::store::Backend;
 use agentcoord::core::{boxed, limits};
 use agentcoord::outcome::Refusal;
 use agentcoord::{Error, Noun, Workspace};

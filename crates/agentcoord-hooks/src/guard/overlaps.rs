@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Grant, Lock, LockPath};
-use agentcoord::core::store::Backend;
 use agentcoord_caller::is_in_owner_chain;
 use agentcoord_git::trial_merge;
 use agentcoord_util::escape::mention;

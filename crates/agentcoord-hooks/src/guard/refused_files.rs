@@ -7,7 +7,6 @@ use agentcoord::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::LockPath;
-use agentcoord::core::store::Backend;
 use agentcoord_util::escape::mention;
 
 use super::committed::CommittedLocks;

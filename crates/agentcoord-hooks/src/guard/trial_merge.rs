@@ -12,7 +12,6 @@ use std::time::Duration;
 use agentcoord::core::agent::Agent;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::sha256;
-use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord::settings::{Overrides, Settings};
 use agentcoord::state_file::{self, CacheFile};

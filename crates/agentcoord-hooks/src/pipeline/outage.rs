@@ -9,7 +9,6 @@ use std::path::Path;
 use agentcoord::Workspace;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
-use agentcoord::core::store::Backend;
 use agentcoord::settings::HookMode;
 use agentcoord_caller::{Conversation, is_team_worktree};
 use agentcoord_util::escape::{excerpt, mention};

@@ -6,7 +6,6 @@
 use std::time::UNIX_EPOCH;
 
 use agentcoord::core::ids::Id;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord_caller::Caller;
 use agentcoord_git::{CommitId, branch_ref};

@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 use agentcoord::CoordinationClient;
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::LAND_REVIEW_TIMEOUT;
 use agentcoord_caller::session_variables;
 use agentcoord_check::find_shell;

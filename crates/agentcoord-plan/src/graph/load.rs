@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentcoord::core::boxed;
 use agentcoord::core::op::decode;
 use agentcoord::core::record::{DependencyRecord, Event, TaskRecord};
-use agentcoord::core::store::Backend;
 use agentcoord::core::table::{Entry, Keyed, Range, Table};
 use agentcoord::core::task::{DependencyState, TaskFilter, TaskStatus};
 use agentcoord::{Result, Store};

@@ -1,8 +1,8 @@
 //! Loads the tasks that earlier imports of a plan created.
 
+use agentcoord::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::{Id, IdPrefix};
-use agentcoord::{Backend, Store};
 
 use super::identity::{IdAllocator, derive_numbered_task_id, derive_task_id, hash_context};
 use super::imported_task::ImportedTask;

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use agentcoord::core::boxed;
 use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::NewTask;
 use agentcoord::{Error, Store};
 

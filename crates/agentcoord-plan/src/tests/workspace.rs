@@ -7,7 +7,6 @@ use agentcoord::core::history::PruneHistory;
 use agentcoord::core::ids::{Csn, IdPrefix};
 use agentcoord::core::op::{Actor, Verb, decode};
 use agentcoord::core::record::{Image, TaskRecord};
-use agentcoord::core::store::Backend;
 use agentcoord::core::table::{Keyed, Table};
 use agentcoord::core::task::{SettleTask, TaskStatus};
 use agentcoord::{Config, Connection, ProcessLifetime, Store};

@@ -9,7 +9,7 @@ use std::path::{Component, Path};
 use agentcoord::core::boxed;
 use agentcoord::core::op::Blob;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
-use agentcoord::{Backend, Result, Store};
+use agentcoord::{Result, Store};
 
 use crate::diff::ORIGIN_PREFIX;
 

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use agentcoord::core::agent::{Agent, AgentState, Suspect, Suspicion};
-use agentcoord::core::store::Backend;
 use pyo3::prelude::*;
 
 use crate::call::Call;

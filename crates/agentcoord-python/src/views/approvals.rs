@@ -3,7 +3,6 @@
 use agentcoord::Error;
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote};
 use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::store::Backend;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 

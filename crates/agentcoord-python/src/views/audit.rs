@@ -2,7 +2,6 @@
 
 use agentcoord::audit::{self, Entry, Report};
 use agentcoord::core::audit::AuditEntry;
-use agentcoord::core::store::Backend;
 use pyo3::prelude::*;
 
 use super::paging::parse_limit;

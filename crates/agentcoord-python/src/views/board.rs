@@ -2,7 +2,6 @@
 
 use agentcoord::core::board::{Message, Search, Thread, ThreadFilter, ThreadStatus};
 use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::store::Backend;
 use pyo3::prelude::*;
 
 use super::paging::{collect_pages, parse_limit};

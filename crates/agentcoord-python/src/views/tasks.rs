@@ -2,7 +2,6 @@
 
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::record::FailedAttemptRecord;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskDetail, TaskFilter, TaskStatus};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;

@@ -7,7 +7,6 @@ use agentcoord::CoordinationClient;
 use agentcoord::core::board::{Mail, ReadInbox, ThreadPriority};
 use agentcoord::core::ids::Id;
 use agentcoord::core::principal::Principal;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::TaskStatus;
 
 use crate::error::Result;

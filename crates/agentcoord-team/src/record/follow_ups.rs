@@ -7,7 +7,6 @@ use std::collections::HashMap;
 
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::op::Actor;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{CancelTask, CreateTasks, EditTask, NewTask, Task};
 use agentcoord::{Connection, Error};
 

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, HashMap};
 
 use agentcoord::Store;
 use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::core::{limits, redact};
 use agentcoord_git::{CommitId, Git};

@@ -7,7 +7,6 @@ use std::path::Path;
 use agentcoord::Store;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::op::sha256;
-use agentcoord::core::store::Backend;
 use agentcoord::state_file::{self, DurableFile};
 use agentcoord_git::{CommitId, Git};
 use agentcoord_plan::{Part, PartKey, PlanFile};

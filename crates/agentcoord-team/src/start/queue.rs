@@ -5,7 +5,6 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use agentcoord::core::board::{ThreadStatus, UpdateThread};
 use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::op::Actor;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{
     CancelTask, CreateTasks, DependencyState, EditTask, NewTask, RedriveTask, SettleTask, Task,
 };

@@ -9,7 +9,7 @@ use agentcoord_core::ids::{Csn, Token};
 use agentcoord_core::limits;
 use agentcoord_core::op::Actor;
 use agentcoord_core::record::Event;
-use agentcoord_core::store::{Backend, Store};
+use agentcoord_core::store::Store;
 use agentcoord_core::task::{Task, TaskDetail, TaskQueue};
 
 use super::client::TestClient;

@@ -3,7 +3,6 @@
 use agentcoord_core::agent::{Heartbeat, Register, Registered, SessionKind, Tick};
 use agentcoord_core::ids::Id;
 use agentcoord_core::lock::{Acquire, RenewLock};
-use agentcoord_core::store::Backend;
 use agentcoord_core::{Error, limits};
 
 use crate::actor::{

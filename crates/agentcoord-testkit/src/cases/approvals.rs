@@ -4,7 +4,6 @@ use agentcoord_core::Error;
 use agentcoord_core::approval::{ApprovalStatus, CancelApproval, CastVote, RequestApproval, Verdict};
 use agentcoord_core::ids::Id;
 use agentcoord_core::limits;
-use agentcoord_core::store::Backend;
 
 use crate::actor::{Scene, assert_invalid, assert_refused, consume_request, id_prefix, strings, vote};
 use crate::assert_err;

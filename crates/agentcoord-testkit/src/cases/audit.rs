@@ -6,7 +6,6 @@ use agentcoord_core::audit::label::{self, LABEL_DIGITS, Sought};
 use agentcoord_core::audit::verify::{Place, Stored};
 use agentcoord_core::audit::{AppendAudit, Extent, SealAudit};
 use agentcoord_core::limits;
-use agentcoord_core::store::Backend;
 use agentcoord_core::time::Clock;
 
 use crate::actor::{Scene, TestClient, assert_invalid, assert_refused};

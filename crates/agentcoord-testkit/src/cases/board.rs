@@ -6,7 +6,6 @@ use agentcoord_core::board::{
 };
 use agentcoord_core::ids::Id;
 use agentcoord_core::limits;
-use agentcoord_core::store::Backend;
 
 use crate::actor::{Scene, assert_invalid, assert_refused, id_prefix, strings};
 use crate::assert_err;

@@ -1,6 +1,5 @@
 //! Claiming tasks: priority, age, and one owner at a time.
 
-use agentcoord_core::store::Backend;
 use agentcoord_core::task::{Claim, CreateTasks, NewTask, TaskFilter};
 use agentcoord_core::{Error, limits};
 

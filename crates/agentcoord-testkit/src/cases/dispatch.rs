@@ -2,7 +2,6 @@
 
 use agentcoord_core::Error;
 use agentcoord_core::limits;
-use agentcoord_core::store::Backend;
 use agentcoord_core::task::{
     Claim, ClaimTask, ConfirmTask, CreateTasks, NewTask, TaskFilter, TaskStatus, WithdrawTask,
 };

@@ -2,7 +2,6 @@
 
 use agentcoord_core::agent::{EvictAgent, Heartbeat, Register, SessionKind};
 use agentcoord_core::ids::Id;
-use agentcoord_core::store::Backend;
 use agentcoord_core::task::TaskStatus;
 use agentcoord_core::{Error, limits};
 

@@ -7,7 +7,6 @@ use agentcoord_core::board::{OpenThread, PostMessage};
 use agentcoord_core::error::Noun;
 use agentcoord_core::ids::Token;
 use agentcoord_core::lock::RevokeLock;
-use agentcoord_core::store::Backend;
 use agentcoord_core::task::{CreateTasks, NewTask, ReleaseTask};
 
 use crate::actor::{Scene, TestClient, expect_granted, expect_queued, lock_path};

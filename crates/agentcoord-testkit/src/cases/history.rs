@@ -7,7 +7,6 @@ use agentcoord_core::history::{PruneHistory, Pruned};
 use agentcoord_core::ids::{Id, IdPrefix};
 use agentcoord_core::op::Blob;
 use agentcoord_core::record::FailedAttemptRecord;
-use agentcoord_core::store::Backend;
 use agentcoord_core::table::{Range, Table};
 use agentcoord_core::task::{Backoff, CompleteTask, CreateTasks, CreatedTask, NewTask, TaskFilter};
 use agentcoord_core::{Error, limits};

@@ -4,7 +4,6 @@ use agentcoord_core::Error;
 use agentcoord_core::agent::{Register, SessionKind};
 use agentcoord_core::board::{Inbox, OpenThread, PostMessage, ReadInbox, ThreadStatus, UpdateThread};
 use agentcoord_core::limits;
-use agentcoord_core::store::Backend;
 
 use crate::actor::{Scene, TestClient, assert_refused, registration, strings};
 use crate::assert_err;

@@ -1,7 +1,6 @@
 //! Liveness: heartbeats, progress, and when a silent session expires.
 
 use agentcoord_core::agent::{AgentState, Heartbeat, Register, Suspicion, Tick, UpdateAgent};
-use agentcoord_core::store::Backend;
 use agentcoord_core::task::TaskStatus;
 use agentcoord_core::{Error, limits};
 

@@ -3,7 +3,6 @@
 use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::limits;
 use agentcoord_core::lock::{Acquire, AcquireLock, LockPath, RenewLock};
-use agentcoord_core::store::Backend;
 
 use crate::actor::{
     Scene, assert_invalid, assert_refused, expect_contended, expect_granted, expect_queued, lane, lock_path,

@@ -4,7 +4,6 @@ use agentcoord_core::agent::{Register, RegisterAgent, SessionKind};
 use agentcoord_core::board::{OpenThread, PostMessage, ThreadStatus, UpdateThread};
 use agentcoord_core::history::PruneHistory;
 use agentcoord_core::limits;
-use agentcoord_core::store::Backend;
 
 use crate::actor::{Scene, TestClient, registration, strings};
 

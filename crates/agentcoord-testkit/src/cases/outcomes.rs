@@ -1,7 +1,6 @@
 //! What a task's owner can do with it: complete it, fail it, release it or report progress.
 
 use agentcoord_core::ids::Token;
-use agentcoord_core::store::Backend;
 use agentcoord_core::task::{Backoff, Claim, CompleteTask, ExtendTask, NewTask, ProgressTask, StartTask, TaskStatus};
 use agentcoord_core::{Error, limits};
 

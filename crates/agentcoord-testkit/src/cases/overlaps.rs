@@ -5,7 +5,6 @@ use agentcoord_core::agent::{Register, SessionKind, UpdateAgent};
 use agentcoord_core::ids::Token;
 use agentcoord_core::limits;
 use agentcoord_core::lock::{Acquire, AcquireLock, LockMode, ReleaseLock, RevokeLock};
-use agentcoord_core::store::Backend;
 
 use crate::actor::{
     Scene, TestClient, assert_refused, expect_contended, expect_granted, expect_queued, lane, lock_path, lock_request,

@@ -6,7 +6,6 @@ use agentcoord_core::agent::{EvictAgent, Register};
 use agentcoord_core::limits;
 use agentcoord_core::lock::{Acquire, AcquireLock, LockMode};
 use agentcoord_core::owner::{Lane, Owner};
-use agentcoord_core::store::Backend;
 
 use crate::actor::{
     Scene, TestClient, assert_refused, expect_contended, expect_granted, expect_queued, lane, lock_request,

@@ -2,7 +2,6 @@
 
 use agentcoord_core::agent::{AgentState, LeaveAgent, Register, SessionKind, UpdateAgent};
 use agentcoord_core::ids::Id;
-use agentcoord_core::store::Backend;
 use agentcoord_core::task::{AssignTask, TaskStatus};
 use agentcoord_core::{Error, limits};
 

@@ -9,7 +9,6 @@ use agentcoord_core::lock::{Acquire, AcquireLock, WithdrawLock};
 use agentcoord_core::op::{Call, Op, answer};
 use agentcoord_core::record::RingRecord;
 use agentcoord_core::request::VoidRequest;
-use agentcoord_core::store::Backend;
 use agentcoord_core::table::Table;
 use agentcoord_core::task::{CompleteTask, CreateTasks, NewTask};
 use agentcoord_core::time::NEVER;

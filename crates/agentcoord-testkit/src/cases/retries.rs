@@ -3,7 +3,6 @@
 use agentcoord_core::Error;
 use agentcoord_core::ids::Ticket;
 use agentcoord_core::limits;
-use agentcoord_core::store::Backend;
 use agentcoord_core::task::{Backoff, Claim, ClaimTask, FailTask, NewTask, TaskStatus};
 use agentcoord_core::time::Clock;
 

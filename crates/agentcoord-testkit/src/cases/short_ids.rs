@@ -2,7 +2,6 @@
 
 use agentcoord_core::history::PruneHistory;
 use agentcoord_core::ids::{Id, IdPrefix, SHORT_ID};
-use agentcoord_core::store::Backend;
 use agentcoord_core::task::{CompleteTask, NewTask, TaskStatus};
 
 use crate::actor::{Scene, TestClient, expect_claimed, id_prefix};

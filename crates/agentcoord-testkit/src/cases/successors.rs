@@ -3,7 +3,6 @@
 use agentcoord_core::agent::{Register, SessionKind};
 use agentcoord_core::board::{InheritInboxes, OpenThread, Posted, ReadInbox};
 use agentcoord_core::history::PruneHistory;
-use agentcoord_core::store::Backend;
 
 use crate::actor::{Scene, TestClient, registration, strings};
 

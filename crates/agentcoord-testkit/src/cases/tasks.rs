@@ -1,7 +1,6 @@
 //! Creating, naming and listing tasks.
 
 use agentcoord_core::ids::{Id, Token};
-use agentcoord_core::store::Backend;
 use agentcoord_core::table::Table;
 use agentcoord_core::task::{Backoff, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, TaskFilter, TaskStatus};
 use agentcoord_core::{Error, limits};

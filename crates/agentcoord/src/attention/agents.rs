@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use agentcoord_core::agent::{Agent, Suspect, Suspicion};
 use agentcoord_core::lock::{LockPath, PathState};
-use agentcoord_core::store::Backend;
 use agentcoord_core::time::WallMs;
 use agentcoord_core::{Result, Store};
 use agentcoord_util::duration;

@@ -12,7 +12,6 @@ use std::time::Duration;
 
 use agentcoord_core::agent::Agent;
 use agentcoord_core::approval::ApprovalStatus;
-use agentcoord_core::store::Backend;
 use agentcoord_core::{Result, Store, limits};
 use serde::Serialize;
 

@@ -11,7 +11,6 @@ use agentcoord_core::engine::Channel;
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::op::Actor;
 use agentcoord_core::principal::Principal;
-use agentcoord_core::store::Backend;
 use agentcoord_core::time::{WallMs, millis};
 use agentcoord_core::{Error, Result, boxed};
 use serde_json::json;
@@ -139,6 +138,21 @@ impl Connection {
     /// If approvers are configured, a vote that wouldn't count is refused here. That includes a vote that's unsigned, a
     /// signature over something else, and a key that's someone else's, not currently valid, or revoked. Refused votes
     /// are written to the audit log too.
+    ///
+    /// ```
+    /// use agentcoord::{ApprovalStatus, Ballot, Decision};
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// let approval = coord.request_approval("deploy", "Deploy v2").await?;
+    ///
+    /// for pending in coord.store().await?.approvals().list(Some(ApprovalStatus::Pending)).await? {
+    ///     coord.connection().vote("ada", &pending, Ballot::approve()).await?;
+    /// }
+    /// assert_eq!(approval.decision().await?, Decision::Approved);
+    /// # Ok(coord.close().await?) }
+    /// ```
     ///
     /// # Errors
     /// `Refused`, with the reason, if the vote doesn't count. `Invalid` if the list of approvers can't be read.

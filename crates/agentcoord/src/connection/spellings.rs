@@ -4,7 +4,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use agentcoord_core::lock::LockPath;
-use agentcoord_core::store::Backend;
 use agentcoord_core::{Result, boxed};
 use agentcoord_system::machine::file_clock;
 

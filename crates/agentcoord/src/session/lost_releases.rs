@@ -5,7 +5,6 @@
 
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::op::Actor;
-use agentcoord_core::store::Backend;
 use agentcoord_core::task::ReleaseTask;
 use agentcoord_core::{Result, boxed};
 

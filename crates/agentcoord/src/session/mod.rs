@@ -96,6 +96,26 @@ struct Session {
 
 impl CoordinationClient {
     /// Starts a session for the agent called `name`. Await the builder to open it.
+    ///
+    /// The session joins the workspace of the git repository that it runs in. Add [`SessionBuilder::use_settings`] to
+    /// follow the same settings as the `agentcoord` command, such as which Redis server to use.
+    ///
+    /// ```
+    /// use agentcoord::CoordinationClient;
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let workspace = agentcoord::TempWorkspace::new()?;
+    /// # let project = workspace.path();
+    /// let coord = CoordinationClient::session("amber")
+    ///     .role("reviewer")
+    ///     .dir(project)
+    /// #   .state_dir(project.join(".state"))
+    ///     .await?;
+    /// assert_eq!(coord.name(), "amber");
+    /// coord.close().await?;
+    /// # Ok(()) }
+    /// ```
     pub fn session(name: impl Into<String>) -> SessionBuilder {
         SessionBuilder::new(name.into())
     }
@@ -106,7 +126,21 @@ impl CoordinationClient {
         &self.connection
     }
 
-    /// Returns a handle for querying the workspace, as in `client.store().await?.tasks().list(..)`.
+    /// Returns a handle for listing and searching everything in the workspace.
+    ///
+    /// ```
+    /// use agentcoord::{TaskFilter, TaskStatus};
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// coord.create_task("Build the site").await?;
+    ///
+    /// let pending = TaskFilter { statuses: vec![TaskStatus::Pending], ..TaskFilter::default() };
+    /// let page = coord.store().await?.tasks().list(&pending).await?;
+    /// assert_eq!(page.items[0].title, "Build the site");
+    /// # Ok(coord.close().await?) }
+    /// ```
     ///
     /// # Errors
     /// `Unavailable` if the backend is unreachable.
@@ -181,6 +215,14 @@ impl CoordinationClient {
     }
 
     /// Records a decision in the audit log, and returns the entry's sequence number.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// coord.log_decision("dependency", "Switched to rustls", "OpenSSL doesn't cross-compile").await?;
+    /// # Ok(coord.close().await?) }
+    /// ```
     ///
     /// # Errors
     /// `Invalid` if any argument is blank.

@@ -5,7 +5,6 @@ use std::time::Duration;
 use agentcoord_core::Result;
 use agentcoord_core::agent::{Agent, Suspect};
 use agentcoord_core::lock::{LockPath, PathState};
-use agentcoord_core::store::Backend;
 use agentcoord_core::task::{Task, TaskFilter};
 use agentcoord_core::time::millis;
 

@@ -5,7 +5,6 @@ use std::time::UNIX_EPOCH;
 use agentcoord_core::agent::{Heartbeat, Register, RegisterAgent};
 use agentcoord_core::audit::label::Sought;
 use agentcoord_core::ids::Id;
-use agentcoord_core::store::Backend;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Result, Store, boxed, limits};
 

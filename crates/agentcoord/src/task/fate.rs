@@ -10,7 +10,6 @@ use std::time::Duration;
 use agentcoord_core::ids::{Csn, IdPrefix};
 use agentcoord_core::op::{Verb, decode};
 use agentcoord_core::record::{Event, TaskRecord};
-use agentcoord_core::store::Backend;
 use agentcoord_core::table::Table;
 use agentcoord_core::task::{CompleteTask, FailTask, ReleaseTask, SnoozeTask, TaskStatus, TurnTasks};
 use agentcoord_core::{Result, boxed, limits};

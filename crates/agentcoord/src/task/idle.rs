@@ -6,7 +6,6 @@ use std::time::Duration;
 use agentcoord_core::Result;
 use agentcoord_core::ids::Id;
 use agentcoord_core::record::TaskRecord;
-use agentcoord_core::store::Backend;
 use agentcoord_core::table::Counts;
 use futures_util::FutureExt;
 

@@ -5,25 +5,23 @@ mod failure;
 mod fate;
 mod idle;
 mod outcome;
+mod queue;
 mod tags;
 mod wait;
 
 use std::fmt::{self, Display};
-use std::future::IntoFuture;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use agentcoord_core::ids::{IdPrefix, Token};
+use agentcoord_core::Result;
+use agentcoord_core::ids::Token;
 use agentcoord_core::op::Verb;
 use agentcoord_core::owner::{Lane, Owner};
-use agentcoord_core::store::Backend;
 use agentcoord_core::task::{
-    CancelTask, Claim, ClaimRef, ClaimTask, CompleteTask, CreateTasks, CreatedTask, EditTask, ExtendTask, FailTask,
-    NewTask, ProgressTask, RedriveTask, ReleaseTask, SettleTask, SnoozeTask, StartTask, TaskChanged, TaskDetail,
-    TaskStatus,
+    ClaimRef, CompleteTask, ExtendTask, FailTask, ProgressTask, ReleaseTask, SnoozeTask, StartTask, TaskChanged,
+    TaskDetail, TaskStatus,
 };
 use agentcoord_core::time::millis;
-use agentcoord_core::{Error, Result, boxed};
 pub use complete_and_claim::CompleteAndClaimBuilder;
 pub(crate) use complete_and_claim::EndRequest;
 pub use failure::{Failure, IntoFailure};
@@ -31,6 +29,8 @@ pub(crate) use failure::{Outcome, RetryPolicy, encode_result, truncate_result};
 pub(crate) use fate::ClaimStatus;
 pub use fate::Fate;
 pub use outcome::{OutcomeKind, TaskOutcome};
+pub use queue::ClaimBuilder;
+pub(crate) use queue::claim;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 pub use tags::Tags;
@@ -39,198 +39,8 @@ pub use wait::{WaitTaskBuilder, WaitTasksBuilder};
 use crate::audit_entry::Entry;
 use crate::connection::UnreadClaim;
 use crate::lock::{FileLock, LockBuilder};
-use crate::lock_paths::lock_paths;
 use crate::path_like::PathLike;
-use crate::session::{BuilderFuture, CoordinationClient, timeout_millis};
-
-impl CoordinationClient {
-    /// Creates a task from a title or a [`NewTask`].
-    ///
-    /// # Errors
-    /// - `Invalid` if a field is invalid.
-    /// - `NotFound` if the task depends on one that doesn't exist.
-    /// - `Refused` if its idempotency key has already been used for a different task.
-    pub async fn create_task(&self, task: impl Into<NewTask> + Send) -> Result<CreatedTask> {
-        let created = self.create_tasks(vec![task.into()]).await?;
-        created.into_iter().next().ok_or_else(no_task_returned)
-    }
-
-    /// Creates any number of tasks, in order.
-    ///
-    /// They're sent in as few batches as possible, and each batch is atomic. The paths that they touch use the same
-    /// format as [`CoordinationClient::lock_file`].
-    ///
-    /// # Errors
-    /// The same as [`CoordinationClient::create_task`]. Tasks from earlier batches will already have been created. If
-    /// you gave them idempotency keys, you can repeat the call to pick up where it left off.
-    pub async fn create_tasks(&self, tasks: Vec<NewTask>) -> Result<Vec<CreatedTask>> {
-        let mut created = Vec::with_capacity(tasks.len());
-        self.create_tasks_into(tasks, &mut created).await?;
-        Ok(created)
-    }
-
-    /// Like [`CoordinationClient::create_tasks`], for callers that need to know how far a failed call got.
-    #[doc(hidden)]
-    pub async fn create_tasks_into(&self, mut tasks: Vec<NewTask>, created: &mut Vec<CreatedTask>) -> Result<()> {
-        let root = &self.connection().config().root;
-        for task in &mut tasks {
-            let paths = lock_paths(root, self.cwd(), &task.touches)?;
-            task.touches = paths.iter().map(ToString::to_string).collect();
-        }
-
-        while !tasks.is_empty() {
-            let rest = tasks.split_off(CreateTasks::chunk(tasks.iter()));
-            let batch = std::mem::replace(&mut tasks, rest);
-            created.extend(self.run(CreateTasks::new(batch)).await?.items);
-        }
-        Ok(())
-    }
-
-    /// Fetches a task's current state, including its description, payload and result.
-    ///
-    /// # Errors
-    /// `NotFound`, `Invalid` or `Ambiguous` for a bad ID.
-    pub async fn task(&self, id: &str) -> Result<TaskDetail> {
-        let id = IdPrefix::parse("id", id)?;
-        self.store().await?.tasks().show(&id).await
-    }
-
-    /// Changes some fields of a task in one atomic step, and leaves the others as they are.
-    ///
-    /// ```no_run
-    /// # async fn example(client: agentcoord::CoordinationClient, id: &str) -> agentcoord::Result<()> {
-    /// client.edit_task(id, |task| task.title("Fix the login").priority(5)).await?;
-    /// # Ok(()) }
-    /// ```
-    ///
-    /// # Errors
-    /// `NotFound` if the task doesn't exist, or `Invalid` for a bad value, in which case nothing is changed.
-    pub async fn edit_task(&self, id: &str, edit: impl FnOnce(EditTask) -> EditTask + Send) -> Result<()> {
-        let id = IdPrefix::parse("id", id)?;
-        let task = self.store().await?.tasks().find(&id).await?;
-        self.run(edit(EditTask::new(task.record.id))).await.map(drop)
-    }
-
-    /// Cancels a task, even if it has been claimed. Its worker is notified through [`Task::lost`].
-    ///
-    /// # Errors
-    /// `NotFound` if the task doesn't exist, or `WrongState` if it has already finished.
-    pub async fn cancel_task(&self, id: &str, reason: Option<String>) -> Result<()> {
-        let request = CancelTask {
-            key: id.to_owned(),
-            reason,
-        };
-        self.run(request).await.map(drop)
-    }
-
-    /// Marks a task that no agent has started as completed, because the work was done elsewhere.
-    ///
-    /// # Errors
-    /// `NotFound` if the task doesn't exist, or `WrongState` if an agent has started it or it has already finished.
-    pub async fn settle_task(&self, id: &str, note: Option<String>) -> Result<()> {
-        let request = SettleTask {
-            key: id.to_owned(),
-            note,
-        };
-        self.run(request).await.map(drop)
-    }
-
-    /// Retries a failed, cancelled or dead task, by returning it to the queue with a full set of attempts. Returns its
-    /// new status.
-    ///
-    /// # Errors
-    /// `NotFound` if the task doesn't exist, or `WrongState` if it's completed or hasn't finished yet.
-    pub async fn redrive_task(&self, id: &str) -> Result<TaskStatus> {
-        Ok(self.run(RedriveTask { key: id.to_owned() }).await?.status)
-    }
-
-    /// Claims the next task that has at least one of `tags`. Pass `"backend"`, `["backend", "docs"]`, or `[]` for any
-    /// task.
-    ///
-    /// Await the builder to make the claim. If no task is ready, it returns `None` immediately, unless you set
-    /// [`wait`](ClaimBuilder::wait).
-    pub fn claim_task(&self, tags: impl Tags) -> ClaimBuilder<'_> {
-        let request = ClaimTask {
-            wait: Some(0),
-            ..ClaimTask::new(tags.into_list())
-        };
-        ClaimBuilder { client: self, request }
-    }
-
-    /// Claims a specific task, without waiting.
-    ///
-    /// The claim lasts for the task's own lease if it has one, and otherwise for as long as the session. Call
-    /// [`Task::extend`] to change that.
-    ///
-    /// # Errors
-    /// - `NotFound` if the task doesn't exist.
-    /// - `Held` if another agent has claimed it.
-    /// - `WrongState` if it isn't pending.
-    /// - `Refused` if it requires a capability that this agent doesn't have.
-    ///
-    /// # Cancel safety
-    /// The same as [`ClaimBuilder`].
-    pub async fn claim_task_by_id(&self, id: &str) -> Result<Task> {
-        let request = ClaimTask {
-            id: Some(id.to_owned()),
-            wait: Some(0),
-            ..ClaimTask::new(Vec::new())
-        };
-
-        claim(self, request).await?.ok_or_else(no_task_returned)
-    }
-}
-
-fn no_task_returned() -> Error {
-    Error::unavailable("the backend did not return a task")
-}
-
-/// Builds a claim request. Await it to claim a task.
-///
-/// # Cancel safety
-/// Dropping the future withdraws the request. If a task was claimed in the meantime, it returns to the queue, and the
-/// attempt doesn't count.
-#[derive(Debug)]
-#[must_use = "a task is claimed when it is awaited"]
-pub struct ClaimBuilder<'a> {
-    client: &'a CoordinationClient,
-    request: ClaimTask,
-}
-
-impl ClaimBuilder<'_> {
-    /// Sets how long to wait for a task. Pass `Duration::MAX` to wait indefinitely. The default is not to wait.
-    pub fn wait(mut self, wait: Duration) -> Self {
-        self.request.wait = timeout_millis(wait);
-        self
-    }
-
-    /// Sets the claim's lease. Defaults to the task's own lease. If it has none, the claim lasts as long as the
-    /// session.
-    pub fn lease(mut self, lease: Duration) -> Self {
-        self.request.lease = Some(millis(lease));
-        self
-    }
-}
-
-impl<'a> IntoFuture for ClaimBuilder<'a> {
-    type Output = Result<Option<Task>>;
-    type IntoFuture = BuilderFuture<'a, Option<Task>>;
-
-    fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move { claim(self.client, self.request).await })
-    }
-}
-
-#[boxed]
-pub(crate) async fn claim(client: &CoordinationClient, request: ClaimTask) -> Result<Option<Task>> {
-    match client.connection().claim(client.actor(), request).await? {
-        Claim::Claimed(claim) => {
-            let claimed = UnreadClaim::new(client.connection().clone(), client.actor().clone(), claim);
-            Task::read(client.clone(), claimed).await.map(Some)
-        }
-        Claim::Queued { .. } | Claim::Nothing { .. } | Claim::Lapsed { .. } => Ok(None),
-    }
-}
+use crate::session::CoordinationClient;
 
 /// A claimed task.
 ///
@@ -334,6 +144,21 @@ impl Task {
 
     /// Locks a file on behalf of this task. The lock is released along with the claim, and conflicts with the locks of
     /// all other tasks. Otherwise, it works like [`CoordinationClient::lock_file`].
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # coord.create_task("Add /health").await?;
+    /// # let task = coord.claim_task([]).await?.expect("a task");
+    /// let lock = task.lock_file("src/api.rs").wait(Duration::from_secs(60)).await?;
+    /// // Edit the file here.
+    /// lock.release().await?;
+    /// task.complete(()).await?;
+    /// # Ok(coord.close().await?) }
+    /// ```
     #[track_caller]
     pub fn lock_file<Kind>(&self, path: impl PathLike<Kind>) -> LockBuilder {
         LockBuilder::new(self.client.clone(), Some(self.owner().lane), [path.into_path()])

@@ -26,6 +26,25 @@ impl CoordinationClient {
     /// A worker's handler keeps its slot while it waits, so handlers that wait for subtasks can deadlock. Create a task
     /// that depends on the subtasks instead, and have it call [`dependency_results`](crate::Task::dependency_results).
     ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let square = |n: u32| agentcoord::NewTask::titled("Square").payload(n);
+    /// # let tasks = coord.create_tasks(vec![square(3)?, square(4)?]).await?;
+    /// # coord.worker([]).until_empty().run(async |task| Ok(task.payload::<u32>()?.pow(2))).await?;
+    /// for outcome in coord.wait_tasks(&tasks).timeout(Duration::from_secs(60)).await? {
+    ///     match outcome.result::<u32>() {
+    ///         Ok(square) => println!("task {} returned {square}", outcome.id),
+    ///         Err(error) => println!("{error}"),
+    ///     }
+    /// #   assert!(outcome.is_completed());
+    /// }
+    /// # Ok(coord.close().await?) }
+    /// ```
+    ///
     /// # Errors
     /// `NotFound`, `Invalid` or `Ambiguous` for a bad ID, before any waiting. `Unavailable` if the backend is down when
     /// the timeout expires. `Stale` if the session is closed first.

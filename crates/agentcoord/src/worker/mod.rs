@@ -42,6 +42,20 @@ type Signal = Pin<Box<dyn Future<Output = ()> + Send>>;
 impl CoordinationClient {
     /// Creates a worker for tasks that have at least one of `tags`, or for any task if `tags` is empty. Call
     /// [`Worker::run`] to start it.
+    ///
+    /// ```
+    /// use agentcoord::NewTask;
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// coord.create_task(NewTask::titled("Square a number").tag("math").payload(7)?).await?;
+    ///
+    /// let worker = coord.worker("math").concurrency(4).until_empty();
+    /// let summary = worker.run(async |task| Ok(task.payload::<u32>()?.pow(2))).await?;
+    /// assert_eq!(summary.completed, 1);
+    /// # Ok(coord.close().await?) }
+    /// ```
     pub fn worker(&self, tags: impl Tags) -> Worker {
         Worker {
             client: self.retrying_forever(),
@@ -192,7 +206,28 @@ impl Worker {
         self
     }
 
-    /// Stops claiming new tasks when `stop` resolves. Running tasks are allowed to finish.
+    /// Stops claiming new tasks when `stop` resolves. Running tasks are allowed to finish, for as long as
+    /// [`Worker::grace`] permits.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// let (stop, stopped) = tokio::sync::oneshot::channel();
+    /// let worker = coord
+    ///     .worker("images")
+    ///     .until(async { stopped.await.unwrap_or(()) })
+    ///     .grace(Duration::from_secs(30));
+    /// let running = tokio::spawn(worker.run(async |task| Ok(task.title().len())));
+    ///
+    /// // To shut down gracefully, stop the worker and wait for it before you close the session.
+    /// stop.send(()).ok();
+    /// let summary = running.await??;
+    /// println!("{} tasks went back to the queue unfinished", summary.released);
+    /// # Ok(coord.close().await?) }
+    /// ```
     pub fn until(mut self, stop: impl Future<Output = ()> + Send + 'static) -> Self {
         self.until = Box::pin(stop);
         self
@@ -205,8 +240,9 @@ impl Worker {
         self
     }
 
-    /// Gives running handlers this long to finish once the worker stops claiming. This is shorthand for
-    /// [`Worker::release_when`] with a timer.
+    /// Gives running handlers this long to finish once the worker stops claiming. After that, they're dropped, and
+    /// their tasks return to the queue without using up an attempt. This is shorthand for [`Worker::release_when`] with
+    /// a timer.
     pub fn grace(self, grace: Duration) -> Self {
         // The async block keeps the timer from starting until it's first polled.
         self.release_when(async move { tokio::time::sleep(grace).await })
@@ -240,16 +276,22 @@ impl Worker {
 
     /// Like [`Worker::run`], but the handler is cloned for each task, and can return any error.
     ///
-    /// That suits an `async move` closure that captures shared state. It has to name its error type somewhere:
+    /// That suits an `async move` closure that captures shared state, such as a clone of the client. It has to name its
+    /// error type somewhere, as in `anyhow::Ok(value)` or `Ok::<_, Failure>(value)`:
     ///
-    /// ```no_run
-    /// # async fn example(coord: agentcoord::CoordinationClient) -> agentcoord::Result<()> {
-    /// let prefix = std::sync::Arc::new(String::from("Hello, "));
-    /// let worker = coord.worker("greet").serve(async move |task| {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # coord.create_task(agentcoord::NewTask::titled("Greet").tag("greet").payload("Ada")?).await?;
+    /// let client = coord.clone();
+    /// let worker = coord.worker("greet").until_empty().serve(async move |task| {
     ///     let name: String = task.payload()?;
-    ///     anyhow::Ok(format!("{prefix}{name}"))
+    ///     client.working_on(format!("Greeting {name}")).await?;
+    ///     anyhow::Ok(format!("Hello, {name}"))
     /// });
-    /// # worker.await.map(drop) }
+    /// assert_eq!(worker.await?.completed, 1);
+    /// # Ok(coord.close().await?) }
     /// ```
     ///
     /// # Errors

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use agentcoord::core::store::Backend;
 use agentcoord::{Connection, CoordinationClient, ProcessLifetime};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
-use agentcoord::{Backend, Ballot, CoordinationClient, Decision, Error, NewTask, StreamItem, Task, TaskStatus};
+use agentcoord::{Ballot, CoordinationClient, Decision, Error, NewTask, StreamItem, Task, TaskStatus};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;

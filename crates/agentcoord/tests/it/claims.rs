@@ -1,7 +1,6 @@
 //! The task details that are returned with a claim.
 
 use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Backoff, NewTask};
 use agentcoord::{CoordinationClient, Failure, Task};
 use agentcoord_testkit::TEST_TIMEOUT;

@@ -3,11 +3,13 @@
 use std::any::type_name_of_val;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
+use std::path::Path;
 
 use agentcoord::approver::{KeyList, Roll};
 use agentcoord::purge::Purge;
 use agentcoord::{Approvers, Asked, Config, NewTask, TempWorkspace};
 use agentcoord_testkit::redis_server::RedisServer;
+use walkdir::{DirEntry, WalkDir};
 
 use crate::test_env::TestEnv;
 
@@ -15,9 +17,42 @@ const PASSWORD: &str = "hunter2-correct-horse";
 const MAX_BYTES: usize = 1_000;
 
 /// The types that only hold what their caller gave them or asked for, and never see the configuration.
-const PLAIN_DATA: &str = "Anchor BackendChoice Ballot Decision Disposition Doubt Durability Entry Failure Liveness Live \
-    Missing NewTask Note Noun OutcomeKind ProcessLifetime Purged RedisNow Report Risk Running Sight Spelling Standing \
-    StreamItem Style Switched TaskOutcome Worked WorkerSummary Workspace";
+const PLAIN_DATA: &str = "Advisory Anchor BackendChange BackendChoice Ballot Decision Doubt Entry Failure Fate Missing \
+    OutcomeKind ProcessLifetime Purged RedisNow Report Spelling Standing StreamItem Switched TaskOutcome WorkerSummary \
+    Workspace";
+
+/// The parts of `src/` that only the CLI and the Python package use.
+const INTERNAL: [&str; 9] = [
+    "activity.rs",
+    "attention",
+    "location.rs",
+    "outage.rs",
+    "outcome.rs",
+    "session/reopening_client.rs",
+    "settings",
+    "state_file.rs",
+    "task_state.rs",
+];
+
+/// Lists the structs and enums that the crate defines and exports. A lint rejects `pub` on any others.
+fn list_public_types() -> Vec<String> {
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let is_public = |entry: &DirEntry| !INTERNAL.iter().any(|part| entry.path() == src.join(part));
+
+    let mut names = Vec::new();
+    for entry in WalkDir::new(&src).into_iter().filter_entry(is_public) {
+        let entry = entry.unwrap();
+        if entry.file_type().is_dir() {
+            continue;
+        }
+        for line in std::fs::read_to_string(entry.path()).unwrap().lines() {
+            if let Some(rest) = line.strip_prefix("pub struct ").or(line.strip_prefix("pub enum ")) {
+                names.push(rest.chars().take_while(char::is_ascii_alphanumeric).collect());
+            }
+        }
+    }
+    names
+}
 
 #[derive(Default)]
 struct Checked(BTreeSet<&'static str>);
@@ -113,12 +148,10 @@ async fn debug_is_short_and_hides_the_password() {
         check!(env.config(), env.session("agent").await.unwrap_err());
     }
 
-    let public = include_str!("../../../../compat/lists/rust.txt").lines();
-    let unchecked: Vec<&str> = public
-        .filter(|line| line.starts_with("struct agentcoord::") || line.starts_with("enum agentcoord::"))
-        .filter_map(|line| line.rsplit("::").next())
-        .filter(|name| !checked.0.contains(name) && !PLAIN_DATA.split_whitespace().any(|plain| plain == *name))
-        .collect();
+    let mut unchecked = list_public_types();
+    assert!(unchecked.iter().any(|name| name == "CoordinationClient"));
+    unchecked.retain(|name| !checked.0.contains(name.as_str()));
+    unchecked.retain(|name| !PLAIN_DATA.split_whitespace().any(|plain| plain == name));
     assert!(
         unchecked.is_empty(),
         "check these types, or list them as plain data: {unchecked:?}"

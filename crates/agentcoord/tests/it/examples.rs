@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::process::Stdio;
 use std::time::Duration;
 
-use agentcoord::{Backend, Ballot, CoordinationClient, EngineKind, StreamItem};
+use agentcoord::{Ballot, CoordinationClient, EngineKind, StreamItem};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 use tokio::io::{AsyncBufReadExt, BufReader};

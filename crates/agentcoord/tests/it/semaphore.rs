@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use agentcoord::core::lock::FileLocks;
-use agentcoord::core::store::Backend;
 use agentcoord::{CoordinationClient, Error};
 use tokio::task::JoinSet;
 

@@ -2,7 +2,6 @@
 
 use agentcoord::CoordinationClient;
 use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskDetail};
 use agentcoord_testkit::TEST_TIMEOUT;
 

@@ -1,8 +1,8 @@
 //! The task lifecycle: retries, start times, dependencies and cancellation.
 
+use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::limits;
 use agentcoord::core::task::{Backoff, NewTask, TaskFilter, TaskStatus};
-use agentcoord::core::{ids::IdPrefix, store::Backend};
 use agentcoord::{CoordinationClient, Error, Failure};
 use agentcoord_testkit::TEST_TIMEOUT;
 
@@ -17,7 +17,23 @@ on_both_backends!(
     refused_completion_keeps_the_claim,
     large_batch_is_created_in_order,
     claim_by_id_never_waits,
+    a_task_can_be_a_template,
 );
+
+async fn a_task_can_be_a_template(env: &TestEnv) {
+    let client = env.session("planner").await.unwrap();
+    let template = NewTask::titled("Square a number").tag("math");
+    let first = create_task(&client, template.clone()).await;
+
+    let refusal = client.create_task(template.clone()).await.unwrap_err();
+    assert!(refusal.to_string().contains("`with_new_id`"), "{refusal}");
+
+    let second = create_task(&client, template.with_new_id().payload(2).unwrap()).await;
+    assert_ne!(first, second);
+    let copy = client.task(&second).await.unwrap();
+    assert_eq!(copy.task.tags, ["math"]);
+    assert_eq!(copy.payload.as_deref(), Some("2"));
+}
 
 async fn create_task(client: &CoordinationClient, task: NewTask) -> String {
     client.create_task(task).await.unwrap().key

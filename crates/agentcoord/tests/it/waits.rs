@@ -6,7 +6,6 @@ use std::time::Duration;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::limits::REPLAY_WINDOW;
 use agentcoord::core::lock::FileLocks;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{CreateTasks, NewTask, TaskStatus};
 use agentcoord::{CoordinationClient, Error, lock_path};
 use agentcoord_testkit::TEST_TIMEOUT;

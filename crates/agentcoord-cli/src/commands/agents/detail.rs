@@ -1,6 +1,5 @@
 //! The detailed view of one agent, printed by `agents show` and by the subcommands that change an agent.
 
-use agentcoord::core::store::Backend;
 use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord_history::story::Subject;
 use serde::Serialize;

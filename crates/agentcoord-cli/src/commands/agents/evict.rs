@@ -3,7 +3,6 @@
 use agentcoord::audit::Entry;
 use agentcoord::core::agent::{AgentState, EvictAgent};
 use agentcoord::core::op::Actor;
-use agentcoord::core::store::Backend;
 use agentcoord_caller::{login_name, require_person};
 
 use super::detail::AgentDetail;

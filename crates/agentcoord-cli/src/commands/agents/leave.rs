@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use agentcoord::core::agent::LeaveAgent;
 use agentcoord::core::op::Actor;
-use agentcoord::core::store::Backend;
 use agentcoord_caller::{login_name, require_person};
 use agentcoord_util::duration;
 

@@ -3,7 +3,6 @@
 use agentcoord::core::board::{OpenThread, ThreadPriority};
 use agentcoord::core::limits;
 use agentcoord::core::principal::Principal;
-use agentcoord::core::store::Backend;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_team::SEAT_ROLE;
 

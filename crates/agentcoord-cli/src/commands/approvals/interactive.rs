@@ -1,7 +1,6 @@
 //! `approve` and `reject` without an ID: shows each waiting request in full, and asks.
 
 use agentcoord::core::approval::{ApprovalStatus, Verdict, same_name};
-use agentcoord::core::store::Backend;
 use agentcoord_caller::{person_name, require_person};
 
 use super::lookup::find_approval;

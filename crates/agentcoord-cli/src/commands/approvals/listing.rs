@@ -1,7 +1,6 @@
 //! A list of approvals, as `approvals list` and `me` show it.
 
 use agentcoord::core::approval::ApprovalStatus;
-use agentcoord::core::store::Backend;
 use serde::Serialize;
 
 use super::view::{ApprovalView, build_grid};

@@ -6,7 +6,6 @@ use agentcoord::Asked;
 use agentcoord::core::approval::ApprovalDetail;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::op::Actor;
-use agentcoord::core::store::Backend;
 use tokio::time::Instant;
 
 use super::view::OneApproval;

@@ -1,7 +1,6 @@
 //! Parses a message's recipients, and warns about mentions that won't reach anyone.
 
 use agentcoord::core::board::address;
-use agentcoord::core::store::Backend;
 
 use crate::context::Context;
 use crate::error::CliError;

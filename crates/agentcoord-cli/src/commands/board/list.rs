@@ -3,7 +3,6 @@
 use agentcoord::Store;
 use agentcoord::core::board::{Thread, ThreadFilter, ThreadStatus};
 use agentcoord::core::principal::Principal;
-use agentcoord::core::store::Backend;
 use serde::Serialize;
 
 use super::view::{ThreadView, build_grid};

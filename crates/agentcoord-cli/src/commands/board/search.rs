@@ -1,7 +1,6 @@
 //! `board search`.
 
 use agentcoord::core::board::{Hit, Place, Search};
-use agentcoord::core::store::Backend;
 use serde::Serialize;
 
 use super::view::ThreadView;

@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use agentcoord::core::lock::{Acquire, AcquireLock, LockMode, LockPath};
-use agentcoord::core::store::Backend;
 use agentcoord_caller::{IfUnknown, LockOwner};
 use agentcoord_commit::to_repo_paths;
 use agentcoord_git::{Git, RecentCommit};

@@ -1,6 +1,5 @@
 //! A list of locks, as `locks list` and `me` show it.
 
-use agentcoord::core::store::Backend;
 use serde::Serialize;
 
 use super::view::{LockTask, LockView, add_task_titles};

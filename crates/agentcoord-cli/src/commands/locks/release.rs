@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use agentcoord::core::lock::ReleaseLock;
-use agentcoord::core::store::Backend;
 use agentcoord_caller::is_agent;
 use agentcoord_system::quote::shell_quote;
 

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::Actor;
-use agentcoord::core::store::Backend;
 use agentcoord::{Error, Noun, Spelling};
 use agentcoord_caller::IfUnknown;
 use serde_json::json;

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use agentcoord::core::lock::LockPath;
-use agentcoord::core::store::Backend;
 use serde::Serialize;
 
 use super::view::{LockTask, LockView, add_task_titles};

@@ -1,7 +1,6 @@
 //! `locks verify`: checks whether a fencing token still protects a path.
 
 use agentcoord::core::ids::Token;
-use agentcoord::core::store::Backend;
 
 use crate::context::Context;
 use crate::error::CliError;

@@ -6,7 +6,6 @@ use agentcoord::CoordinationClient;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Acquire, LockPath, WaitLock};
 use agentcoord::core::op::Actor;
-use agentcoord::core::store::Backend;
 use agentcoord_caller::IfUnknown;
 use agentcoord_util::duration;
 

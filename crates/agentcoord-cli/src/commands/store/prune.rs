@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use agentcoord::core::history::{PruneHistory, Pruned};
 use agentcoord::core::op::Actor;
-use agentcoord::core::store::Backend;
 use agentcoord_caller::{person_name, require_person};
 use agentcoord_hooks::prune_hook_state;
 use agentcoord_util::duration;

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask, Task};
 use agentcoord_caller::{IfUnknown, is_agent};
 use agentcoord_land::target_of;

@@ -1,7 +1,6 @@
 //! `tasks assign`: lets a person assign a task to an agent.
 
 use agentcoord::core::agent::{AgentState, SessionKind};
-use agentcoord::core::store::Backend;
 use agentcoord_caller::require_person;
 
 use super::view::OneTask;

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use agentcoord::Error;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::ClaimTask;
 use agentcoord_caller::IfUnknown;
 use agentcoord_system::quote::shell_quote;

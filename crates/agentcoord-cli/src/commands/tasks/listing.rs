@@ -2,7 +2,6 @@
 
 use agentcoord::Store;
 use agentcoord::core::boxed;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 use agentcoord::task_state::TaskState;
 use serde::Serialize;

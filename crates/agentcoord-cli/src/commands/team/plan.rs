@@ -3,7 +3,6 @@
 use std::io::Read;
 
 use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::store::Backend;
 use agentcoord_caller::IfUnknown;
 use agentcoord_plan::{Diff, Import, PlanError, PlanFile, Preview, Reporter, Source, TaskIds, ValidLines};
 use agentcoord_team::{Agent, Split, Team, TeamError, Work, list_open_tasks};

@@ -7,7 +7,6 @@ use agentcoord::core::boxed;
 use agentcoord::core::error::Waits;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Acquire, Conflict, Grant, LockPath};
-use agentcoord::core::store::Backend;
 use agentcoord::{Error, Store};
 use agentcoord_util::escape::quote_path;
 use agentcoord_util::escape::{mention, quote, quote_excerpt};

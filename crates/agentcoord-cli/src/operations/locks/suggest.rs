@@ -5,7 +5,6 @@
 
 use std::path::Path;
 
-use agentcoord::core::store::Backend;
 use agentcoord_system::quote::shell_quote;
 
 use crate::context::Context;

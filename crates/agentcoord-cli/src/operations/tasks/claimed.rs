@@ -2,7 +2,6 @@
 
 use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::op::Verb;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskChanged, TaskDetail};
 use agentcoord_caller::variables::{SESSION, TASK_ID, TASK_TOKEN};
 use agentcoord_caller::{Caller, CallerError, IfUnknown};

@@ -2,7 +2,6 @@
 //! task imported from an issue.
 
 use agentcoord::core::ids::{IdPrefix, SHORT_ID};
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Issue, TaskFilter};
 use agentcoord::{Error, Noun, Store};
 use agentcoord_plan::TaskLabel;

@@ -4,7 +4,6 @@ use agentcoord::Error;
 use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::limits;
 use agentcoord::core::op::{Actor, Verb};
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{AssignTask, Task, TaskDetail, TaskFilter, TaskStatus};
 use agentcoord_caller::login_name;
 use agentcoord_team::is_part_of_run;

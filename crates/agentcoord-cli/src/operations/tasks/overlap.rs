@@ -3,7 +3,6 @@
 use std::fmt;
 
 use agentcoord::core::lock::LockPath;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{Task, TaskFilter};
 use agentcoord::task_state::TaskState;
 use agentcoord_git::Git;

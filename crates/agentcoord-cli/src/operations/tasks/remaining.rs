@@ -3,7 +3,6 @@
 use std::fmt;
 
 use agentcoord::Store;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
 use agentcoord::task_state::TaskState;
 use agentcoord_caller::Caller;

@@ -1,6 +1,5 @@
 //! Loads the content of each view, by running commands and rendering their output.
 
-use agentcoord::core::store::Backend;
 use agentcoord_history::story::{Story, Subject};
 use agentcoord_plan::GraphProgress;
 use agentcoord_util::escape::escape_line;

@@ -6,7 +6,6 @@ use agentcoord::activity::PERMISSION_ACTION;
 use agentcoord::attention::{Need, NeedKind};
 use agentcoord::core::approval::ApprovalDetail;
 use agentcoord::core::ids::{Id, IdPrefix};
-use agentcoord::core::store::Backend;
 
 use super::message::{Button, Decision, Disclosure, Message, details_hint, title_with_repository};
 use crate::context::Context;

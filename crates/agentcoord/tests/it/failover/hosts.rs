@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::ids::Epoch;
-use agentcoord::core::store::Backend;
 use agentcoord::{CoordinationClient, Error, FileLock};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;

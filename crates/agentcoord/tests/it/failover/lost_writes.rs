@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord::core::ids::Ticket;
-use agentcoord::core::store::Backend;
 use agentcoord::core::table::Table;
 use agentcoord::{CoordinationClient, NewTask, StreamItem, Updates};
 use agentcoord_testkit::TEST_TIMEOUT;

@@ -6,7 +6,6 @@ use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{NewTask, TaskQueue};
 use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::TEST_TIMEOUT;

@@ -6,7 +6,6 @@ use std::time::Duration;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::lock::{Acquire, AcquireLock, LockPath};
-use agentcoord::core::store::Backend;
 use agentcoord::core::task::{NewTask, TaskStatus};
 use agentcoord::{
     BackendChoice, Ballot, Connection, CoordinationClient, Decision, Error, ProcessLifetime, Standing, WorkerSummary,

@@ -1,0 +1,280 @@
+//! Creating, changing and claiming the tasks in the queue.
+
+use std::future::IntoFuture;
+use std::time::Duration;
+
+use agentcoord_core::ids::IdPrefix;
+use agentcoord_core::task::{
+    CancelTask, Claim, ClaimTask, CreateTasks, CreatedTask, EditTask, NewTask, RedriveTask, SettleTask, TaskDetail,
+    TaskStatus,
+};
+use agentcoord_core::time::millis;
+use agentcoord_core::{Error, Result, boxed};
+
+use super::{Tags, Task};
+use crate::connection::UnreadClaim;
+use crate::lock_paths::lock_paths;
+use crate::session::{BuilderFuture, CoordinationClient, timeout_millis};
+
+impl CoordinationClient {
+    /// Creates a task from a title or a [`NewTask`].
+    ///
+    /// ```
+    /// use agentcoord::NewTask;
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// let build = coord.create_task("Build the site").await?;
+    /// let deploy = NewTask::titled("Deploy the site").tag("deploy").payload("staging")?;
+    /// coord.create_task(deploy.depends_on(build.id())).await?;
+    /// # Ok(coord.close().await?) }
+    /// ```
+    ///
+    /// # Errors
+    /// - `Invalid` if a field is invalid.
+    /// - `NotFound` if the task depends on one that doesn't exist.
+    /// - `Refused` if its idempotency key has already been used for a different task.
+    pub async fn create_task(&self, task: impl Into<NewTask> + Send) -> Result<CreatedTask> {
+        let created = self.create_tasks(vec![task.into()]).await?;
+        created.into_iter().next().ok_or_else(no_task_returned)
+    }
+
+    /// Creates any number of tasks, in order.
+    ///
+    /// They're sent in as few batches as possible, and each batch is atomic. The paths that they touch use the same
+    /// format as [`CoordinationClient::lock_file`].
+    ///
+    /// ```
+    /// use agentcoord::NewTask;
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// let template = NewTask::titled("Resize an image").tag("images").max_attempts(5);
+    /// let mut tasks = Vec::new();
+    /// for file in ["logo.png", "banner.png"] {
+    ///     tasks.push(template.with_new_id().payload(file)?);
+    /// }
+    ///
+    /// let created = coord.create_tasks(tasks).await?;
+    /// assert_ne!(created[0].id(), created[1].id());
+    /// # Ok(coord.close().await?) }
+    /// ```
+    ///
+    /// # Errors
+    /// The same as [`CoordinationClient::create_task`]. Tasks from earlier batches will already have been created. If
+    /// you gave them idempotency keys, you can repeat the call to pick up where it left off.
+    pub async fn create_tasks(&self, tasks: Vec<NewTask>) -> Result<Vec<CreatedTask>> {
+        let mut created = Vec::with_capacity(tasks.len());
+        self.create_tasks_into(tasks, &mut created).await?;
+        Ok(created)
+    }
+
+    /// Like [`CoordinationClient::create_tasks`], for callers that need to know how far a failed call got.
+    #[doc(hidden)]
+    pub async fn create_tasks_into(&self, mut tasks: Vec<NewTask>, created: &mut Vec<CreatedTask>) -> Result<()> {
+        let root = &self.connection().config().root;
+        for task in &mut tasks {
+            let paths = lock_paths(root, self.cwd(), &task.touches)?;
+            task.touches = paths.iter().map(ToString::to_string).collect();
+        }
+
+        while !tasks.is_empty() {
+            let rest = tasks.split_off(CreateTasks::chunk(tasks.iter()));
+            let batch = std::mem::replace(&mut tasks, rest);
+            created.extend(self.run(CreateTasks::new(batch)).await?.items);
+        }
+        Ok(())
+    }
+
+    /// Fetches a task's current state, including its description, payload and result.
+    ///
+    /// ```
+    /// use std::time::SystemTime;
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// let created = coord.create_task("Build the site").await?;
+    ///
+    /// let task = coord.task(created.id()).await?.task;
+    /// assert_eq!(task.status, agentcoord::TaskStatus::Pending);
+    /// let created_at: SystemTime = task.created_at();
+    /// # assert!(created_at.elapsed()?.as_secs() < 3_600);
+    /// # Ok(coord.close().await?) }
+    /// ```
+    ///
+    /// # Errors
+    /// `NotFound`, `Invalid` or `Ambiguous` for a bad ID.
+    pub async fn task(&self, id: &str) -> Result<TaskDetail> {
+        let id = IdPrefix::parse("id", id)?;
+        self.store().await?.tasks().show(&id).await
+    }
+
+    /// Changes some fields of a task in one atomic step, and leaves the others as they are.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// let created = coord.create_task("Fix it").await?;
+    /// coord.edit_task(created.id(), |task| task.title("Fix the login").priority(5)).await?;
+    /// # assert_eq!(coord.task(created.id()).await?.task.priority, 5);
+    /// # Ok(coord.close().await?) }
+    /// ```
+    ///
+    /// # Errors
+    /// `NotFound` if the task doesn't exist, or `Invalid` for a bad value, in which case nothing is changed.
+    pub async fn edit_task(&self, id: &str, edit: impl FnOnce(EditTask) -> EditTask + Send) -> Result<()> {
+        let id = IdPrefix::parse("id", id)?;
+        let task = self.store().await?.tasks().find(&id).await?;
+        self.run(edit(EditTask::new(task.record.id))).await.map(drop)
+    }
+
+    /// Cancels a task, even if it has been claimed. Its worker is notified through [`Task::lost`].
+    ///
+    /// ```
+    /// use agentcoord::TaskStatus;
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// let created = coord.create_task("Build the site").await?;
+    /// coord.cancel_task(created.id(), Some("no longer needed".into())).await?;
+    /// assert_eq!(coord.task(created.id()).await?.task.status, TaskStatus::Cancelled);
+    /// # Ok(coord.close().await?) }
+    /// ```
+    ///
+    /// # Errors
+    /// `NotFound` if the task doesn't exist, or `WrongState` if it has already finished.
+    pub async fn cancel_task(&self, id: &str, reason: Option<String>) -> Result<()> {
+        let request = CancelTask {
+            key: id.to_owned(),
+            reason,
+        };
+        self.run(request).await.map(drop)
+    }
+
+    /// Marks a task that no agent has started as completed, because the work was done elsewhere.
+    ///
+    /// # Errors
+    /// `NotFound` if the task doesn't exist, or `WrongState` if an agent has started it or it has already finished.
+    pub async fn settle_task(&self, id: &str, note: Option<String>) -> Result<()> {
+        let request = SettleTask {
+            key: id.to_owned(),
+            note,
+        };
+        self.run(request).await.map(drop)
+    }
+
+    /// Retries a failed, cancelled or dead task, by returning it to the queue with a full set of attempts. Returns its
+    /// new status.
+    ///
+    /// # Errors
+    /// `NotFound` if the task doesn't exist, or `WrongState` if it's completed or hasn't finished yet.
+    pub async fn redrive_task(&self, id: &str) -> Result<TaskStatus> {
+        Ok(self.run(RedriveTask { key: id.to_owned() }).await?.status)
+    }
+
+    /// Claims the next task that has at least one of `tags`. Pass `"backend"`, `["backend", "docs"]`, or `[]` for any
+    /// task.
+    ///
+    /// Await the builder to make the claim. If no task is ready, it returns `None` immediately, unless you set
+    /// [`wait`](ClaimBuilder::wait).
+    ///
+    /// This empties a queue. For concurrency and a graceful shutdown, use a [`Worker`](crate::Worker) instead.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # coord.create_task(agentcoord::NewTask::titled("Shout").tag("shout").payload("hello")?).await?;
+    /// while let Some(task) = coord.claim_task("shout").await? {
+    ///     let text: String = task.payload()?;
+    ///     task.complete(text.to_uppercase()).await?;
+    /// }
+    /// # Ok(coord.close().await?) }
+    /// ```
+    pub fn claim_task(&self, tags: impl Tags) -> ClaimBuilder<'_> {
+        let request = ClaimTask {
+            wait: Some(0),
+            ..ClaimTask::new(tags.into_list())
+        };
+        ClaimBuilder { client: self, request }
+    }
+
+    /// Claims a specific task, without waiting.
+    ///
+    /// The claim lasts for the task's own lease if it has one, and otherwise for as long as the session. Call
+    /// [`Task::extend`] to change that.
+    ///
+    /// # Errors
+    /// - `NotFound` if the task doesn't exist.
+    /// - `Held` if another agent has claimed it.
+    /// - `WrongState` if it isn't pending.
+    /// - `Refused` if it requires a capability that this agent doesn't have.
+    ///
+    /// # Cancel safety
+    /// The same as [`ClaimBuilder`].
+    pub async fn claim_task_by_id(&self, id: &str) -> Result<Task> {
+        let request = ClaimTask {
+            id: Some(id.to_owned()),
+            wait: Some(0),
+            ..ClaimTask::new(Vec::new())
+        };
+
+        claim(self, request).await?.ok_or_else(no_task_returned)
+    }
+}
+
+fn no_task_returned() -> Error {
+    Error::unavailable("the backend did not return a task")
+}
+
+/// Builds a claim request. Await it to claim a task.
+///
+/// # Cancel safety
+/// Dropping the future withdraws the request. If a task was claimed in the meantime, it returns to the queue, and the
+/// attempt doesn't count.
+#[derive(Debug)]
+#[must_use = "a task is claimed when it is awaited"]
+pub struct ClaimBuilder<'a> {
+    client: &'a CoordinationClient,
+    request: ClaimTask,
+}
+
+impl ClaimBuilder<'_> {
+    /// Sets how long to wait for a task. Pass `Duration::MAX` to wait indefinitely. The default is not to wait.
+    pub fn wait(mut self, wait: Duration) -> Self {
+        self.request.wait = timeout_millis(wait);
+        self
+    }
+
+    /// Sets the claim's lease. Defaults to the task's own lease. If it has none, the claim lasts as long as the
+    /// session.
+    pub fn lease(mut self, lease: Duration) -> Self {
+        self.request.lease = Some(millis(lease));
+        self
+    }
+}
+
+impl<'a> IntoFuture for ClaimBuilder<'a> {
+    type Output = Result<Option<Task>>;
+    type IntoFuture = BuilderFuture<'a, Option<Task>>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move { claim(self.client, self.request).await })
+    }
+}
+
+#[boxed]
+pub(crate) async fn claim(client: &CoordinationClient, request: ClaimTask) -> Result<Option<Task>> {
+    match client.connection().claim(client.actor(), request).await? {
+        Claim::Claimed(claim) => {
+            let claimed = UnreadClaim::new(client.connection().clone(), client.actor().clone(), claim);
+            Task::read(client.clone(), claimed).await.map(Some)
+        }
+        Claim::Queued { .. } | Claim::Nothing { .. } | Claim::Lapsed { .. } => Ok(None),
+    }
+}
