@@ -123,8 +123,10 @@ impl CheckRunner<'_> {
         let verdict = self.run_step(worktree, recipe, Step::Setup, log, stop).await?;
         if verdict == Verdict::Passed {
             worktree.record_setup(started.elapsed())?;
-            // The check doesn't depend on its log.
-            drop(log.map(|mut log| writeln!(log, "{END_OF_SETUP}")));
+            if let Some(mut log) = log {
+                // The check doesn't depend on its log.
+                drop(writeln!(log, "{END_OF_SETUP}"));
+            }
         }
         Ok(verdict)
     }
@@ -142,7 +144,11 @@ impl CheckRunner<'_> {
         let mut child = self
             .spawn(worktree, script, log)
             .map_err(CheckError::io("run", self.shell))?;
-        let _group = log.and(child.id()).map(GroupGuard::new);
+        // Only a command with a log has a process group of its own. On a terminal, it shares ours.
+        let _group = match self.output {
+            CheckOutput::Log(_) => child.id().map(GroupGuard::new),
+            CheckOutput::Terminal => None,
+        };
 
         let verdict = tokio::select! {
             // A command that exits because of the same Ctrl-C hasn't passed.

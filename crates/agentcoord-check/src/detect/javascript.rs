@@ -31,13 +31,17 @@ pub(super) fn needs_build(project: &Project) -> bool {
     }
 
     let packages: Vec<Value> = list_packages(project).collect();
-    let is_imported = |name: &str| {
-        let lists = |package: &Value| ["dependencies", "devDependencies"].map(|list| package[list].get(name).is_some());
-        packages.iter().flat_map(lists).any(|is_listed| is_listed)
+    packages.iter().any(|package| {
+        let has_build = !read_script(package, "build").is_empty();
+        has_build && packages.iter().any(|other| depends_on(other, package))
+    })
+}
+
+fn depends_on(package: &Value, dependency: &Value) -> bool {
+    let Some(name) = dependency["name"].as_str() else {
+        return false;
     };
-    packages
-        .iter()
-        .any(|package| !read_script(package, "build").is_empty() && package["name"].as_str().is_some_and(is_imported))
+    package["dependencies"].get(name).is_some() || package["devDependencies"].get(name).is_some()
 }
 
 fn is_workspace(project: &Project) -> bool {

@@ -29,14 +29,19 @@ impl Makefile {
     pub(super) fn runs_tests_with(&self, programs: &[&str]) -> bool {
         let mut targets = Vec::new();
 
-        self.list_code().any(|line| {
-            if !line.starts_with('\t') {
+        for line in self.list_code() {
+            let is_recipe = line.starts_with('\t');
+            if !is_recipe {
                 targets = parse_targets(line);
-                return false;
+                continue;
             }
+
             let is_about_tests = line.to_lowercase().contains("test") || targets.contains(&"test");
-            is_about_tests && mentions(line, programs)
-        })
+            if is_about_tests && mentions(line, programs) {
+                return true;
+            }
+        }
+        false
     }
 
     fn list_code(&self) -> impl Iterator<Item = &str> {

@@ -49,20 +49,11 @@ pub fn detect_commands(root: &Path, own_check: Option<&str>) -> Detected {
     let makefile = Makefile::read(&project);
     let check = join(list_checks(&parts, &makefile));
 
-    // A manifest without tests or a lockfile may only be there for a linter, or for the documentation.
-    let is_needed = |part: &&Part| {
-        let programs = part.language.programs;
-        let is_called = makefile.mentions(programs) || own_check.is_some_and(|check| make::mentions(check, programs));
-        part.find_check().is_some() || part.has_lockfile() || is_called
-    };
-    // Nothing would use the new virtual environment, and the check would lose the one that it has now.
-    let is_unused = |part: &&Part| {
-        let is_elsewhere = |check: &str| !check.contains(PIP_ENVIRONMENT) && !makefile.mentions(&[PIP_ENVIRONMENT]);
-        part.tool.setup.contains(PIP_ENVIRONMENT) && own_check.is_some_and(is_elsewhere)
-    };
-    let installed = parts.iter().filter(|part| !part.tool.setup.is_empty());
-    let installed: Vec<&Part> = installed.filter(|part| is_needed(part) && !is_unused(part)).collect();
-
+    let installed: Vec<&Part> = parts
+        .iter()
+        .filter(|part| part.needs_setup(&makefile, own_check))
+        .collect();
+    // If one part's inputs are unknown, none are listed, so that the setup runs every time.
     let inputs: Option<Vec<Vec<String>>> = installed.iter().map(|part| part.list_inputs()).collect();
     let setup = join(installed.iter().map(|part| part.write_setup()).collect()).map(|command| Setup {
         command,
@@ -79,11 +70,18 @@ pub fn is_usual_command(command: &str) -> bool {
     let all = checks.chain(setups).chain([make::TEST, make::CHECK, FORMER_CHECK]);
     let known: Vec<&str> = all.flat_map(|command| command.split(" && ")).collect();
 
-    command.split(" && ").all(|step| {
-        let options = [" --extra ", " --group ", " --extras ", " --with "];
-        let end = options.iter().filter_map(|option| step.find(option)).min();
-        known.contains(&step) || end.is_some_and(|end| known.contains(&&step[..end]))
-    })
+    command
+        .split(" && ")
+        .all(|step| known.contains(&step) || known.contains(&strip_extras(step)))
+}
+
+/// Cuts a step off at its first option that adds an extra or a group.
+fn strip_extras(step: &str) -> &str {
+    let options = [" --extra ", " --group ", " --extras ", " --with "];
+    match options.iter().filter_map(|option| step.find(option)).min() {
+        Some(end) => &step[..end],
+        None => step,
+    }
 }
 
 /// Returns whether a file is listed as an input of the setup for some project.
@@ -97,24 +95,17 @@ fn find_parts(root: &Project) -> Vec<Part> {
     let mut parts = Vec::new();
 
     for language in LANGUAGES {
-        let find = |project: Project| {
-            let is_present = |sign: &Sign| sign.is_present(&project, language);
-            let tool = language.tools.iter().find(|tool| tool.signs.iter().any(is_present))?;
-            Some(Part {
-                language,
-                tool,
-                project,
-            })
-        };
-
-        let top = find(root.clone());
-        // The root's tests are taken to cover the directories below it, as they do in a workspace.
-        if top.as_ref().is_some_and(|top| top.find_check().is_some()) {
-            parts.extend(top);
-            continue;
+        if let Some(top) = Part::find(language, root.clone()) {
+            let has_tests = top.find_check().is_some();
+            parts.push(top);
+            // The root's tests are taken to cover the directories below it, as they do in a workspace.
+            if has_tests {
+                continue;
+            }
         }
-        let below = PART_DIRS.iter().filter_map(|dir| find(root.enter(dir)));
-        parts.extend(top.into_iter().chain(below.filter(|part| part.find_check().is_some())));
+
+        let below = PART_DIRS.iter().filter_map(|dir| Part::find(language, root.enter(dir)));
+        parts.extend(below.filter(|part| part.find_check().is_some()));
     }
     parts
 }
@@ -166,14 +157,43 @@ fn join(steps: Vec<String>) -> Option<String> {
 }
 
 impl Part {
+    fn find(language: &'static Language, project: Project) -> Option<Self> {
+        let is_present = |sign: &Sign| sign.is_present(&project, language);
+        let tool = language.tools.iter().find(|tool| tool.signs.iter().any(is_present))?;
+        Some(Self {
+            language,
+            tool,
+            project,
+        })
+    }
+
+    fn needs_setup(&self, makefile: &Makefile, own_check: Option<&str>) -> bool {
+        if self.tool.setup.is_empty() {
+            return false;
+        }
+
+        // Nothing would use the new virtual environment, and the check would lose the one that it has now.
+        if let Some(check) = own_check
+            && self.tool.setup.contains(PIP_ENVIRONMENT)
+            && !check.contains(PIP_ENVIRONMENT)
+            && !makefile.mentions(&[PIP_ENVIRONMENT])
+        {
+            return false;
+        }
+
+        // A manifest without tests or a lockfile may only be there for a linter, or for the documentation.
+        let programs = self.language.programs;
+        let is_called = makefile.mentions(programs) || own_check.is_some_and(|check| make::mentions(check, programs));
+        self.find_check().is_some() || self.has_lockfile() || is_called
+    }
+
     fn find_check(&self) -> Option<&'static str> {
         let (_, check) = self.tool.checks.iter().find(|(applies, _)| applies(&self.project))?;
         Some(check)
     }
 
     fn has_lockfile(&self) -> bool {
-        let is_lockfile = |sign: &Sign| matches!(sign, Sign::Lockfile(_));
-        let mut lockfiles = self.tool.signs.iter().filter(|sign| is_lockfile(sign));
+        let mut lockfiles = self.tool.signs.iter().filter(|sign| matches!(sign, Sign::Lockfile(_)));
         lockfiles.any(|sign| sign.is_present(&self.project, self.language))
     }
 

@@ -46,7 +46,7 @@ pub(super) fn uses_django(project: &Project) -> bool {
 
 /// Returns whether pytest would find tests, even if they were written for `unittest`.
 pub(super) fn suits_pytest(project: &Project) -> bool {
-    let is_test = |name: &str| name.starts_with("test_") && name.ends_with(".py") || name.ends_with("_test.py");
+    let is_test = |name: &str| (name.starts_with("test_") && name.ends_with(".py")) || name.ends_with("_test.py");
     let mut names = project.list_files().filter_map(|path| path.rsplit('/').next());
     uses_pytest(project) || names.any(is_test)
 }
@@ -66,6 +66,7 @@ pub(super) fn has_commands(project: &Project) -> bool {
 /// Returns the options for the extras and groups that contain pytest, which uv would otherwise leave out.
 pub(super) fn write_uv_options(project: &Project) -> String {
     let mut groups = list_sets_with_pytest(project, GROUPS);
+    // uv installs this group by default.
     groups.retain(|name| name != "dev");
     write_options("--extra", list_sets_with_pytest(project, EXTRAS)) + &write_options("--group", groups)
 }
@@ -99,7 +100,9 @@ pub(super) fn write_pip_steps(project: &Project) -> String {
     arguments += &write_options("-r", &requirements);
 
     let mut packages = Vec::new();
-    if extra.is_none() && group.is_none() && requirements.iter().all(|name| REQUIREMENTS.contains(name)) {
+    let has_test_requirements = requirements.iter().any(|name| !REQUIREMENTS.contains(name));
+    // If nothing else says what the tests need, tox may.
+    if extra.is_none() && group.is_none() && !has_test_requirements {
         packages = list_tox_packages(project);
     }
     if suits_pytest(project) && !uses_django(project) && !packages.iter().any(|name| name == "pytest") {

@@ -357,7 +357,7 @@ impl Sign {
             Self::File(name) => project.has(name),
             // If only the manifest has been committed, the lockfile is left over from someone's installation.
             Self::Lockfile(name) => {
-                project.is_tracked(name) || project.has(name) && !project.is_tracked(language.manifest)
+                project.is_tracked(name) || (project.has(name) && !project.is_tracked(language.manifest))
             }
             Self::Extension(extension) => project
                 .list_files()

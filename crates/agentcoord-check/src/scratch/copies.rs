@@ -43,22 +43,37 @@ pub(super) fn find_unmatched_manifests(
     // A link may lead to another checkout's dependencies.
     let mut by_checkout: BTreeMap<&Path, Vec<PathBuf>> = BTreeMap::new();
     for dependency in dependencies {
+        // A broken link has nothing installed behind it, and neither has the empty path.
         let dir = real(&dependency.source).unwrap_or_default();
         if let Some((root, _)) = relocator.split(&dir).or_else(|| relocator.split(&dependency.source)) {
             by_checkout.entry(root).or_default().push(dir);
         }
     }
 
-    let is_unmatched = |path: &&RepoPath| {
-        let wanted = std::fs::read(path.under(&relocator.scratch)).unwrap_or_default();
+    let mut unmatched = manifests.to_vec();
+    unmatched.retain(|manifest| {
+        let wanted = read_manifest(&manifest.under(&relocator.scratch));
+        by_checkout
+            .iter()
+            .any(|(root, dirs)| !is_installed_for(dirs, &manifest.under(root), &wanted))
+    });
+    unmatched
+}
 
-        by_checkout.iter().any(|(root, dirs)| {
-            let theirs = path.under(root);
-            let written = theirs.metadata().and_then(|file| file.modified()).ok();
-            let mut installed = dirs.iter().flat_map(|dir| list_installed_files(dir));
+/// Returns whether a checkout's `manifest` has the `wanted` content, and something was installed after it was written.
+fn is_installed_for(dependency_dirs: &[PathBuf], manifest: &Path, wanted: &[u8]) -> bool {
+    if read_manifest(manifest) != wanted {
+        return false;
+    }
 
-            std::fs::read(&theirs).unwrap_or_default() != wanted || !installed.any(|(.., time)| Some(time) >= written)
-        })
-    };
-    manifests.iter().filter(is_unmatched).cloned().collect()
+    let written_at = manifest.metadata().and_then(|file| file.modified()).ok();
+    dependency_dirs
+        .iter()
+        .flat_map(|dir| list_installed_files(dir))
+        .any(|(.., installed_at)| written_at.is_none_or(|written_at| installed_at >= written_at))
+}
+
+/// A checkout may not have the manifest yet. Like an empty one, that lists no dependencies.
+fn read_manifest(file: &Path) -> Vec<u8> {
+    std::fs::read(file).unwrap_or_default()
 }

@@ -39,19 +39,19 @@ pub(super) fn describe_missing(
     settings: &ScratchSettings,
 ) -> Option<String> {
     let provided = imports.provided_paths();
-    let is_missing = |path: &RepoPath| {
-        let is_provided = provided.iter().any(|other| path.starts_with(other));
-        let is_installation =
-            |dir: RepoPath| dir.under(root).exists() && ignored::is_dependency(&dir, &dir.under(root));
-        let is_installed = path.parents().chain([path.clone()]).any(is_installation);
-        let is_irrelevant = ignored::is_cache(settings, path) || matches(CLUTTER, path) || is_for_agents(path);
-        !is_provided && !is_installed && !is_irrelevant
-    };
 
     // This is only a hint, and mustn't hide the failure itself.
-    let mut missing = ignored::list_units(&checkout.root, &RepoPath::default()).unwrap_or_default();
-    missing.extend(imports.skipped_paths());
-    let mut missing: Vec<RepoPath> = missing.into_iter().filter(is_missing).collect();
+    let mut ignored = ignored::list_units(&checkout.root, &RepoPath::default()).unwrap_or_default();
+    ignored.extend(imports.skipped_paths());
+
+    let mut missing = Vec::new();
+    for path in ignored {
+        let is_provided = provided.iter().any(|other| path.starts_with(other));
+        let is_irrelevant = ignored::is_cache(settings, &path) || matches(CLUTTER, &path) || is_for_agents(&path);
+        if !is_provided && !is_irrelevant && !is_installed(root, &path) {
+            missing.push(path);
+        }
+    }
     if missing.is_empty() {
         return None;
     }
@@ -63,4 +63,12 @@ pub(super) fn describe_missing(
          in the setting `{SCRATCH_COPY}`",
         summarize_paths(&missing)
     ))
+}
+
+/// Returns whether a path belongs to dependencies that the worktree at `root` has an installation of.
+fn is_installed(root: &Path, path: &RepoPath) -> bool {
+    path.parents().chain([path.clone()]).any(|dir| {
+        let installed = dir.under(root);
+        installed.exists() && ignored::is_dependency(&dir, &installed)
+    })
 }

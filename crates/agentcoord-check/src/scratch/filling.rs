@@ -27,6 +27,7 @@ const SLOW_SETUP: Duration = Duration::from_secs(5);
 /// What the last run put into a scratch worktree.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Inventory {
+    /// A hash of what determines how git writes the tracked files.
     filters: String,
     /// A hash of the source files among the copies.
     copied_code: String,
@@ -73,8 +74,9 @@ impl Filling {
         let (submodules, mut notes) = tracked.write_submodules(contents, relocator.roots(), interrupt)?;
 
         let setup_inputs = contents.setup.and_then(|setup| hash_inputs(setup, &tracked.entries));
-        let is_current = |installation: &Installation| installation.is_current(&worktree.root, setup_inputs.as_deref());
-        let installation = previous.installation.filter(is_current);
+        let installation = previous
+            .installation
+            .filter(|installed| installed.is_current(&worktree.root, setup_inputs.as_deref()));
 
         let classifier = Classifier {
             settings,
@@ -83,6 +85,7 @@ impl Filling {
             allows_build_output: *purpose == Purpose::Hooks,
         };
         let imports = Imports::choose(checkout, &classifier, &tracked, &submodules, contents.tree)?;
+        // Hooks prove nothing about the tree, so it doesn't matter if they run a checkout's code.
         if *purpose != Purpose::Hooks {
             imports.ensure_relocatable(checkout, &classifier)?;
         }
@@ -93,7 +96,8 @@ impl Filling {
         kept.extend(installation.iter().flat_map(|installation| installation.paths.clone()));
         // Copies look old, so a build cache wouldn't notice that one of them has changed.
         let copied_code = imports.hash_copied_code();
-        tracked.clean(&submodules, &kept, copied_code == previous.copied_code, interrupt)?;
+        let keeps_caches = copied_code == previous.copied_code;
+        tracked.clean(&submodules, &kept, keeps_caches, interrupt)?;
 
         let sources = provide(&imports, &relocator, &previous.sources, &mut notes, interrupt)?;
         notes.extend(imports.notes(&checkout.root));
@@ -169,11 +173,12 @@ fn provide(
 ) -> Result<Vec<(RepoPath, String)>> {
     let mut sources = Vec::new();
 
-    for entry in imports
-        .entries
-        .iter()
-        .filter(|entry| entry.treatment != Treatment::Skip)
-    {
+    for entry in &imports.entries {
+        if entry.treatment == Treatment::Skip {
+            continue;
+        }
+
+        // The file's ID shows if the source has been replaced since the last run. A source that's gone has none.
         let id = files::id(&entry.source).ok();
         let source = (
             entry.path.clone(),
@@ -209,11 +214,12 @@ fn redirect_variables(classifier: &Classifier<'_>, tracked: &TrackedFiles<'_>, i
         |entry: &&IgnoredEntry| entry.treatment == Treatment::Link || python::is_virtual_env(&entry.source);
     let environments = imports.entries.iter().filter(is_environment);
 
-    let python_paths = if tracked
+    // Looking for installed packages may start an interpreter, which other projects shouldn't have to wait for.
+    let has_python = tracked
         .entries
         .iter()
-        .any(|file| file.path.as_bytes().ends_with(b".py"))
-    {
+        .any(|file| file.path.as_bytes().ends_with(b".py"));
+    let python_paths = if has_python {
         python::shadow_installs(variables, environments.map(|entry| entry.source.as_path()), relocator)
     } else {
         Vec::new()

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use agentcoord_git::{Checkout, Git, RepoPath};
+use agentcoord_git::{Git, RepoPath};
 use walkdir::WalkDir;
 
 use super::python::is_virtual_env;
@@ -74,8 +74,6 @@ const CODE_EXTENSIONS: [&str; 22] = [
     "rs", "swift", "ts", "tsx",
 ];
 
-const INCLUDE_FILE: &str = ".worktreeinclude";
-
 /// How an ignored file or directory gets into the scratch worktree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Treatment {
@@ -83,6 +81,7 @@ pub(super) enum Treatment {
     Dependency,
     /// Copied, and made to look old, so that a build tool regenerates it if it can.
     Copy,
+    /// Linked, because it's too large to copy or the settings say so.
     Link,
     /// Build output, a nested checkout, or something the settings leave out.
     Skip,
@@ -121,15 +120,18 @@ impl Classifier<'_> {
             return Ok(Vec::new());
         }
 
-        let entry = |path: RepoPath| {
+        let mut entries = Vec::new();
+        for path in list_units(root, prefix)? {
             let source = path.under(root);
-            Some(IgnoredEntry {
-                treatment: self.classify(&path, &source)?,
-                path,
-                source,
-            })
-        };
-        Ok(list_units(root, prefix)?.into_iter().filter_map(entry).collect())
+            if let Some(treatment) = self.classify(&path, &source) {
+                entries.push(IgnoredEntry {
+                    path,
+                    source,
+                    treatment,
+                });
+            }
+        }
+        Ok(entries)
     }
 
     /// Lists the dependencies that are installed in the checkout at `root`.
@@ -155,18 +157,25 @@ impl Classifier<'_> {
             return None;
         }
 
+        if is_dependency(path, source) {
+            return Some(Treatment::Dependency);
+        }
+
+        // Other checkouts and earlier builds have code that isn't in the tree, which a check must not run.
         let holds_checkout =
             source.join(".git").exists() || self.relocator.roots().iter().any(|root| root.starts_with(source));
-        let is_unwanted_output = is_build_output(path, source) && !(self.allows_build_output && is_small(source));
-        Some(if is_dependency(path, source) {
-            Treatment::Dependency
-        } else if holds_checkout || is_unwanted_output {
-            Treatment::Skip
-        } else if is_small(source) {
-            Treatment::Copy
+        if holds_checkout {
+            return Some(Treatment::Skip);
+        }
+        if is_build_output(path, source) && !(self.allows_build_output && is_small(source)) {
+            return Some(Treatment::Skip);
+        }
+
+        if is_small(source) {
+            Some(Treatment::Copy)
         } else {
-            Treatment::Link
-        })
+            Some(Treatment::Link)
+        }
     }
 }
 
@@ -231,7 +240,7 @@ fn is_build_output(path: &RepoPath, source: &Path) -> bool {
     BUILD_OUTPUT.contains(&name.as_str())
         || BUILD_OUTPUT_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
         || source.join("CMakeCache.txt").exists()
-        || source.is_file() && (has_extension || is_native_program(source))
+        || (source.is_file() && (has_extension || is_native_program(source)))
 }
 
 fn is_native_program(file: &Path) -> bool {
@@ -239,10 +248,8 @@ fn is_native_program(file: &Path) -> bool {
     const MACH_O: [u8; 4] = [0xcf, 0xfa, 0xed, 0xfe];
 
     let mut magic = [0; 4];
-    std::fs::File::open(file)
-        .and_then(|mut file| file.read_exact(&mut magic))
-        .is_ok()
-        && [ELF, MACH_O].contains(&magic)
+    let read = std::fs::File::open(file).and_then(|mut file| file.read_exact(&mut magic));
+    read.is_ok() && [ELF, MACH_O].contains(&magic)
 }
 
 /// Measures only as much as it needs to, since the directory may be huge.
@@ -261,48 +268,4 @@ fn is_small(source: &Path) -> bool {
         }
     }
     true
-}
-
-/// Lists the ignored files of a checkout that `.worktreeinclude` names, preferring the scratch worktree's version of
-/// that file.
-pub(super) fn list_included(checkout: &Checkout, scratch: &Path) -> Result<Vec<IgnoredEntry>> {
-    let candidates = [scratch.join(INCLUDE_FILE), checkout.root.join(INCLUDE_FILE)];
-    let Some(patterns) = candidates.into_iter().find(|file| file.is_file()) else {
-        return Ok(Vec::new());
-    };
-
-    let listing = checkout
-        .git
-        .command(["ls-files", "--others", "--ignored", "-z", "--exclude-from"]);
-    let named = listing.arg(&patterns).list_paths()?;
-    let patterns = std::fs::read_to_string(&patterns).unwrap_or_default();
-    let ignored: BTreeSet<RepoPath> = checkout.git.ignored_paths()?.into_iter().collect();
-
-    let is_ignored = |path: &RepoPath| ignored.contains(path) || path.parents().any(|dir| ignored.contains(&dir));
-    let entry = |path: RepoPath| IgnoredEntry {
-        source: path.under(&checkout.root),
-        path,
-        treatment: Treatment::Copy,
-    };
-    // A pattern such as `.env` also matches inside dependencies, and part of an installation is worse than none. So it
-    // has to name both the directory and something in it.
-    let reaches_into = |dir: &RepoPath| {
-        let mut rests = patterns
-            .lines()
-            .filter_map(|line| line.split_once(&format!("{}/", dir.file_name())));
-        rests.any(|(_, rest)| !rest.trim().trim_matches(['*', '/']).is_empty())
-    };
-    let is_in_dependency = |path: &RepoPath| {
-        path.parents().any(|dir| {
-            (is_ignored(&dir) || ignored.contains(&dir.join(".gitignore")))
-                && is_dependency(&dir, &dir.under(&checkout.root))
-                && !reaches_into(&dir)
-        })
-    };
-
-    let wanted = named
-        .into_iter()
-        .filter(|path| is_ignored(path) && !is_in_dependency(path));
-    // Git lists a nested checkout as a directory.
-    Ok(wanted.map(entry).filter(|entry| entry.source.is_file()).collect())
 }

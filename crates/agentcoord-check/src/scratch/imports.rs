@@ -1,14 +1,16 @@
 //! Chooses the ignored files that a scratch worktree gets from the repository's checkouts, and describes them.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use agentcoord_git::{Checkout, RepoPath, TreeId};
 use agentcoord_util::digest::short_digest;
 use agentcoord_util::text::summarize_paths;
 
 use super::copies::{find_unmatched_manifests, why_not_relocatable};
+use super::dependencies::find_matching_dependencies;
 use super::ignored::{self, Classifier, IgnoredEntry, Treatment};
+use super::included::list_included;
 use super::instructions::list_instructions;
 use super::tracked::TrackedFiles;
 use crate::error::{CheckError, Result};
@@ -22,10 +24,12 @@ pub(super) struct Imports {
     pub(super) unmatched_manifests: Vec<RepoPath>,
     /// The manifests that the tree changes, if no checkout has installed their dependencies.
     uninstalled_manifests: Vec<RepoPath>,
+    /// Whether the tree has manifests, but there are neither dependencies to copy nor a command to install them.
     lacks_dependencies: bool,
 }
 
 impl Imports {
+    /// Chooses the files for a worktree that already has the `tracked` files of `tree`.
     pub(super) fn choose(
         checkout: &Checkout,
         classifier: &Classifier<'_>,
@@ -33,29 +37,31 @@ impl Imports {
         submodules: &[RepoPath],
         tree: &TreeId,
     ) -> Result<Self> {
-        let manifests = tracked.list_manifests();
-        let needs_dependencies = !classifier.has_setup && !manifests.is_empty();
-        let find_unmatched =
-            |entries: &[IgnoredEntry]| find_unmatched_manifests(entries, &manifests, classifier.relocator);
-
         let mut entries = list_candidates(checkout, classifier, submodules)?;
         if tracked.is_for_agent() {
             entries.extend(list_instructions(checkout, classifier.settings)?);
         }
         remove_covered(&mut entries, tracked);
 
+        let manifests = tracked.list_manifests();
+        let needs_dependencies = !classifier.has_setup && !manifests.is_empty();
         let mut unmatched_manifests = Vec::new();
         let mut uninstalled_manifests = Vec::new();
+
+        // A landing's tree includes other branches' work, so its manifests may not be the ones in the agent's checkout.
         if needs_dependencies && let Some(base) = tracked.landing_base() {
             let (own, others): (Vec<_>, Vec<_>) = entries.into_iter().partition(IgnoredEntry::is_dependency);
-            let mut choices = std::iter::once(own.clone()).chain(list_replacements(classifier, &own, &manifests));
-            let matching = choices.find(|choice| !choice.is_empty() && find_unmatched(choice).is_empty());
-            if matching.is_none() {
-                unmatched_manifests = find_unmatched(&own);
+
+            if let Some(matching) = find_matching_dependencies(classifier, &own, &manifests) {
+                entries = matching;
+            } else {
+                // The check may well pass with outdated dependencies, so it runs, and a note says what it has used.
+                unmatched_manifests = find_unmatched_manifests(&own, &manifests, classifier.relocator);
                 uninstalled_manifests = list_changed_manifests(&checkout.git, base, tree)?;
+                entries = own;
             }
 
-            entries = [matching.unwrap_or(own.clone()), others].concat();
+            entries.extend(others);
             remove_covered(&mut entries, tracked);
         }
 
@@ -81,24 +87,34 @@ impl Imports {
 
     /// Describes what could affect the result of a check, in the project at `root`.
     pub(super) fn notes(&self, root: &Path) -> Vec<String> {
-        let linked = self.paths_where(|entry| entry.treatment == Treatment::Link);
-        let copied = self.paths_where(|entry| entry.treatment == Treatment::Copy && entry.source.is_dir());
+        let mut notes = Vec::new();
+        notes.extend(self.describe_dependencies(root));
 
-        let notes = [
-            self.describe_dependencies(root),
-            summarize(&linked)
-                .map(|paths| format!("the check shares these ignored paths with the worktree, through links: {paths}")),
-            summarize(&copied).map(|paths| format!("the check used copies of these ignored directories: {paths}")),
-        ];
-        notes.into_iter().flatten().collect()
+        let linked = self.paths_where(|entry| entry.treatment == Treatment::Link);
+        if !linked.is_empty() {
+            let paths = summarize_paths(&linked);
+            notes.push(format!(
+                "the check shares these ignored paths with the worktree, through links: {paths}"
+            ));
+        }
+
+        let copied = self.paths_where(|entry| entry.treatment == Treatment::Copy && entry.source.is_dir());
+        if !copied.is_empty() {
+            let paths = summarize_paths(&copied);
+            notes.push(format!("the check used copies of these ignored directories: {paths}"));
+        }
+        notes
     }
 
     fn describe_dependencies(&self, root: &Path) -> Option<String> {
         if !self.uninstalled_manifests.is_empty() {
             return Some(describe_uninstalled(root, &self.uninstalled_manifests));
         }
+        if self.unmatched_manifests.is_empty() {
+            return None;
+        }
 
-        let paths = summarize(&self.unmatched_manifests)?;
+        let paths = summarize_paths(&self.unmatched_manifests);
         Some(format!(
             "the dependencies weren't installed for the check. It used your checkout's, which may not match {paths}. \
              To install them each time, {}",
@@ -138,6 +154,7 @@ impl Imports {
 
         let copies = self.entries.iter().filter(is_visible_copy);
         let files = copies.flat_map(|entry| ignored::find_code(&entry.source));
+        // The check can't read an unreadable file either, so its content doesn't matter.
         short_digest(files.map(|file| std::fs::read(file).unwrap_or_default()))
     }
 }
@@ -168,37 +185,13 @@ fn list_candidates(
     }
 
     // Files such as `.env` usually exist only in the main checkout.
-    entries.extend(ignored::list_included(checkout, &relocator.scratch)?);
-    if let Some(main) = checkout.main_checkout().filter(|main| main.root != checkout.root) {
-        entries.extend(ignored::list_included(&main, &relocator.scratch)?);
+    entries.extend(list_included(checkout, &relocator.scratch)?);
+    if let Some(main) = checkout.main_checkout()
+        && main.root != checkout.root
+    {
+        entries.extend(list_included(&main, &relocator.scratch)?);
     }
     Ok(entries)
-}
-
-/// Lists each checkout's dependencies, if they can be copied and have a counterpart for each of the agent's `own`.
-fn list_replacements(
-    classifier: &Classifier<'_>,
-    own: &[IgnoredEntry],
-    manifests: &[RepoPath],
-) -> impl Iterator<Item = Vec<IgnoredEntry>> {
-    // Many projects install nothing in their checkouts. Git would search every one of those in vain, for every check.
-    let dirs = manifests.iter().flat_map(RepoPath::parents);
-    let dirs: BTreeSet<RepoPath> = dirs.chain([RepoPath::default()]).collect();
-    let is_promising =
-        move |root: &&PathBuf| !own.is_empty() || dirs.iter().any(|dir| ignored::holds_dependencies(&dir.under(root)));
-
-    let can_replace_own = |theirs: &Vec<IgnoredEntry>| {
-        let has_counterpart = |entry: &IgnoredEntry| theirs.iter().any(|other| other.path == entry.path);
-        let is_usable = |entry: &IgnoredEntry| why_not_relocatable(entry, classifier.relocator).is_none();
-        own.iter().all(has_counterpart) && theirs.iter().all(is_usable)
-    };
-
-    // A checkout that can't be read has nothing to offer.
-    let roots = classifier.relocator.roots().iter();
-    roots
-        .filter(is_promising)
-        .filter_map(|root| classifier.list_dependencies(root).ok())
-        .filter(can_replace_own)
 }
 
 /// Keeps the first entry for each path, unless it's in the tree or in a directory that's already provided.
@@ -206,11 +199,13 @@ fn remove_covered(entries: &mut Vec<IgnoredEntry>, tracked: &TrackedFiles<'_>) {
     let mut provided = BTreeSet::new();
 
     entries.retain(|entry| {
-        let is_covered = entry.path.parents().any(|dir| provided.contains(&dir)) || tracked.occupies(&entry.path);
-        !is_covered && (entry.treatment == Treatment::Skip || provided.insert(entry.path.clone()))
+        if tracked.occupies(&entry.path) || entry.path.parents().any(|dir| provided.contains(&dir)) {
+            return false;
+        }
+        // A skipped entry is only there to be mentioned, so a later one may still provide its path.
+        if entry.treatment == Treatment::Skip {
+            return true;
+        }
+        provided.insert(entry.path.clone())
     });
-}
-
-fn summarize(paths: &[RepoPath]) -> Option<String> {
-    (!paths.is_empty()).then(|| summarize_paths(paths))
 }

@@ -24,7 +24,10 @@ pub(super) fn hash_inputs(setup: &Setup, files: &[TreeEntry]) -> Option<String> 
         .flat_map(|file| [file.path.as_bytes(), file.id.as_str().as_bytes()])
         .collect();
 
-    (!parts.is_empty()).then(|| short_digest([setup.command.as_bytes()].iter().chain(&parts)))
+    if parts.is_empty() {
+        return None;
+    }
+    Some(short_digest([setup.command.as_bytes()].iter().chain(&parts)))
 }
 
 /// What a setup command has installed in a scratch worktree.

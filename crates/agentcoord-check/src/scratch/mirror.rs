@@ -3,7 +3,6 @@
 //! Nothing here writes through a link, because a link in the scratch worktree may lead into a checkout.
 
 use std::collections::BTreeSet;
-use std::ffi::OsStr;
 use std::fs::{self, Metadata};
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -43,6 +42,7 @@ impl Mirror<'_> {
         };
         let copy = self.entry.path.under(scratch);
 
+        // A link to a tracked file has to lead to the version that's being checked.
         let is_link_to_sources = self.entry.treatment == Treatment::Copy
             && self.entry.source.is_symlink()
             && self
@@ -96,11 +96,12 @@ impl Mirror<'_> {
 
             // Git doesn't read a `.gitignore` that's a link.
             let is_linked = self.entry.treatment == Treatment::Link && name != ".gitignore";
-            match if is_linked {
+            let result = if is_linked {
                 self.link(&original, &to.join(&name))
             } else {
                 self.copy(&original, &to.join(&name))
-            } {
+            };
+            match result {
                 // The agent is still working there.
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
                 done => done?,
@@ -121,26 +122,11 @@ impl Mirror<'_> {
 
     fn copy_file(&self, from: &Path, original: &Metadata, to: &Path) -> io::Result<()> {
         let modified = self.time_of_copy(original)?;
-        let existing = to.symlink_metadata().ok().filter(|copy| {
-            copy.is_file() && copy.permissions() == original.permissions() && copy.modified().ok() == Some(modified)
-        });
-
-        let is_trusted = |copy: &Metadata| self.has_same_source && files::changed(copy) > files::changed(original);
-        if existing.as_ref().is_some_and(is_trusted) {
+        if self.is_up_to_date(to, original, modified) {
             return Ok(());
         }
 
-        let relocated = if self.may_mention_checkout(from, original) {
-            let content = fs::read(from)?;
-            if content.contains(&0) {
-                None
-            } else {
-                self.relocator.relocate_text(&content)
-            }
-        } else {
-            None
-        };
-
+        let relocated = self.relocate_content(from, original)?;
         remove(to)?;
         match relocated {
             Some(content) => fs::write(to, content).and_then(|()| fs::set_permissions(to, original.permissions()))?,
@@ -150,15 +136,40 @@ impl Mirror<'_> {
         files::set_modified(to, modified)
     }
 
+    fn is_up_to_date(&self, copy: &Path, original: &Metadata, modified: SystemTime) -> bool {
+        let Ok(copy) = copy.symlink_metadata() else {
+            return false;
+        };
+        let looks_same = copy.is_file()
+            && copy.permissions() == original.permissions()
+            && copy.modified().is_ok_and(|time| time == modified);
+
+        // Installers set modification times as they like, but can't set the time of a file's last change.
+        self.has_same_source && looks_same && files::changed(&copy) > files::changed(original)
+    }
+
+    /// Returns a file's content with its paths redirected to the scratch worktree, if any of them lead to a checkout.
+    fn relocate_content(&self, file: &Path, metadata: &Metadata) -> io::Result<Option<Vec<u8>>> {
+        if !self.may_mention_checkout(file, metadata) {
+            return Ok(None);
+        }
+
+        let content = fs::read(file)?;
+        // A path of another length would corrupt a binary file.
+        if content.contains(&0) {
+            return Ok(None);
+        }
+        Ok(self.relocator.relocate_text(&content))
+    }
+
     fn time_of_copy(&self, original: &Metadata) -> io::Result<SystemTime> {
         let modified = original.modified()?;
         if self.entry.treatment == Treatment::Dependency {
             return Ok(modified);
         }
-        Ok(modified
-            .checked_sub(BACKDATING)
-            .unwrap_or(modified)
-            .max(SystemTime::UNIX_EPOCH + Duration::from_secs(1)))
+
+        let backdated = modified.checked_sub(BACKDATING).unwrap_or(modified);
+        Ok(backdated.max(SystemTime::UNIX_EPOCH + Duration::from_secs(1)))
     }
 
     /// Reading every dependency would be slow, and installers write absolute paths in only a few places.
@@ -175,18 +186,22 @@ impl Mirror<'_> {
         ];
         const NAMES: [&str; 2] = ["pyvenv.cfg", "direct_url.json"];
 
-        let is_one_of =
-            |name: Option<&OsStr>, known: &[&str]| name.is_some_and(|name| known.iter().any(|k| name == *k));
-        metadata.len() <= MAX_RELOCATED_BYTES
-            && (self.entry.treatment != Treatment::Dependency
-                || is_one_of(file.parent().and_then(Path::file_name), &DIRECTORIES)
-                || is_one_of(file.file_name(), &NAMES))
+        if metadata.len() > MAX_RELOCATED_BYTES {
+            return false;
+        }
+        if self.entry.treatment != Treatment::Dependency {
+            return true;
+        }
+
+        let parent = file.parent().unwrap_or(file);
+        DIRECTORIES.iter().any(|dir| parent.ends_with(dir)) || NAMES.iter().any(|name| file.ends_with(name))
     }
 
     fn copy_link(&self, from: &Path, to: &Path) -> io::Result<()> {
         let target = from.read_link()?;
         let resolve = |link: &Path| normalize(&link.parent().unwrap_or(link).join(&target));
 
+        // Any other link has to lead to the scratch worktree instead of a checkout, or else to where the original does.
         let stays_inside = target.is_relative() && resolve(to).starts_with(&self.relocator.scratch);
         let target = if stays_inside {
             target.clone()

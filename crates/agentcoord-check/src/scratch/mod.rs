@@ -1,13 +1,16 @@
-//! Prepares the scratch worktrees in which checks and commit hooks run. `docs/reference/semantics/landing.md` describes what they contain.
+//! Prepares the scratch worktrees in which checks and commit hooks run. `docs/reference/semantics/landing.md`
+//! describes what they contain.
 //!
 //! The goal is that a command there sees one tree and nothing else: no files from an agent's checkout except its
 //! dependencies, no leftovers from another branch except build caches, and no path that leads back into a checkout.
 
 mod copies;
+mod dependencies;
 mod explanation;
 mod filling;
 mod ignored;
 mod imports;
+mod included;
 mod installation;
 mod instructions;
 mod mirror;

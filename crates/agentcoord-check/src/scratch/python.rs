@@ -34,9 +34,10 @@ pub(super) fn why_not_relocatable(venv: &Path, relocator: &Relocator) -> Option<
     }
 
     // On Windows, the programs in `Scripts` have the original interpreter's path compiled in.
-    let has_launchers = venv.join("Scripts").is_dir();
-    (has_launchers && !editable_paths(&packages, relocator).is_empty())
-        .then_some("its launchers point to an editable install of the checkout")
+    if venv.join("Scripts").is_dir() && !editable_paths(&packages, relocator).is_empty() {
+        return Some("its launchers point to an editable install of the checkout");
+    }
+    None
 }
 
 /// Lists the directories to put on `PYTHONPATH`, so that the scratch worktree's code overrides what's installed from a
@@ -101,16 +102,15 @@ fn find_environments(dir: &Path) -> Vec<PathBuf> {
 /// Lists the installations of pyenv, asdf or mise, if `python` is one of their shims. Starting a shim to ask which one
 /// it stands for takes a long time, and every other landing would wait for it.
 fn list_managed_versions(variables: &BTreeMap<OsString, OsString>) -> Vec<PathBuf> {
-    let first = search_path(variables, "PATH")
-        .into_iter()
-        .find(|dir| dir.join("python").exists());
-    let Some(root) = first
-        .as_deref()
-        .filter(|dir| dir.ends_with("shims"))
-        .and_then(Path::parent)
-    else {
+    let dirs = search_path(variables, "PATH");
+    let Some(bin) = dirs.iter().find(|dir| dir.join("python").exists()) else {
         return Vec::new();
     };
+    let root = match bin.parent() {
+        Some(root) if bin.ends_with("shims") => root,
+        _ => return Vec::new(),
+    };
+
     children(&root.join("versions"))
         .chain(children(&root.join("installs/python")))
         .collect()
@@ -144,19 +144,24 @@ fn ask_interpreter(project: &Path) -> Vec<PathBuf> {
 
 /// Lists the scratch worktree's counterparts of the directories that non-editable installs were made from.
 fn installed_snapshots(packages: &[PathBuf], relocator: &Relocator) -> Vec<PathBuf> {
-    let source_of = |dist_info: PathBuf| {
-        let json = std::fs::read(dist_info.join("direct_url.json")).ok()?;
-        let origin: serde_json::Value = serde_json::from_slice(&json).ok()?;
-        let source = Url::parse(origin["url"].as_str()?).ok()?.to_file_path().ok()?;
-
-        let source = relocator.relocate_path(&source)?;
-        (origin["dir_info"]["editable"] != true && source.is_dir()).then_some(source)
-    };
     packages
         .iter()
         .flat_map(|dir| children(dir))
-        .filter_map(source_of)
+        .filter_map(|dist_info| find_snapshot_source(&dist_info))
+        .filter_map(|source| relocator.relocate_path(&source))
+        .filter(|source| source.is_dir())
         .collect()
+}
+
+/// Returns the local path that a package was installed from, unless the install is editable. Packages from an index
+/// have no `direct_url.json`.
+fn find_snapshot_source(dist_info: &Path) -> Option<PathBuf> {
+    let json = std::fs::read(dist_info.join("direct_url.json")).ok()?;
+    let origin: serde_json::Value = serde_json::from_slice(&json).ok()?;
+    if origin["dir_info"]["editable"] == true {
+        return None;
+    }
+    Url::parse(origin["url"].as_str()?).ok()?.to_file_path().ok()
 }
 
 /// Lists the relocated directories that editable installs import from.
@@ -165,6 +170,7 @@ fn editable_paths(packages: &[PathBuf], relocator: &Relocator) -> Vec<PathBuf> {
 
     for file in packages.iter().flat_map(|dir| children(dir)) {
         let name = file.file_name().unwrap_or_default().to_string_lossy();
+        // Python can't use a file that we can't read.
         let text = || std::fs::read_to_string(&file).unwrap_or_default();
 
         if name.ends_with(".pth") {

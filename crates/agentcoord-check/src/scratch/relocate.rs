@@ -10,6 +10,7 @@ use agentcoord_system::files::real;
 /// The variables through which tools find code.
 const SEARCH_PATHS: [&str; 4] = ["PATH", "PYTHONPATH", "NODE_PATH", "VIRTUAL_ENV"];
 
+/// Translates paths from any of a repository's checkouts to one scratch worktree.
 #[derive(Debug)]
 pub(super) struct Relocator {
     /// The roots of all the repository's checkouts, longest first, because one can be inside another.
@@ -40,13 +41,24 @@ impl Relocator {
             return None;
         }
 
-        let split = |path: PathBuf| {
-            self.roots
-                .iter()
-                .find_map(|root| Some((root.as_path(), path.strip_prefix(root).ok()?.to_owned())))
+        // Following links takes system calls, so try the path as it's written first.
+        let (root, rest) = match self.strip_root(&normalize(path)) {
+            Some(parts) => parts,
+            None => self.strip_root(&real(path).ok()?)?,
         };
-        let (root, rest) = split(normalize(path)).or_else(|| split(real(path).ok()?))?;
-        (!rest.starts_with(".git")).then_some((root, rest))
+
+        // The scratch worktree has no counterpart of what's in a git directory.
+        if rest.starts_with(".git") {
+            return None;
+        }
+        Some((root, rest))
+    }
+
+    fn strip_root(&self, path: &Path) -> Option<(&Path, PathBuf)> {
+        self.roots.iter().find_map(|root| {
+            let rest = path.strip_prefix(root).ok()?;
+            Some((root.as_path(), rest.to_owned()))
+        })
     }
 
     /// Returns the counterpart of a path in the scratch worktree, if it leads into a checkout.
@@ -57,34 +69,45 @@ impl Relocator {
 
     /// Returns a text with every checkout's root replaced, if it mentions any.
     pub(super) fn relocate_text(&self, text: &[u8]) -> Option<Vec<u8>> {
-        let continues_path = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_.".contains(byte) || !byte.is_ascii();
-        let root_at = |at: usize| {
-            self.roots
-                .iter()
-                .map(|root| root.as_os_str().as_encoded_bytes())
-                .find(|root| {
-                    let Some(rest) = text[at..].strip_prefix(*root) else {
-                        return false;
-                    };
-                    let is_whole =
-                        !rest.first().is_some_and(continues_path) && !text[..at].last().is_some_and(continues_path);
-                    is_whole && !rest.starts_with(b"/.git/")
-                })
-        };
+        // All roots are absolute paths, so looking for their first byte rules out most positions quickly.
         let first_byte = *self.roots.first()?.as_os_str().as_encoded_bytes().first()?;
 
         let mut relocated = Vec::new();
         let mut copied_up_to = 0;
         for at in (0..text.len()).filter(|at| text[*at] == first_byte) {
             if at >= copied_up_to
-                && let Some(root) = root_at(at)
+                && let Some(root) = self.find_root_at(text, at)
             {
                 relocated.extend(&text[copied_up_to..at]);
                 relocated.extend(self.scratch.as_os_str().as_encoded_bytes());
                 copied_up_to = at + root.len();
             }
         }
-        (copied_up_to > 0).then(|| [&relocated, &text[copied_up_to..]].concat())
+        if copied_up_to == 0 {
+            return None;
+        }
+
+        relocated.extend(&text[copied_up_to..]);
+        Some(relocated)
+    }
+
+    /// Returns the root that a text has at this position, unless it's part of another name or leads to a git directory.
+    fn find_root_at(&self, text: &[u8], at: usize) -> Option<&[u8]> {
+        let (before, from_here) = text.split_at(at);
+        if before.last().is_some_and(is_part_of_name) {
+            return None;
+        }
+
+        for root in &self.roots {
+            let root = root.as_os_str().as_encoded_bytes();
+            if let Some(after) = from_here.strip_prefix(root)
+                && !after.first().is_some_and(is_part_of_name)
+                && !after.starts_with(b"/.git/")
+            {
+                return Some(root);
+            }
+        }
+        None
     }
 
     /// Returns the entries of each search path, with those in a checkout replaced.
@@ -106,6 +129,10 @@ impl Relocator {
     }
 }
 
+fn is_part_of_name(byte: &u8) -> bool {
+    byte.is_ascii_alphanumeric() || b"-_.".contains(byte) || !byte.is_ascii()
+}
+
 /// Splits a variable such as `PATH` into its entries.
 pub(super) fn search_path(variables: &BTreeMap<OsString, OsString>, name: &str) -> Vec<PathBuf> {
     // Windows calls it `Path`.
@@ -115,10 +142,10 @@ pub(super) fn search_path(variables: &BTreeMap<OsString, OsString>, name: &str) 
             .find(|(known, _)| known.eq_ignore_ascii_case(name))
             .map(|(_, value)| value)
     };
-    let value = variables.get(OsStr::new(name)).or_else(any_case);
-    value
-        .map(|value| std::env::split_paths(value).collect())
-        .unwrap_or_default()
+    match variables.get(OsStr::new(name)).or_else(any_case) {
+        Some(value) => std::env::split_paths(value).collect(),
+        None => Vec::new(),
+    }
 }
 
 /// Resolves `.` and `..` without looking at the disk.

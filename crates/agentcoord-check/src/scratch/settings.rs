@@ -68,6 +68,7 @@ pub(super) fn matches(patterns: impl IntoIterator<Item = impl AsRef<str>>, path:
         let pattern = pattern.as_ref().trim_end_matches('/');
         let is_anchored = pattern.contains('/');
         let pattern = pattern.trim_start_matches('/');
+        // An invalid pattern, such as `odd[`, still matches literally.
         let glob = Pattern::new(pattern).ok();
 
         path.parents().chain([path.clone()]).any(|path| {

@@ -25,6 +25,7 @@ pub(super) struct Superproject {
     pub(super) base: Option<String>,
 }
 
+/// Checks out submodules, and keeps track of how that went.
 pub(super) struct Submodules<'a> {
     pub(super) scratch: &'a Path,
     /// The roots of the repository's checkouts.
@@ -58,15 +59,22 @@ impl Submodules<'_> {
                 continue;
             }
 
-            let is_wanted = !matches(&self.settings.skip, &path)
-                && self
-                    .only_those_of
-                    .is_none_or(|root| path.under(root).join(".git").exists());
-            if !is_wanted || !self.check_out(parent, gitlink, &path)? {
+            let is_checked_out = self.is_wanted(&path) && self.check_out(parent, gitlink, &path)?;
+            if !is_checked_out {
                 empty_directory(&dir)?;
             }
         }
         Ok(())
+    }
+
+    fn is_wanted(&self, path: &RepoPath) -> bool {
+        if matches(&self.settings.skip, path) {
+            return false;
+        }
+        match self.only_those_of {
+            Some(checkout) => path.under(checkout).join(".git").exists(),
+            None => true,
+        }
     }
 
     /// Returns false if the submodule has to stay empty.
@@ -88,35 +96,18 @@ impl Submodules<'_> {
             init_repository(&git, commit)?;
         }
 
+        // A commit that only exists here would break every other clone, so a new one has to come from the remote.
         let must_be_published = is_new && declaration.is_some();
-        let is_available = (!must_be_published || clones.iter().any(|clone| is_published(clone, commit)))
-            && borrow_objects(&dir, &clones).is_ok()
-            && git.find_commit(commit)?.is_some();
-        if !is_available {
-            let Some(declaration) = declaration.as_ref().filter(|_| self.only_those_of.is_none()) else {
-                return Ok(false);
-            };
-            match self.download(&git, &dir, declaration, commit) {
-                Ok(()) => {}
-                Err(CheckError::Git(GitError::Failed { .. })) if is_new => {
-                    return Err(CheckError::UnpublishedSubmodule {
-                        path: path.clone(),
-                        commit: commit.to_owned(),
-                    });
-                }
-                Err(CheckError::Git(GitError::Failed { message, .. })) => {
-                    self.notes.push(format!(
-                        "submodule {path} was left empty, because fetching it failed: {message}"
-                    ));
-                    return Ok(false);
-                }
-                Err(error) => return Err(error),
-            }
+        let may_borrow = !must_be_published || clones.iter().any(|clone| is_published(clone, commit));
+        // If borrowing fails, the commit can still be downloaded.
+        let is_borrowed = may_borrow && borrow_objects(&dir, &clones).is_ok() && git.find_commit(commit)?.is_some();
+
+        if is_borrowed {
+            copy_tags(&git, &clones);
+        } else if !self.try_download(&git, path, declaration.as_ref(), commit, is_new)? {
+            return Ok(false);
         }
 
-        if is_available {
-            copy_tags(&git, &clones);
-        }
         git.command(["read-tree", "--reset", "-u", "--no-recurse-submodules", commit])
             .until(self.interrupt)
             .run()?;
@@ -145,6 +136,39 @@ impl Submodules<'_> {
         };
         self.check_out_all(&nested, &files)?;
         Ok(true)
+    }
+
+    /// Returns false if the submodule has to stay empty. That's only an error if the commit `is_new` in this landing.
+    fn try_download(
+        &mut self,
+        git: &Git,
+        path: &RepoPath,
+        declaration: Option<&Declaration>,
+        commit: &str,
+        is_new: bool,
+    ) -> Result<bool> {
+        let Some(declaration) = declaration else {
+            return Ok(false);
+        };
+        if self.only_those_of.is_some() {
+            return Ok(false);
+        }
+
+        match self.download(git, &path.under(self.scratch), declaration, commit) {
+            Ok(()) => Ok(true),
+            Err(CheckError::Git(GitError::Failed { .. })) if is_new => Err(CheckError::UnpublishedSubmodule {
+                path: path.clone(),
+                commit: commit.to_owned(),
+            }),
+            // The target has the same commit, so this isn't the branch's fault, and the check may not need it.
+            Err(CheckError::Git(GitError::Failed { message, .. })) => {
+                self.notes.push(format!(
+                    "submodule {path} was left empty, because fetching it failed: {message}"
+                ));
+                Ok(false)
+            }
+            Err(error) => Err(error),
+        }
     }
 
     fn find_clones(&self, parent: &Superproject, path: &RepoPath, declaration: Option<&Declaration>) -> Vec<PathBuf> {
@@ -215,9 +239,13 @@ fn find_declaration(parent: &Superproject, path: &RepoPath) -> Result<Option<Dec
     let name = settings
         .iter()
         .find_map(|record| record.strip_prefix("submodule.")?.strip_suffix(&path_setting));
-    let Some(name) = name.filter(|name| !name.contains("..")) else {
+    let Some(name) = name else {
         return Ok(None);
     };
+    // The name becomes part of a path, which must not lead out of the git directory.
+    if name.contains("..") {
+        return Ok(None);
+    }
     let value = |key: &str| {
         settings
             .iter()
@@ -225,10 +253,17 @@ fn find_declaration(parent: &Superproject, path: &RepoPath) -> Result<Option<Dec
     };
 
     let own_url = parent.git.config(&format!("submodule.{name}.url"))?;
-    let is_url_trusted = own_url.is_some();
-    let url = own_url.or_else(|| Some(resolve_url(&parent.url, value("url")?)));
-    let url = url.filter(|_| value("update") != Some("none"));
-    Ok(url.map(|url| Declaration {
+    // The project has asked for this submodule not to be fetched.
+    if value("update") == Some("none") {
+        return Ok(None);
+    }
+
+    let (url, is_url_trusted) = match (own_url, value("url")) {
+        (Some(own), _) => (own, true),
+        (None, Some(declared)) => (resolve_url(&parent.url, declared), false),
+        (None, None) => return Ok(None),
+    };
+    Ok(Some(Declaration {
         name: name.to_owned(),
         url,
         is_url_trusted,

@@ -1,7 +1,7 @@
 //! Writes a tree into a scratch worktree, and removes whatever else is there.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -96,7 +96,8 @@ impl<'a> TrackedFiles<'a> {
             .iter()
             .filter(|entry| entry.path.file_name() == ".gitattributes");
         let parts = attributes.flat_map(|entry| [entry.path.as_bytes(), entry.id.as_str().as_bytes()]);
-        short_digest(parts.chain([if self.has_lfs_content() { b"1" } else { b"0" }.as_slice()]))
+        let lfs: &[u8] = if self.has_lfs_content() { b"1" } else { b"0" };
+        short_digest(parts.chain([lfs]))
     }
 
     /// Makes git write every file again, which it doesn't do by itself when their filters change.
@@ -109,10 +110,12 @@ impl<'a> TrackedFiles<'a> {
     pub(super) fn remove_old_submodules(&self, submodules: &[RepoPath]) -> Result<()> {
         let is_submodule = |path: &RepoPath| self.modes.get(path) == Some(&Mode::Submodule);
 
-        for path in submodules
-            .iter()
-            .filter(|path| !is_submodule(path) && !path.parents().any(|dir| is_submodule(&dir)))
-        {
+        for path in submodules {
+            // A nested submodule is left to the one that it's in.
+            if is_submodule(path) || path.parents().any(|dir| is_submodule(&dir)) {
+                continue;
+            }
+
             let dir = path.under(&self.worktree.root);
             if mirror::create_parents(&self.worktree.root, path).map_err(CheckError::io("remove", &dir))? {
                 mirror::remove(&dir).map_err(CheckError::io("remove", &dir))?;
@@ -125,6 +128,7 @@ impl<'a> TrackedFiles<'a> {
         let mut git = self
             .git_at(&self.worktree.root)
             .with_env("GIT_WORK_TREE", &self.worktree.root);
+        // A landing is checked with the whole tree, even if the agent only has part of it.
         if self.is_landing() {
             git = git.with_config(&["core.sparseCheckout=false"]);
         } else {
@@ -201,18 +205,15 @@ impl<'a> TrackedFiles<'a> {
             .collect();
 
         for repository in std::iter::once(&RepoPath::default()).chain(submodules) {
-            let pattern = |path: &RepoPath| Some(path.strip_prefix(repository)?.ignore_pattern());
-
             // The last pattern that matches wins.
             let mut patterns: Vec<OsString> = Vec::new();
             if keeps_caches {
                 patterns.extend(DEFAULT_CACHES.map(OsString::from));
-                patterns.extend(
-                    lookalikes
-                        .iter()
-                        .filter_map(pattern)
-                        .map(|dir| [OsString::from("!"), dir].join(OsStr::new(""))),
-                );
+                for dir in lookalikes.iter().filter_map(|dir| dir.strip_prefix(repository)) {
+                    let mut exception = OsString::from("!");
+                    exception.push(dir.ignore_pattern());
+                    patterns.push(exception);
+                }
                 patterns.extend(self.settings.cache.iter().map(OsString::from));
             }
             let kept: Vec<RepoPath> = kept.iter().filter_map(|path| path.strip_prefix(repository)).collect();
@@ -245,7 +246,11 @@ impl<'a> TrackedFiles<'a> {
     }
 
     fn has_lfs_content(&self) -> bool {
-        self.is_for_agent() || self.is_landing() && self.settings.has_lfs_content
+        match self.purpose {
+            Purpose::Work => true,
+            Purpose::Landing(_) => self.settings.has_lfs_content,
+            Purpose::Try | Purpose::Hooks => false,
+        }
     }
 
     fn copy_worktree_settings(&self) -> Result<()> {

@@ -43,6 +43,7 @@ pub(super) fn choose_overrides(
             paths.extend(python_paths.iter().cloned());
         }
         if paths != search_path(variables, name) {
+            // This fails if a path contains the separator. No search path is better than one that leads to a checkout.
             set(name, std::env::join_paths(paths).ok());
         }
     }
@@ -58,24 +59,30 @@ pub(super) fn choose_overrides(
         set("CARGO_BUILD_TARGET_DIR", Some(scratch.join("target").into()));
     }
 
-    for (name, value) in FOR_SETUP.into_iter().filter(|_| has_setup) {
-        set(name, value.map(OsString::from));
+    if has_setup {
+        for (name, value) in FOR_SETUP {
+            set(name, value.map(OsString::from));
+        }
     }
     overrides
 }
 
 /// Returns whether the user's Cargo settings give all projects the same target directory.
 fn has_shared_cargo_target(variables: &BTreeMap<OsString, OsString>) -> bool {
-    let sets_target = |cargo_home: &Path| {
-        let text = std::fs::read_to_string(cargo_home.join("config.toml")).ok()?;
-        text.parse::<toml::Table>()
-            .ok()?
-            .get("build")?
-            .get("target-dir")
-            .cloned()
-    };
-
     let mut homes = search_path(variables, "CARGO_HOME");
     homes.extend(search_path(variables, "HOME").iter().map(|home| home.join(".cargo")));
-    homes.iter().any(|home| sets_target(home).is_some())
+    homes.iter().any(|home| sets_target_dir(&home.join("config.toml")))
+}
+
+/// A file that's missing or invalid sets nothing.
+fn sets_target_dir(cargo_config: &Path) -> bool {
+    let Ok(text) = std::fs::read_to_string(cargo_config) else {
+        return false;
+    };
+    let Ok(config) = text.parse::<toml::Table>() else {
+        return false;
+    };
+    config
+        .get("build")
+        .is_some_and(|build| build.get("target-dir").is_some())
 }
