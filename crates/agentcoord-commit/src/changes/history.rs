@@ -41,6 +41,14 @@ pub(crate) enum Staging {
     Updated,
 }
 
+/// How a file was taken out of git.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Removal {
+    /// It was left on disk, as by `git rm --cached`.
+    Untracked,
+    Deleted,
+}
+
 impl Step {
     pub(crate) fn new(author: Option<&Author>, state: FileState) -> Self {
         Self {
@@ -79,20 +87,59 @@ impl History {
         &self.steps[self.settled..]
     }
 
-    /// Returns whether it was last taken out of git with the file left in place, or else by deleting it. It's `None` if
-    /// neither has happened.
-    pub(crate) fn was_untracked(&self) -> Option<bool> {
-        self.uncommitted().iter().rev().find_map(|step| match step.staging {
-            Some(Staging::Untracked) => Some(true),
-            _ => (step.state == FileState::Missing).then_some(false),
-        })
+    /// Returns how the file was last taken out of git, if that has happened since it was committed.
+    pub(crate) fn last_removal(&self) -> Option<Removal> {
+        for step in self.uncommitted().iter().rev() {
+            if step.staging == Some(Staging::Untracked) {
+                return Some(Removal::Untracked);
+            }
+            if step.state == FileState::Missing {
+                return Some(Removal::Deleted);
+            }
+        }
+        None
     }
 
-    /// Finds how many steps it took to get to `committed` for the last time.
-    fn find(&self, committed: &FileState, reads_modes: bool) -> Option<usize> {
-        let is_same = |state: &FileState| state == committed || !reads_modes && state.has_same_content(committed);
-        let is_match = |step: &Step| step.staging.is_none() && is_same(&step.state);
+    /// Counts the steps up to the last one that left the file as `committed`. Unless git `reads_modes`, only the content
+    /// has to match.
+    fn count_steps_to(&self, committed: &FileState, reads_modes: bool) -> Option<usize> {
+        let is_match = |step: &Step| {
+            let is_same = if reads_modes {
+                step.state == *committed
+            } else {
+                step.state.has_same_content(committed)
+            };
+            step.staging.is_none() && is_same
+        };
         self.steps.iter().rposition(is_match).map(|index| index + 1)
+    }
+
+    /// Like [`Self::count_steps_to`], for the committed file `entry`, whose content is `blob`.
+    fn count_steps_to_blob(
+        &self,
+        git: &Git,
+        entry: &TreeEntry,
+        blob: &[u8],
+        reads_modes: bool,
+    ) -> Result<Option<usize>> {
+        let count_to = |content: &[u8]| self.count_steps_to(&FileState::of_blob(entry.mode, content), reads_modes);
+        let count = count_to(blob);
+        if count.is_some() || entry.mode == Mode::Symlink || self.steps.len() <= 1 {
+            return Ok(count);
+        }
+
+        // Git may convert a file on its way out of a commit, or its line endings on the way in.
+        if let Some(count) = count_to(&git.read_as_checked_out(entry)?) {
+            return Ok(Some(count));
+        }
+        let lines: Vec<&[u8]> = blob.split(|byte| *byte == b'\n').collect();
+        Ok(count_to(&lines.join(&b"\r\n"[..])))
+    }
+
+    /// Returns whether it begins with a state that nobody is known to have made, and that can't be compared with a commit.
+    fn has_opaque_start(&self) -> bool {
+        let first = self.steps.first();
+        first.is_some_and(|step| step.author.is_none() && matches!(step.state, FileState::Opaque(_)))
     }
 }
 
@@ -111,28 +158,23 @@ pub(super) fn compare_with_head(git: &Git, histories: &mut Histories) -> Result<
         .map(|(entry, blob)| (&entry.path, (entry, blob)))
         .collect();
 
+    // Without committed files there are no modes to compare, which saves asking git.
     let reads_modes = committed.is_empty() || git.reads_modes()?;
 
     for (path, history) in histories {
-        let found = match committed.get(path) {
-            None => history.find(&FileState::Missing, reads_modes),
+        let count = match committed.get(path) {
+            None => history.count_steps_to(&FileState::Missing, reads_modes),
+            Some((entry, Some(blob))) => history.count_steps_to_blob(git, entry, blob, reads_modes)?,
+            // It's too large to compare, or a submodule.
             Some((_, None)) => None,
-            Some((entry, Some(blob))) => {
-                let find = |content: &[u8]| history.find(&FileState::of_blob(entry.mode, content), reads_modes);
-                match find(blob) {
-                    // Git may convert a file on its way out of a commit, or its line endings on the way in.
-                    None if entry.mode != Mode::Symlink && history.steps.len() > 1 => {
-                        let lines: Vec<&[u8]> = blob.split(|byte| *byte == b'\n').collect();
-                        find(&git.read_as_checked_out(entry)?).or_else(|| find(&lines.join(&b"\r\n"[..])))
-                    }
-                    found => found,
-                }
-            }
         };
 
-        // If there's no telling whether the file had changes to begin with, assume that it had none.
-        let is_unknown = |first: &Step| first.author.is_none() && matches!(first.state, FileState::Opaque(_));
-        history.settled = found.unwrap_or(history.steps.first().is_some_and(is_unknown).into());
+        history.settled = match count {
+            Some(count) => count,
+            // If there's no telling whether the file had changes to begin with, assume that it had none.
+            None if history.has_opaque_start() => 1,
+            None => 0,
+        };
     }
     Ok(())
 }

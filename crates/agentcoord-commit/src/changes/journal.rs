@@ -60,8 +60,9 @@ impl Contents {
     pub(super) fn apply(&mut self, entry: Entry) {
         match entry {
             Entry::Step(path, step) => {
-                for call in self.calls.iter_mut().filter(|_| step.author.is_some()) {
-                    if step.author.as_ref() != Some(&call.author) {
+                // Other agents' tools that are still running mustn't get the credit for this change.
+                if let Some(author) = &step.author {
+                    for call in self.calls.iter_mut().filter(|call| call.author != *author) {
                         call.overtaken.insert(path.clone());
                     }
                 }
@@ -104,7 +105,7 @@ impl Journal {
     /// Forgets what has been committed or undone, if the journal has grown large or `has_committed` is set.
     pub fn tidy_up(&self, has_committed: bool) -> Result<()> {
         let size = self.file.metadata().map_or(0, |found| found.len());
-        if size == 0 || size < LARGE_BYTES && !has_committed {
+        if size == 0 || (size < LARGE_BYTES && !has_committed) {
             return Ok(());
         }
 
@@ -183,11 +184,11 @@ impl Journal {
         // The last line may still be being written.
         let end = text.iter().rposition(|byte| *byte == b'\n').unwrap_or_default();
         let mut contents = Contents::default();
-        for entry in text[..end]
-            .split(|byte| *byte == b'\n')
-            .flat_map(serde_json::from_slice)
-        {
-            contents.apply(entry);
+        for line in text[..end].split(|byte| *byte == b'\n') {
+            // Any other line is empty, or was cut short by a kill.
+            if let Ok(entry) = serde_json::from_slice(line) {
+                contents.apply(entry);
+            }
         }
         contents.text = text[..end].to_vec();
         Ok(contents)

@@ -11,7 +11,7 @@ mod state;
 mod tool_call;
 
 pub use self::history::Author;
-pub(crate) use self::history::{History, Staging, Step};
+pub(crate) use self::history::{History, Removal, Staging, Step};
 pub use self::journal::Journal;
 pub(crate) use self::state::FileState;
 pub use self::tool_call::{Ending, ToolCall};

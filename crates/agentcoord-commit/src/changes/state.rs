@@ -33,7 +33,7 @@ impl FileState {
         };
         // Git doesn't track directories, or follow links to them.
         let is_behind_link = file.parents().any(|dir| dir.under(root).is_symlink());
-        if is_behind_link || metadata.is_dir() && !path.join(".git").exists() {
+        if is_behind_link || (metadata.is_dir() && !path.join(".git").exists()) {
             return Self::Missing;
         }
 
@@ -47,14 +47,17 @@ impl FileState {
         })
     }
 
+    /// Returns `None` for anything that has to stay [opaque](Self::Opaque).
     fn hash(path: &Path, metadata: &Metadata) -> Option<Self> {
         if metadata.is_symlink() {
             let target = path.read_link().ok()?;
             return Some(Self::of_blob(Mode::Symlink, target.as_os_str().as_encoded_bytes()));
         }
 
-        let is_small_file = metadata.is_file() && metadata.len() <= MAX_HASHED_BYTES;
-        let content = is_small_file.then(|| std::fs::read(path))?.ok()?;
+        if !metadata.is_file() || metadata.len() > MAX_HASHED_BYTES {
+            return None;
+        }
+        let content = std::fs::read(path).ok()?;
         Some(Self::File(short_digest([content]), is_executable(metadata)))
     }
 

@@ -45,11 +45,9 @@ impl Journal {
 
         // An ignored file has to stay out of git, even if it's moved to where it isn't ignored.
         let mut found: BTreeMap<&RepoPath, Option<Staging>> = call.paths.iter().map(|path| (path, None)).collect();
-        found.extend(
-            status
-                .iter()
-                .map(|entry| (&entry.path, entry.is_ignored().then_some(Staging::Untracked))),
-        );
+        for entry in &status {
+            found.insert(&entry.path, entry.is_ignored().then_some(Staging::Untracked));
+        }
 
         let steps = found.into_iter().map(|(path, staging)| {
             let step = Step::new(None, self.read_state(path));
@@ -77,6 +75,7 @@ impl Journal {
         let mut changed = BTreeSet::new();
         for call in calls {
             for (path, step) in self.observe(&call, &contents.histories)? {
+                // Someone else may have made this change, so a step without an author records the doubt.
                 if matches!(ending, Ending::Abandoned(_)) {
                     entries.push(Entry::Step(path.clone(), Step::new(None, step.state.clone())));
                 }
@@ -101,7 +100,9 @@ impl Journal {
                 .get(path)
                 .is_some_and(|history| history.state() != Some(&state))
             {
-                steps.extend([None, Some(author)].map(|author| (path.clone(), Step::new(author, state.clone()))));
+                // The step without an author records the doubt.
+                steps.push((path.clone(), Step::new(None, state.clone())));
+                steps.push((path.clone(), Step::new(Some(author), state)));
             }
         }
         self.add_steps(steps)
@@ -109,19 +110,7 @@ impl Journal {
 
     /// Lists the steps that a call has taken so far.
     pub(super) fn observe(&self, call: &OpenCall, histories: &Histories) -> Result<Vec<(RepoPath, Step)>> {
-        let last_state = |path: &RepoPath| histories.get(path).and_then(History::state);
-        let is_covered = |path: &RepoPath| path.parents().any(|dir| call.paths.contains(&dir));
-
-        // Only git knows what a directory contained. A deleted one looks like any other path that never existed.
-        let may_be_directory =
-            |path: &&RepoPath| last_state(path) == Some(&FileState::Missing) || self.is_directory(path);
-        let is_among = |path: &RepoPath, paths: &[RepoPath]| paths.iter().any(|other| path.starts_with(other));
-        let uses_index = !call.index_only.is_empty() || !call.removed_by_git.is_empty();
-        let asked = call
-            .paths
-            .iter()
-            .filter(|path| uses_index || !call.is_edit && may_be_directory(path));
-        let status = self.list_changes(&[], &asked.cloned().collect::<Vec<_>>())?;
+        let status = self.list_changes(&[], &self.list_paths_to_ask_about(call, histories))?;
         let list = |is_wanted: fn(&StatusEntry) -> bool| -> BTreeSet<&RepoPath> {
             let wanted = status.iter().filter(|entry| is_wanted(entry));
             wanted.map(|entry| &entry.path).collect()
@@ -132,7 +121,8 @@ impl Journal {
 
         let mut paths: BTreeSet<&RepoPath> = call.paths.iter().collect();
         paths.extend(status.iter().map(|entry| &entry.path));
-        paths.extend(histories.keys().filter(|path| is_covered(path)));
+        let known = histories.keys();
+        paths.extend(known.filter(|path| path.parents().any(|dir| call.paths.contains(&dir))));
 
         let mut steps = Vec::new();
         for path in paths.into_iter().filter(|path| !call.overtaken.contains(path)) {
@@ -147,7 +137,7 @@ impl Journal {
             } else if exists && removed.contains(path) && is_among(path, &call.removed_by_git) {
                 // The command has removed the file, and then made a new one.
                 steps.push((path.clone(), Step::new(Some(&call.author), FileState::Missing)));
-            } else if last_state(path) == Some(&step.state) {
+            } else if last_state(histories, path) == Some(&step.state) {
                 continue;
             }
             steps.push((path.clone(), step));
@@ -156,8 +146,25 @@ impl Journal {
         Ok([self.list_moved_steps(&steps, histories)?, steps].concat())
     }
 
+    /// Lists the paths whose changes only git can tell. Asking it takes a process, which an ordinary edit shouldn't cost.
+    fn list_paths_to_ask_about(&self, call: &OpenCall, histories: &Histories) -> Vec<RepoPath> {
+        let uses_index = !call.index_only.is_empty() || !call.removed_by_git.is_empty();
+        if uses_index {
+            return call.paths.iter().cloned().collect();
+        }
+        if call.is_edit {
+            return Vec::new();
+        }
+
+        // Only git knows what a directory contained. A deleted one looks like any other path that never existed.
+        let may_be_directory =
+            |path: &&RepoPath| last_state(histories, path) == Some(&FileState::Missing) || self.is_directory(path);
+        call.paths.iter().filter(may_be_directory).cloned().collect()
+    }
+
     /// Lists the uncommitted steps of files that have been moved, under their new names.
     fn list_moved_steps(&self, steps: &[(RepoPath, Step)], histories: &Histories) -> Result<Vec<(RepoPath, Step)>> {
+        // A file has been moved if it's gone, and its last content has turned up under another name.
         let destinations: BTreeMap<&FileState, &RepoPath> = steps
             .iter()
             .filter(|(_, step)| step.state != FileState::Missing)
@@ -176,10 +183,10 @@ impl Journal {
         compare_with_head(&self.git(), &mut sources)?;
 
         let mut moved = Vec::new();
-        for (source, destination) in sources
-            .values()
-            .filter_map(|source| Some((source, destination_of(source)?)))
-        {
+        for source in sources.values() {
+            let Some(destination) = destination_of(source) else {
+                continue;
+            };
             // The destination is missing from `HEAD`, so such a step would pass for a commit.
             let steps = source
                 .uncommitted()
@@ -223,4 +230,13 @@ impl Journal {
             .symlink_metadata()
             .is_ok_and(|found| found.is_dir())
     }
+}
+
+fn last_state<'a>(histories: &'a Histories, path: &RepoPath) -> Option<&'a FileState> {
+    histories.get(path).and_then(History::state)
+}
+
+/// Returns whether a path is one of `paths`, or inside one.
+fn is_among(path: &RepoPath, paths: &[RepoPath]) -> bool {
+    paths.iter().any(|other| path.starts_with(other))
 }

@@ -161,9 +161,11 @@ fn accept_commits(
         request.reporter.report(&Notice::BranchSwitched(branch_ref.to_owned()));
     }
 
+    // A post-commit hook may have replaced our commit, or added its own on top.
     let was_amended = !git.is_ancestor(first, last)?;
+    let id = if was_amended { last } else { first };
     Ok(NewCommit {
-        id: if was_amended { last } else { first }.clone(),
+        id: id.clone(),
         files: git.changed_paths(&parent, last)?,
         branch_ref: branch_ref.to_owned(),
         earlier_index: Some(baseline.index.clone()),

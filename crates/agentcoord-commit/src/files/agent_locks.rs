@@ -39,7 +39,7 @@ impl<'a> AgentLocks<'a> {
         let locks = self.list().await?;
         let paths: BTreeSet<String> = locks
             .iter()
-            .filter(|lock| lock.checkout.is_none())
+            .filter(|lock| !is_automatic(lock))
             .flat_map(|lock| &lock.paths)
             .map(ToString::to_string)
             .collect();
@@ -58,8 +58,11 @@ impl<'a> AgentLocks<'a> {
         let spelling = Spelling::of(&self.invocation.settings().root);
 
         self.release_matching(&|path| {
-            files.contains(path.as_str())
-                || spelling.is_ambiguous(path) && files.iter().any(|file| spelling.is_same(file, path.as_str()))
+            if files.contains(path.as_str()) {
+                return true;
+            }
+            // Git may spell the file differently from its lock.
+            spelling.is_ambiguous(path) && files.iter().any(|file| spelling.is_same(file, path.as_str()))
         })
         .await
     }
@@ -104,9 +107,16 @@ impl<'a> AgentLocks<'a> {
     /// Returns whether one of the session's locks belongs to a sibling, such as another command of a `tasks work`.
     fn is_in_other_lane(&self, lock: &Lock) -> bool {
         let Owner { session, lane } = &self.owner.owner;
-        let (_, its_lane) = lock.owner.split_once(&format!("{session}/")).unwrap_or_default();
+        let Some((_, its_lane)) = lock.owner.split_once(&format!("{session}/")) else {
+            return false;
+        };
         !its_lane.starts_with(lane.as_str()) && !lane.as_str().starts_with(its_lane)
     }
+}
+
+/// Returns whether a hook took a lock, rather than the agent. Only those locks name a checkout.
+pub(super) fn is_automatic(lock: &Lock) -> bool {
+    lock.checkout.is_some()
 }
 
 /// Returns whether a lock protects the files of a checkout. One that names no checkout applies in all of them.

@@ -7,7 +7,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord_util::escape::mention;
 
-use super::agent_locks::applies_in_checkout;
+use super::agent_locks::{applies_in_checkout, is_automatic};
 
 /// A file that another agent holds.
 #[derive(Debug)]
@@ -37,7 +37,7 @@ pub async fn list_endangered_files(
 
     for (path, state) in store.locks().list().await? {
         for lock in state.holders {
-            let is_inherited = lock.checkout.is_none() && own_path.starts_with(&lock.owner);
+            let is_inherited = !is_automatic(&lock) && own_path.starts_with(&lock.owner);
             let is_foreign = lock.owner != own_path && !is_inherited;
             if is_foreign && applies_in_checkout(&lock, checkout) && is_on_file(&lock, &path) {
                 let path = path.clone();
@@ -51,5 +51,5 @@ pub async fn list_endangered_files(
 /// Whether a lock's path stands for something in a checkout, unlike a name such as `@git/index`. Hooks only lock files,
 /// even if they're in a directory such as `@types`.
 pub fn is_on_file(lock: &Lock, path: &LockPath) -> bool {
-    lock.checkout.is_some() || !path.as_str().starts_with('@')
+    is_automatic(lock) || !path.as_str().starts_with('@')
 }

@@ -5,6 +5,7 @@ use agentcoord::activity::Activity;
 use agentcoord::core::lock::Lock;
 use agentcoord_caller::{SUBAGENT_ROLE, is_in_owner_chain};
 
+use super::agent_locks::is_automatic;
 use crate::error::Result;
 
 /// What the live agents are doing, as their hooks have reported it.
@@ -37,9 +38,7 @@ impl FinishedTurns {
     /// Returns whether a hook took the lock, for an agent that has since finished its turn, as have its subagents.
     pub(super) fn includes(&self, lock: &Lock) -> bool {
         // An agent that has asked for a lock means to keep it.
-        let is_explicit = lock.checkout.is_none();
-
-        !is_explicit
+        is_automatic(lock)
             && self.idle.contains(&lock.owner)
             && !self.working.iter().any(|owner| is_in_owner_chain(lock, owner))
     }

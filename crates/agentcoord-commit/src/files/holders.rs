@@ -48,10 +48,13 @@ impl Holders {
         let mut others = BTreeMap::new();
         let mut relatives = BTreeMap::new();
         for (path, state) in store.locks().list().await? {
-            let locks = state.holders.into_iter();
-            for lock in locks.filter(|lock| lock.mode == LockMode::Exclusive && applies_in_checkout(lock, &checkout_id))
-            {
+            for lock in state.holders {
+                if lock.mode != LockMode::Exclusive || !applies_in_checkout(&lock, &checkout_id) {
+                    continue;
+                }
+
                 let holders = match &owner_path {
+                    // The caller's own locks and its ancestors' never stand in its way.
                     Some(own) if own.starts_with(&lock.owner) => continue,
                     Some(own) if is_in_owner_chain(&lock, own) => &mut relatives,
                     _ if finished_turns.includes(&lock) => continue,

@@ -80,11 +80,12 @@ async fn check_paused_work(
 
     let mut foreign = Vec::new();
     for (path, history) in &histories {
-        let last = history.uncommitted().iter().rev().find_map(|step| step.author.as_ref());
-        foreign.extend(
-            last.filter(|author| !committer.is_responsible_for(author))
-                .map(|author| (path.clone(), author.name.clone())),
-        );
+        let last_author = history.uncommitted().iter().rev().find_map(|step| step.author.as_ref());
+        if let Some(author) = last_author
+            && !committer.is_responsible_for(author)
+        {
+            foreign.push((path.clone(), author.name.clone()));
+        }
     }
     if foreign.is_empty() {
         return Ok(());

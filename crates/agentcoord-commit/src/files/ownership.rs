@@ -49,25 +49,31 @@ impl Committer {
 
     /// Returns whether an author is this agent, or works for it.
     pub(super) fn is_responsible_for(&self, author: &Author) -> bool {
-        (self.identity.as_ref()).is_some_and(|identity| author.name == identity.0 || author.lead == *identity)
+        self.has_name(&author.name) || self.identity.as_ref() == Some(&author.lead)
     }
 
     /// Returns whether an author is this agent itself. Inside `tasks work`, its hooks use another name than its shell.
     pub(super) fn is(&self, author: &Author) -> bool {
-        let has_same_name = self.identity.as_ref().is_some_and(|(name, _)| author.name == *name);
-        has_same_name
-            || self.is_responsible_for(author)
-                && author.conversation.is_some()
-                && author.conversation == self.conversation
+        let is_same_conversation = author.conversation.is_some() && author.conversation == self.conversation;
+        self.has_name(&author.name) || (self.is_responsible_for(author) && is_same_conversation)
     }
 
-    pub(super) fn determine_ownership(&self, known: &[&Step], locks: Locks<'_>) -> Ownership {
-        let last_own = known.iter().rposition(|step| self.has_made(step));
-        let later = &known[last_own.map_or(0, |index| index + 1)..];
-        let rival = later.iter().rev().find_map(|step| step.author.as_ref());
-        let rival = rival.map(|author| author.name.as_str()).or(locks.other);
+    fn has_name(&self, name: &str) -> bool {
+        self.identity.as_ref().is_some_and(|(own, _)| own == name)
+    }
 
-        let Some(author) = last_own.and_then(|index| known[index].author.as_ref()) else {
+    /// Decides whose a file is, from its uncommitted `steps` and its locks.
+    pub(super) fn determine_ownership(&self, steps: &[&Step], locks: Locks<'_>) -> Ownership {
+        // What counts is the last change by the agent or a subagent, and whatever has happened since.
+        let (author, later) = match steps.iter().rposition(|step| self.has_made(step)) {
+            Some(index) => (steps[index].author.as_ref(), &steps[index + 1..]),
+            None => (None, steps),
+        };
+        let later_author = later.iter().rev().find_map(|step| step.author.as_ref());
+        let rival = later_author.map(|author| author.name.as_str()).or(locks.other);
+
+        // No hook has seen the agent change the file, so only a lock can make it the agent's.
+        let Some(author) = author else {
             return if locks.is_explicit {
                 Ownership::Own
             } else if rival.is_some() || locks.relative.is_some() {
@@ -77,30 +83,45 @@ impl Committer {
             };
         };
 
-        let is_locked = locks.is_explicit || locks.is_automatic || locks.relative == Some(&author.name);
-        let has_own_part = known.iter().flat_map(|step| &step.author).any(|author| self.is(author));
-        let is_with_subagent = !self.is(author) && locks.relative == Some(&author.name);
-
-        match rival {
-            _ if is_with_subagent && has_own_part => Ownership::Contested(author.name.clone()),
-            _ if is_with_subagent => Ownership::Foreign,
-            Some(rival) => Ownership::Contested(rival.to_owned()),
-            // Whoever changed it while nobody had locked it was entitled to.
-            None if !later.is_empty() && !is_locked => Ownership::Unclaimed,
-            None => Ownership::Own,
+        // A subagent that still holds the file hasn't finished with it.
+        let is_held_by_author = locks.relative == Some(&author.name);
+        if is_held_by_author && !self.is(author) {
+            let has_own_part = steps.iter().flat_map(|step| &step.author).any(|author| self.is(author));
+            return if has_own_part {
+                Ownership::Contested(author.name.clone())
+            } else {
+                Ownership::Foreign
+            };
         }
+
+        if let Some(rival) = rival {
+            return Ownership::Contested(rival.to_owned());
+        }
+
+        // Whoever changed it while nobody had locked it was entitled to.
+        let is_locked = locks.is_explicit || locks.is_automatic || is_held_by_author;
+        if !later.is_empty() && !is_locked {
+            return Ownership::Unclaimed;
+        }
+        Ownership::Own
     }
 
     /// Lists who else has a part in a file's changes. `None` stands for a person or a command.
     pub(super) fn list_contributors(&self, steps: &[&Step]) -> BTreeSet<Option<String>> {
-        // If no hook has seen the agent change the file, the steps without an author are probably its own.
         let is_observed = steps.iter().any(|step| self.has_made(step));
-        let others = steps
-            .iter()
-            .filter(|step| !self.has_made(step) && (is_observed || step.author.is_some()));
-        others
-            .map(|step| step.author.as_ref().map(|author| author.name.clone()))
-            .collect()
+
+        let mut contributors = BTreeSet::new();
+        for step in steps {
+            match &step.author {
+                Some(author) if self.is_responsible_for(author) => {}
+                // If no hook has seen the agent change the file, the steps without an author are probably its own.
+                None if !is_observed => {}
+                author => {
+                    contributors.insert(author.as_ref().map(|author| author.name.clone()));
+                }
+            }
+        }
+        contributors
     }
 
     fn has_made(&self, step: &Step) -> bool {

@@ -56,12 +56,17 @@ impl Selection {
         let mut left_out = Vec::new();
         let mut contested = Vec::new();
         for (path, file) in &survey.files {
-            let is_default = choice.only.is_empty() && !excluded.contains(path);
+            let is_excluded = excluded.contains(path);
+            if named.contains(path) && !is_excluded {
+                taken.push((path, file));
+                continue;
+            }
 
+            let is_candidate = choice.only.is_empty() && !is_excluded;
             match &file.ownership {
-                _ if named.contains(path) && !excluded.contains(path) => taken.push((path, file)),
-                Ownership::Own if is_default => taken.push((path, file)),
-                Ownership::Contested(rival) if is_default => contested.push((path.clone(), rival.clone())),
+                Ownership::Own if is_candidate => taken.push((path, file)),
+                Ownership::Contested(rival) if is_candidate => contested.push((path.clone(), rival.clone())),
+                // Another agent's work isn't worth mentioning, unless this agent may have changed the file unseen.
                 Ownership::Foreign if !file.has_unknown_change => {}
                 _ => left_out.push(path.clone()),
             }

@@ -7,11 +7,11 @@ use agentcoord::core::lock::LockPath;
 use agentcoord_caller::{Invocation, LockOwner};
 use agentcoord_git::{Checkout, RepoPath};
 
-use super::agent_locks::AgentLocks;
+use super::agent_locks::{AgentLocks, is_automatic};
 use super::holders::Holders;
 use super::ownership::{Committer, Locks, Ownership, list_open_steps};
 use super::path_map::PathMapper;
-use crate::changes::{History, Journal};
+use crate::changes::{History, Journal, Removal};
 use crate::error::Result;
 
 /// A file that differs from `HEAD`, on disk or in the index.
@@ -44,69 +44,98 @@ struct Status {
     is_untracked: bool,
 }
 
+/// The files and directories that the agent has locked.
+#[derive(Default)]
+struct LockedPaths {
+    /// Those that it has asked for.
+    explicit: BTreeSet<RepoPath>,
+    /// Those that hooks have locked for it.
+    automatic: BTreeSet<RepoPath>,
+}
+
 impl Survey {
     pub(super) async fn take(checkout: &Checkout, invocation: &Invocation, owner: Option<&LockOwner>) -> Result<Self> {
         let mapper = PathMapper::new(&invocation.settings().root, &checkout.root);
         let committer = Committer::new(invocation, owner);
 
-        let mut statuses: BTreeMap<RepoPath, Status> = BTreeMap::new();
-        for entry in checkout.git.status(&["--untracked-files=all"], &[])? {
-            // Agents' worktrees are often kept inside the main one.
-            if entry.is_untracked() && entry.path.under(&checkout.root).join(".git").is_file() {
-                continue;
-            }
-
-            let status = statuses.entry(entry.path.clone()).or_default();
-            status.is_staged |= entry.is_staged();
-            status.is_removed |= entry.is_removal_staged() || entry.is_missing();
-            status.is_untracked |= entry.is_untracked();
-        }
-
-        // A tool is recorded before it changes anything, so what's read second explains all that was seen first.
+        // Hooks record a tool before it changes anything, so reading the journal second explains every change we saw.
+        let statuses = read_statuses(checkout)?;
         let journal = Journal::of(&checkout.root);
         let histories = journal.read_histories(&statuses.keys().collect(), |author| committer.is(author))?;
+
         let holders = Holders::list(invocation, owner).await?;
-        let [explicit, automatic] = list_locked_paths(invocation, owner, &mapper).await?;
-        let mut is_explicit = find_matches(checkout, &explicit, statuses.keys())?;
+        let LockedPaths { explicit, automatic } = list_locked_paths(invocation, owner, &mapper).await?;
+        let mut locked: Vec<RepoPath> = explicit.into_iter().collect();
+        let mut claimed = find_matches(checkout, &locked, statuses.keys())?;
+        // The hooks of older releases kept no journal, so their locks are all that shows the agent's work.
         if !journal.exists() {
-            is_explicit.extend(automatic.iter().cloned());
+            claimed.extend(automatic.iter().cloned());
         }
 
-        let describe = |(path, status): (RepoPath, Status)| {
-            let history = histories.get(&path);
+        let mut files = BTreeMap::new();
+        for (path, status) in statuses {
             let name = mapper.to_workspace_path(&path);
             let locks = Locks {
-                is_explicit: is_explicit.contains(&path),
-                is_automatic: automatic.binary_search(&path).is_ok(),
+                is_explicit: claimed.contains(&path),
+                is_automatic: automatic.contains(&path),
                 other: holders.find_other(&name).map(|holder| holder.name.as_str()),
                 relative: holders.find_relative(&name).map(|holder| holder.name.as_str()),
             };
+            let file = ChangedFile::new(&committer, status, histories.get(&path), locks);
+            files.insert(path, file);
+        }
 
-            // A file that has been untracked may hold a secret, so it only comes back if it's staged or named.
-            let was_untracked = history.and_then(History::was_untracked);
-            let steps = history.map_or_else(Vec::new, |history| list_open_steps(history, status.is_staged));
-            let ownership = if was_untracked == Some(true) && status.is_untracked && !status.is_staged {
-                Ownership::Unclaimed
-            } else {
-                committer.determine_ownership(&steps, locks)
-            };
-
-            let file = ChangedFile {
-                ownership,
-                contributors: committer.list_contributors(&steps),
-                has_unknown_change: steps.last().is_some_and(|step| step.author.is_none())
-                    && locks.other.or(locks.relative).is_none(),
-                is_removed: status.is_removed && !(status.is_untracked && was_untracked == Some(false)),
-                is_staged: status.is_staged,
-                is_locked: locks.is_explicit || locks.is_automatic,
-            };
-            (path, file)
-        };
-        Ok(Self {
-            files: statuses.into_iter().map(describe).collect(),
-            locked: [explicit, automatic].concat(),
-        })
+        locked.extend(automatic);
+        Ok(Self { files, locked })
     }
+}
+
+impl ChangedFile {
+    fn new(committer: &Committer, status: Status, history: Option<&History>, locks: Locks<'_>) -> Self {
+        let last_removal = history.and_then(History::last_removal);
+        let steps = match history {
+            Some(history) => list_open_steps(history, status.is_staged),
+            None => Vec::new(),
+        };
+
+        // A file that has been untracked may hold a secret, so it only comes back if it's staged or named.
+        let ownership = if last_removal == Some(Removal::Untracked) && status.is_untracked && !status.is_staged {
+            Ownership::Unclaimed
+        } else {
+            committer.determine_ownership(&steps, locks)
+        };
+
+        // After `git rm`, a new file in the same place is a new version, although the removal is still staged.
+        let is_recreated = status.is_untracked && last_removal == Some(Removal::Deleted);
+        let is_last_change_unseen = steps.last().is_some_and(|step| step.author.is_none());
+        let is_held_by_others = locks.other.is_some() || locks.relative.is_some();
+
+        Self {
+            ownership,
+            contributors: committer.list_contributors(&steps),
+            has_unknown_change: is_last_change_unseen && !is_held_by_others,
+            is_removed: status.is_removed && !is_recreated,
+            is_staged: status.is_staged,
+            is_locked: locks.is_explicit || locks.is_automatic,
+        }
+    }
+}
+
+fn read_statuses(checkout: &Checkout) -> Result<BTreeMap<RepoPath, Status>> {
+    let mut statuses: BTreeMap<RepoPath, Status> = BTreeMap::new();
+
+    for entry in checkout.git.status(&["--untracked-files=all"], &[])? {
+        // Agents' worktrees are often kept inside the main one.
+        if entry.is_untracked() && entry.path.under(&checkout.root).join(".git").is_file() {
+            continue;
+        }
+
+        let status = statuses.entry(entry.path.clone()).or_default();
+        status.is_staged |= entry.is_staged();
+        status.is_removed |= entry.is_removal_staged() || entry.is_missing();
+        status.is_untracked |= entry.is_untracked();
+    }
+    Ok(statuses)
 }
 
 /// Finds the `changed` files that are among `paths`, or inside them.
@@ -128,25 +157,34 @@ pub(super) fn find_matches<'a>(
     Ok(changed.filter(is_match).cloned().collect())
 }
 
-/// Lists, in order, the paths that the agent has locked explicitly, and those that hooks have locked for it.
 async fn list_locked_paths(
     invocation: &Invocation,
     owner: Option<&LockOwner>,
     mapper: &PathMapper,
-) -> Result<[Vec<RepoPath>; 2]> {
-    let mut paths = [BTreeSet::new(), BTreeSet::new()];
+) -> Result<LockedPaths> {
+    let mut locked = LockedPaths::default();
     let Some(owner) = owner else {
-        return Ok(Default::default());
+        return Ok(locked);
     };
     let spelling = Spelling::of(&invocation.settings().root);
 
     for lock in AgentLocks::new(invocation, owner).list().await? {
-        // A file may have been created under another spelling than its lock has, and git only matches exact names.
-        let ambiguous = lock.paths.iter().filter(|path| spelling.is_ambiguous(path));
-        let stored = ambiguous.filter_map(|path| LockPath::parse(&spelling.on_disk(path.as_str())?).ok());
+        let paths = if is_automatic(&lock) {
+            &mut locked.automatic
+        } else {
+            &mut locked.explicit
+        };
 
-        let names = lock.paths.iter().cloned().chain(stored);
-        paths[usize::from(lock.checkout.is_some())].extend(names.filter_map(|path| mapper.to_repo_path(&path)));
+        for path in &lock.paths {
+            paths.extend(mapper.to_repo_path(path));
+            // A file may have been created under another spelling than its lock has, and git only matches exact names.
+            if spelling.is_ambiguous(path)
+                && let Some(name) = spelling.on_disk(path.as_str())
+                && let Ok(on_disk) = LockPath::parse(&name)
+            {
+                paths.extend(mapper.to_repo_path(&on_disk));
+            }
+        }
     }
-    Ok(paths.map(Vec::from_iter))
+    Ok(locked)
 }
