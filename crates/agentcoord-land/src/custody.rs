@@ -31,7 +31,8 @@ const ROLE: &str = "command";
 const HOLDER_TTL: u64 = 24 * 3_600_000;
 const TEAM_HOLDER_TTL: u64 = 45_000;
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
-/// How long a task waits for its next try if the target or the reviewer was broken and nobody is there to repair it, in milliseconds.
+/// How long a task waits for its next try if the target or the reviewer was broken and nobody is there to repair it, in
+/// milliseconds.
 const BROKEN_TARGET_DELAY: u64 = 5 * 60_000;
 
 /// Looks after the task of one submission.
@@ -147,16 +148,13 @@ impl Custody<'_> {
         }
 
         // The claim is usually the holder's, but the agent has it after a failure or an interrupted `land`.
-        let is_same_claim = |token| match &self.submission.claim {
-            Some(claim) => claim.token == token,
+        let is_same_claim = match &self.submission.claim {
+            Some(claim) => task.token == Some(claim.token),
             None => task.name == self.submission.agent,
         };
-        let Some((session, token)) = task
-            .session
-            .clone()
-            .zip(task.token.filter(|token| is_same_claim(*token)))
-        else {
-            return Err(LandError::NotClaimed(Box::new(task)));
+        let (session, token) = match (task.session.clone(), task.token) {
+            (Some(session), Some(token)) if is_same_claim => (session, token),
+            _ => return Err(LandError::NotClaimed(Box::new(task))),
         };
 
         let mut result = json!({"commit": commit});
@@ -185,25 +183,20 @@ impl Custody<'_> {
 
         // A task worker would count the attempt as failed.
         let is_blameless = self.submission.is_blameless();
-        if !(is_blameless && claim.is_from_worker) && self.return_to_agent(claim, &task, &reason).await? {
+        let may_return = !(is_blameless && claim.is_from_worker);
+        if may_return && self.return_to_agent(claim, &task, &reason).await? {
             return Ok(Some(format!("task {label} is yours again")));
         }
 
         // The attempt fails with a reason, so that whoever gets the task next learns of the branch.
         if is_blameless || matches!(self.submission.state, State::Replaced { .. }) {
-            let delay = BROKEN_TARGET_DELAY;
-            let reason = Some(reason);
-            connection
-                .run(
-                    &holder,
-                    SnoozeTask {
-                        key,
-                        token,
-                        delay,
-                        reason,
-                    },
-                )
-                .await?;
+            let snooze = SnoozeTask {
+                key,
+                token,
+                delay: BROKEN_TARGET_DELAY,
+                reason: Some(reason),
+            };
+            connection.run(&holder, snooze).await?;
         } else {
             let audit = audit::Entry::dead_letter(agent, &key, &claim.title, &reason).encode()?;
             connection

@@ -19,10 +19,14 @@ impl LandContext<'_> {
         let mut outstanding = Vec::new();
 
         for submission in self.queue.submissions()? {
-            let is_outstanding = match submission.state {
-                _ if submission.root != self.checkout.root => false,
-                State::Failed(_) if submission.is_reported() => self.is_unresolved(&submission).await?,
-                _ => submission.seen != Seen::Shown,
+            if submission.root != self.checkout.root {
+                continue;
+            }
+
+            let is_outstanding = if submission.state.is_failed() && submission.is_reported() {
+                self.is_unresolved(&submission).await?
+            } else {
+                submission.seen != Seen::Shown
             };
             if is_outstanding {
                 outstanding.push(submission);
@@ -35,7 +39,6 @@ impl LandContext<'_> {
     /// on, and those whose worktree is gone.
     pub fn list_interrupted(self) -> Result<Vec<Submission>> {
         let git = &self.checkout.git;
-        let is_ours = |one: &Submission| one.root == self.checkout.root || !one.root.exists();
 
         // A failed submission's commits may have reached the target after all, and a worker has to finish that.
         for failed in self.queue.submissions()? {
@@ -51,12 +54,16 @@ impl LandContext<'_> {
 
         let mut interrupted = Vec::new();
         for one in self.queue.submissions()? {
-            if !one.is_settled
-                && !self.queue.has_worker(&one.id)
-                // Its worker may have finished since the list was read.
-                && !self.queue.get(&one.id)?.is_settled
-                && (is_ours(&one) || git.is_ancestor(&one.tip, &git.resolve_head()?)?)
-            {
+            if one.is_settled || self.queue.has_worker(&one.id) {
+                continue;
+            }
+            // Its worker may have finished since the list was read.
+            if self.queue.get(&one.id)?.is_settled {
+                continue;
+            }
+
+            let is_ours = one.root == self.checkout.root || !one.root.exists();
+            if is_ours || git.is_ancestor(&one.tip, &git.resolve_head()?)? {
                 interrupted.push(one);
             }
         }

@@ -103,13 +103,23 @@ impl Reports<'_> {
 
     /// Returns false if someone else got there first.
     fn mark_heard(&self, submission: &Submission) -> Result<bool> {
-        self.queue.update(|contents| match contents.find_mut(&submission.id) {
-            Some(stored) if !submission.is_settled => !std::mem::replace(&mut stored.is_interruption_reported, true),
-            Some(stored) if stored.seen == Seen::Nothing => {
-                stored.seen = Seen::Mentioned;
-                true
+        self.queue.update(|contents| {
+            let Some(stored) = contents.find_mut(&submission.id) else {
+                return false;
+            };
+
+            // An interruption isn't an outcome, so the listener will hear of this submission again.
+            if !submission.is_settled {
+                let is_news = !stored.is_interruption_reported;
+                stored.is_interruption_reported = true;
+                return is_news;
             }
-            _ => false,
+
+            let is_news = stored.seen == Seen::Nothing;
+            if is_news {
+                stored.seen = Seen::Mentioned;
+            }
+            is_news
         })
     }
 
@@ -128,8 +138,11 @@ impl Reports<'_> {
             details.push(format!("its output is in {}", failure.log.display()));
             details.extend(failure.notes.clone());
         }
-        let merged = submission.auto_merged.iter().filter(|_| submission.state.is_landed());
-        details.extend(merged.map(|file| format!("auto-merged {}, keeping both additions", file.path)));
+        if submission.state.is_landed() {
+            for file in &submission.auto_merged {
+                details.push(format!("auto-merged {}, keeping both additions", file.path));
+            }
+        }
         details.extend(submission.notes.clone());
 
         let mut lines = vec![describe_outcome(submission)];
@@ -167,16 +180,11 @@ pub fn describe_outcome(submission: &Submission) -> String {
             return format!("{branch} hasn't landed yet");
         }
         State::Landed { commit, .. } => {
-            let task = submission
-                .claim
-                .as_ref()
-                .filter(|_| submission.completed_task.is_some());
-            let task = task.map(|task| format!(", which completed {}", task.label()));
-            return format!(
-                "{branch} has landed on {onto} as {}{}",
-                commit.short(),
-                task.unwrap_or_default()
-            );
+            let landed = format!("{branch} has landed on {onto} as {}", commit.short());
+            return match (&submission.claim, &submission.completed_task) {
+                (Some(claim), Some(_)) => format!("{landed}, which completed {}", claim.label()),
+                _ => landed,
+            };
         }
         State::Failed(LandingFailure::Conflict(paths)) => {
             format!("it conflicts with {onto} in {}", summarize_paths(paths))
@@ -204,7 +212,7 @@ pub fn describe_outcome(submission: &Submission) -> String {
 
 /// Lists the numbered steps that land a submission's work after all, for an agent in the checkout at `root`.
 pub fn list_steps(root: &Path, submission: &Submission) -> Result<Vec<String>> {
-    let Submission { options, tip, .. } = submission;
+    let options = &submission.options;
     let action = match (&submission.state, &options.task) {
         (State::Withdrawn(Withdrawal::NothingToLand), Some(key)) => {
             return Ok(vec![format!(
@@ -231,50 +239,51 @@ pub fn list_steps(root: &Path, submission: &Submission) -> Result<Vec<String>> {
         task.unwrap_or_default()
     );
 
-    let directory = shell_quote(&submission.root.display().to_string()).to_string();
-    let mut steps = Vec::new();
-    match Checkout::open(&submission.root) {
-        Some(checkout) => {
-            if checkout.root != root {
-                steps.push(format!("Go to its worktree: `cd {directory}`"));
-            }
-            match find_way_back(&checkout, submission)? {
-                Some(arguments) => {
-                    // Work is only set aside from a branch of its own.
-                    let mut current = checkout.git.current_branch()?;
-                    if current
-                        .as_ref()
-                        .is_none_or(|branch| *branch == submission.target.branch)
-                    {
-                        let name = find_free_name(&checkout.git, "wip")?;
-                        steps.push(format!(
-                            "Put your current work on a branch: `git switch --create {name}`"
-                        ));
-                        current = Some(name);
-                    }
-                    steps.push(format!(
-                        "Go back to it, which sets your newer work aside: `agentcoord switch {arguments}`"
-                    ));
-                    steps.push(retry);
-                    steps.extend(current.map(|branch| format!("Return: `agentcoord switch {}`", shell_quote(&branch))));
-                }
-                None => steps.push(retry),
-            }
-        }
-        // The checkout that the agent has moved to may be someone else's, so leave it alone. Git needs `--force` if the
-        // directory was deleted without its knowledge.
-        None => steps.extend([
-            format!(
-                "Recreate its worktree: `git worktree add --force -b fix-{0} {directory} {0} && cd {directory}`",
-                tip.short()
-            ),
-            retry,
-        ]),
-    }
-
+    let steps = surround_with_navigation(root, submission, retry)?;
     let numbered = steps
         .iter()
         .zip(1..)
         .map(|(step, number)| format!("  {number}. {step}"));
     Ok(numbered.collect())
+}
+
+/// Adds the steps that take an agent in the checkout at `root` to a submission's work before `retry`, and back after it.
+fn surround_with_navigation(root: &Path, submission: &Submission, retry: String) -> Result<Vec<String>> {
+    let directory = shell_quote(&submission.root.display().to_string()).to_string();
+    let Some(checkout) = Checkout::open(&submission.root) else {
+        // The checkout that the agent has moved to may be someone else's, so leave it alone. Git needs `--force` if the
+        // directory was deleted without its knowledge.
+        let recreate = format!(
+            "Recreate its worktree: `git worktree add --force -b fix-{0} {directory} {0} && cd {directory}`",
+            submission.tip.short()
+        );
+        return Ok(vec![recreate, retry]);
+    };
+
+    let mut steps = Vec::new();
+    if checkout.root != root {
+        steps.push(format!("Go to its worktree: `cd {directory}`"));
+    }
+    let Some(arguments) = find_way_back(&checkout, submission)? else {
+        steps.push(retry);
+        return Ok(steps);
+    };
+
+    // Work is only set aside from a branch of its own.
+    let current = match checkout.git.current_branch()? {
+        Some(branch) if branch != submission.target.branch => branch,
+        _ => {
+            let name = find_free_name(&checkout.git, "wip")?;
+            steps.push(format!(
+                "Put your current work on a branch: `git switch --create {name}`"
+            ));
+            name
+        }
+    };
+    steps.push(format!(
+        "Go back to it, which sets your newer work aside: `agentcoord switch {arguments}`"
+    ));
+    steps.push(retry);
+    steps.push(format!("Return: `agentcoord switch {}`", shell_quote(&current)));
+    Ok(steps)
 }

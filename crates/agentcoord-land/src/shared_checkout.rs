@@ -33,7 +33,10 @@ impl SharedCheckout {
         let mut editors: BTreeSet<String> = files.into_iter().map(|file| file.lock.record.name).collect();
         // The agent would be waiting for itself.
         editors.retain(|name| Some(name) != submission.agent.as_ref());
-        Ok((!editors.is_empty()).then_some(Self { checkout, editors }))
+        if editors.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(Self { checkout, editors }))
     }
 
     /// Fails if the checkout would have to be left behind by a landing that changes these files.

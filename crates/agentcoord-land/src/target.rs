@@ -149,9 +149,12 @@ impl Target {
 
     /// Like [`fetch`](Self::fetch), but continues with what we last fetched if the remote takes longer than `limit`.
     pub(crate) fn fetch_briefly(&self, git: &Git, limit: Duration, interrupt: &Interrupt) -> Result<()> {
-        if self.delivery == Delivery::Local || self.tips(git)?.len() < 2 {
+        let Some(remote) = self.remote() else { return Ok(()) };
+        // Before the first fetch, there's nothing to fall back on.
+        if git.find_commit(&self.tracking_ref(remote))?.is_none() {
             return self.fetch(git, interrupt);
         }
+
         match self.fetch(git, &interrupt.at_most(limit)) {
             Err(LandError::Git(GitError::TimedOut { .. })) => Ok(()),
             fetched => fetched,

@@ -9,8 +9,11 @@ impl LandContext<'_> {
     /// of a rewritten branch. A conflict isn't mixed up with newer work.
     pub fn should_resubmit(self, submission: &Submission) -> Result<bool> {
         let git = &self.checkout.git;
+        if !submission.is_settled {
+            return Ok(false);
+        }
+
         let is_retryable = match submission.state {
-            _ if !submission.is_settled => false,
             State::Failed(LandingFailure::Rewritten) => true,
             State::Failed(LandingFailure::Conflict(_)) => git.find_head()?.as_ref() == Some(&submission.tip),
             _ => false,
@@ -27,7 +30,9 @@ impl LandContext<'_> {
     /// hear of it. Otherwise any failure that's unresolved counts, however often it has been mentioned.
     pub async fn list_due(self, has_submitted: bool) -> Result<Vec<Submission>> {
         let mut due = self.list_outstanding().await?;
-        due.retain(|one| !has_submitted || one.state.is_landed() || one.options.is_background && !one.is_reported());
+        if has_submitted {
+            due.retain(|one| one.state.is_landed() || (one.options.is_background && !one.is_reported()));
+        }
         Ok(due)
     }
 
@@ -45,6 +50,7 @@ impl Submission {
     /// Returns whether its outcome leaves the command's result as it is, given whether that's a success already.
     pub fn is_side_note(&self, has_succeeded: bool) -> bool {
         let is_old_news = self.is_reported() && !self.state.is_failed();
-        is_old_news || self.state.is_landed() && self.is_settled && has_succeeded
+        let is_another_success = has_succeeded && self.state.is_landed() && self.is_settled;
+        is_old_news || is_another_success
     }
 }

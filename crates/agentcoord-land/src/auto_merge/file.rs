@@ -79,6 +79,7 @@ pub(crate) fn resolve(
         return Ok(None);
     };
 
+    // A file that's binary or has a merge driver mustn't be merged by lines. Asking git is slow, so this comes last.
     for git in attributes {
         if !["unspecified", "set", "text"].contains(&git.attribute("merge", path)?.as_str()) {
             return Ok(None);

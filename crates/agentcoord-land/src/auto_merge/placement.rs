@@ -32,27 +32,46 @@ pub(super) fn usual_placement(git: &Git, tip: &CommitId, path: &RepoPath) -> Opt
 
     // The newest change comes first. A new entry starts either where the previous one started, or where it ended.
     let insertions: Vec<_> = patches.split('\0').skip(1).map(parse_insertion).collect();
-    let votes = insertions.windows(2).filter_map(|pair| match (pair[0]?, pair[1]?) {
-        ((later, _), (earlier, _)) if later == earlier => Some(Placement::Top),
-        ((later, _), (earlier, count)) if later == earlier + count => Some(Placement::End),
-        _ => None,
+    let votes = insertions.windows(2).filter_map(|pair| {
+        let later = pair[0]?;
+        let earlier = pair[1]?;
+        if later.start == earlier.start {
+            Some(Placement::Top)
+        } else if later.start == earlier.start + earlier.count {
+            Some(Placement::End)
+        } else {
+            None
+        }
     });
-    let votes: Vec<Placement> = votes.take(MAX_VOTES).collect();
 
-    match (2 * votes.iter().filter(|vote| **vote == Placement::Top).count()).cmp(&votes.len()) {
+    let (top, end): (Vec<_>, Vec<_>) = votes.take(MAX_VOTES).partition(|vote| *vote == Placement::Top);
+    match top.len().cmp(&end.len()) {
         Ordering::Greater => Some(Placement::Top),
         Ordering::Less => Some(Placement::End),
         Ordering::Equal => None,
     }
 }
 
-/// Returns the first new line and the number of lines, if a patch only adds lines in one place.
-fn parse_insertion(patch: &str) -> Option<(usize, usize)> {
+/// Consecutive lines that a commit added.
+#[derive(Clone, Copy)]
+struct Insertion {
+    start: usize,
+    count: usize,
+}
+
+/// Returns `None` unless a patch only adds lines, and in only one place. Its header is then like `@@ -4,0 +5,2 @@`.
+fn parse_insertion(patch: &str) -> Option<Insertion> {
     let hunks: Vec<&str> = patch.lines().filter_map(|line| line.strip_prefix("@@ -")).collect();
     let [hunk] = hunks.as_slice() else { return None };
 
     let (old, new) = hunk.split(" @@").next()?.split_once(" +")?;
+    if !old.ends_with(",0") {
+        return None;
+    }
+
     let (start, count) = new.split_once(',').unwrap_or((new, "1"));
-    old.ends_with(",0")
-        .then_some((start.parse().ok()?, count.parse().ok()?))
+    Some(Insertion {
+        start: start.parse().ok()?,
+        count: count.parse().ok()?,
+    })
 }

@@ -31,6 +31,10 @@ impl AutoMergeScope {
     }
 
     pub(super) fn includes(self, path: &str) -> bool {
-        self == Self::All || (self == Self::Prose && is_prose(path))
+        match self {
+            Self::All => true,
+            Self::Prose => is_prose(path),
+            Self::Off => false,
+        }
     }
 }

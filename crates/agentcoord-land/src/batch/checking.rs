@@ -154,6 +154,7 @@ impl Checker<'_> {
 
         // An agent that runs `make && agentcoord land` holds a slot while it waits for us, so we must not wait for it.
         let lenders = || {
+            // If the queue can't be read, there's nobody to borrow from, and the next update reports the error.
             let mut waiting = queue.submissions().unwrap_or_default();
             waiting.retain(|submission| queue.is_active(submission));
             waiting.into_iter().flat_map(|one| one.slot_tokens).collect()

@@ -42,7 +42,10 @@ fn conclude_delivery(context: LandContext<'_>, submission: &Submission, by: &Id)
     let landing = submission.find_landing(&context.checkout.git)?;
 
     context.queue.update(|contents| {
-        if let Some(stored) = contents.find_mut(&submission.id).filter(|_| landing.is_none()) {
+        // It goes back to the queue, so forget what `begin` has stored about this attempt.
+        if landing.is_none()
+            && let Some(stored) = contents.find_mut(&submission.id)
+        {
             stored.check = None;
             stored.auto_merged.clone_from(&submission.auto_merged);
         }

@@ -12,6 +12,7 @@ use super::stack::{Stacked, build_stack, find_companions, next_to_check};
 use crate::context::LandContext;
 use crate::deliver::{ensure_movable, ensure_not_busy};
 use crate::error::{LandError, Result};
+use crate::queue::Contents;
 use crate::submission::{CheckRun, Event, FailedCheck, LandingFailure, Submission};
 
 /// A round ends with a new result or a moved target. Bisecting takes a few; the rest are for losing races with people.
@@ -48,6 +49,7 @@ impl Head<'_> {
         Err(LandError::TargetKeepsMoving(self.own.target.branch.clone()))
     }
 
+    /// Checks or delivers one stack. Returns the event that ends the submission, or `None` if another round is needed.
     async fn run_round(&self, may_batch: &mut bool) -> Result<Option<Event>> {
         let Self { environment, lock, own } = *self;
         let LandContext { checkout, queue, .. } = environment.context;
@@ -80,52 +82,47 @@ impl Head<'_> {
 
         own.ensure_home_can_follow(checkout, [&state.local, &stack[0].replayed.commit])?;
 
-        // Results are shared, so a tree is checked once, whichever worker needs it.
-        let known = queue.read()?;
-        let failure_of = |one: &Stacked| -> Option<FailedCheck> {
-            let failures = &known.find(&one.submission.id)?.failures;
-            failures.iter().find(|failure| failure.key == one.key).cloned()
-        };
         let checker = Checker {
             environment,
             lock,
             own,
             base: &state.base,
         };
+        let known = queue.read()?;
 
-        let (top, result) = if let Some(top) = stack.iter().rposition(|one| known.has_passed(&one.key)) {
-            let run = CheckRun {
-                command: stack[top].recipe.check.clone(),
-                is_cached: true,
-                ..CheckRun::default()
-            };
-            (top, Ok(Some(Pass { run, notes: Vec::new() })))
-        } else if let Some(mut failure) = failure_of(&stack[0]) {
-            failure.commit = Some(stack[0].replayed.commit.clone());
-            if let Some(of_target) = checker.check_target(&stack[0]).await? {
-                failure.is_target_broken = true;
-                failure.involves_setup |= of_target.involves_setup;
-                failure.notes.retain(|note| !of_target.notes.contains(note));
-                failure.notes.splice(..0, of_target.notes);
+        let (top, result) = match choose_next_step(&stack, &known) {
+            NextStep::Deliver(top) => {
+                let run = CheckRun {
+                    command: stack[top].recipe.check.clone(),
+                    is_cached: true,
+                    ..CheckRun::default()
+                };
+                let pass = Pass { run, notes: Vec::new() };
+                (top, deliverer.deliver(&stack[..=top], pass).await)
             }
-            return Ok(Some(Event::Fail(LandingFailure::CheckFailed(failure))));
-        } else {
-            let top = next_to_check(stack.len(), stack.iter().position(|one| failure_of(one).is_some()));
-            (top, checker.check(&stack[..=top]).await)
+            NextStep::Check(top) => (top, check_and_deliver(&checker, &deliverer, &stack[..=top]).await),
+            NextStep::Fail(failure) => {
+                let mut failure = failure.clone();
+                failure.commit = Some(stack[0].replayed.commit.clone());
+                if let Some(of_target) = checker.check_target(&stack[0]).await? {
+                    failure.is_target_broken = true;
+                    failure.involves_setup |= of_target.involves_setup;
+                    failure.notes.retain(|note| !of_target.notes.contains(note));
+                    failure.notes.splice(..0, of_target.notes);
+                }
+                return Ok(Some(Event::Fail(LandingFailure::CheckFailed(failure))));
+            }
         };
 
-        let result = match result {
-            Ok(Some(pass)) => deliverer.deliver(&stack[..=top], pass).await,
-            other => other.map(drop),
-        };
         match result {
+            Ok(()) => Ok(None),
             // It may be another branch's error, such as a commit that the server rejects. Continuing alone finds out.
             Err(error) if top > 0 && !error.is_cancellation() && !is_busy(&error) => {
                 tracing::info!("continuing without the other branches: {error}");
                 *may_batch = false;
                 Ok(None)
             }
-            result => result.map(|()| None),
+            Err(error) => Err(error),
         }
     }
 
@@ -145,6 +142,41 @@ impl Head<'_> {
             }
             tokio::time::sleep(BUSY_POLL_INTERVAL).await;
         }
+    }
+}
+
+/// What to do with a stack. A position stands for the submission there, and all those below it.
+enum NextStep<'a> {
+    /// This position has already passed.
+    Deliver(usize),
+    Check(usize),
+    /// The worker's own submission has failed with nothing on top of it.
+    Fail(&'a FailedCheck),
+}
+
+/// Results are shared, so a tree is checked once, whichever worker needs it.
+fn choose_next_step<'a>(stack: &[Stacked], known: &'a Contents) -> NextStep<'a> {
+    if let Some(top) = stack.iter().rposition(|one| known.has_passed(&one.key)) {
+        return NextStep::Deliver(top);
+    }
+    if let Some(failure) = find_failure(known, &stack[0]) {
+        return NextStep::Fail(failure);
+    }
+
+    let first_failed = stack.iter().position(|one| find_failure(known, one).is_some());
+    NextStep::Check(next_to_check(stack.len(), first_failed))
+}
+
+fn find_failure<'a>(known: &'a Contents, stacked: &Stacked) -> Option<&'a FailedCheck> {
+    let stored = known.find(&stacked.submission.id)?;
+    stored.failures.iter().find(|failure| failure.key == stacked.key)
+}
+
+async fn check_and_deliver(checker: &Checker<'_>, deliverer: &Deliverer<'_>, batch: &[Stacked]) -> Result<()> {
+    match checker.check(batch).await? {
+        Some(pass) => deliverer.deliver(batch, pass).await,
+        // The failure has been stored, and the next round acts on it.
+        None => Ok(()),
     }
 }
 

@@ -53,42 +53,51 @@ pub(super) fn build_stack(
     let mut stack: Vec<Stacked> = Vec::new();
     for submission in std::iter::once(own.clone()).chain(companions) {
         let onto = stack.last().map_or(base, |below| &below.replayed.commit);
-        let replayed = match replay_on(context, &submission, onto, &records, upstream.as_ref()) {
-            Ok(Err(event)) if stack.is_empty() => return Ok(Err(event)),
-            Ok(Err(_)) => continue,
-            Ok(Ok(replayed)) => Ok(replayed),
-            Err(error) => Err(error),
-        };
-        let stacked = replayed.and_then(|(series, replayed)| {
-            // The target may have been rewritten while the submission waited.
-            if !submission.options.keeps_removed {
-                removed.ensure_absent_from(&series, &records)?;
-            }
-            let recipe = context.recipe_for(replayed.tree.as_str())?;
-            Ok(Stacked {
-                key: recipe.key_for(&replayed.tree),
-                submission,
-                series,
-                replayed,
-                recipe,
-            })
-        });
-
-        match stacked {
-            Ok(stacked) => {
+        match stack_on(context, submission, onto, &records, &removed, upstream.as_ref()) {
+            Ok(Ok(stacked)) => {
                 // A later branch may have been started on top of this one.
                 records.assume(stacked.series.ids(), &stacked.replayed.commit);
                 stack.push(stacked);
             }
+            Ok(Err(event)) if stack.is_empty() => return Ok(Err(event)),
             Err(error) if stack.is_empty() => return Err(error),
             // A companion's own worker reports its problem, if it still has one by then.
-            Err(_) => {}
+            Ok(Err(_)) | Err(_) => {}
         }
         if stack.len() == MAX_BATCH {
             break;
         }
     }
     Ok(Ok(stack))
+}
+
+/// Like [`replay_on`], but also finds the commands that check the result.
+fn stack_on(
+    context: LandContext<'_>,
+    submission: Submission,
+    onto: &CommitId,
+    records: &LandedCommits,
+    removed: &RemovedCommits<'_>,
+    upstream: Option<&CommitId>,
+) -> Result<Result<Stacked, Event>> {
+    let (series, replayed) = match replay_on(context, &submission, onto, records, upstream)? {
+        Ok(replay) => replay,
+        Err(event) => return Ok(Err(event)),
+    };
+
+    // The target may have been rewritten while the submission waited.
+    if !submission.options.keeps_removed {
+        removed.ensure_absent_from(&series, records)?;
+    }
+
+    let recipe = context.recipe_for(replayed.tree.as_str())?;
+    Ok(Ok(Stacked {
+        key: recipe.key_for(&replayed.tree),
+        submission,
+        series,
+        replayed,
+        recipe,
+    }))
 }
 
 /// Replays a submission on a commit. If it can't land there, this returns the event that ends it.
@@ -122,13 +131,11 @@ pub(crate) fn replay_on(
         }
     }
 
-    Ok(
-        match replay(checkout, &series, &submission.branch, submission.options.for_replay())? {
-            Replay::Conflict(paths) => Err(Event::Fail(LandingFailure::Conflict(paths))),
-            Replay::Done(replayed) if replayed.commit == *onto => Err(Event::Withdraw(Withdrawal::NothingToLand)),
-            Replay::Done(replayed) => Ok((series, replayed)),
-        },
-    )
+    match replay(checkout, &series, &submission.branch, submission.options.for_replay())? {
+        Replay::Conflict(paths) => Ok(Err(Event::Fail(LandingFailure::Conflict(paths)))),
+        Replay::Done(replayed) if replayed.commit == *onto => Ok(Err(Event::Withdraw(Withdrawal::NothingToLand))),
+        Replay::Done(replayed) => Ok(Ok((series, replayed))),
+    }
 }
 
 /// Chooses the position to check next, given the lowest one that's known to fail.

@@ -47,6 +47,7 @@ pub(super) fn record_left_behind(checkout: &Checkout) -> Result<()> {
 }
 
 fn read_left_behind(checkout: &Checkout) -> Vec<RepoPath> {
+    // The file doesn't exist until the worktree first switches.
     let records = fs::read(checkout.git_dir.join(LEFT_BEHIND)).unwrap_or_default();
     split_nul(&records).map(RepoPath::new).collect()
 }
@@ -75,6 +76,7 @@ fn find_work(git: &Git, branch: &str) -> Result<Option<(String, CommitId)>> {
     }
 
     for name in names {
+        // If another branch has taken a former name, the work under that name is the other branch's.
         if let Some(work) = git.find_commit(&aside_ref(&name))?
             && (name == branch || git.find_commit(&branch_ref(&name))?.is_none())
         {

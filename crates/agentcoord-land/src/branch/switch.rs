@@ -67,23 +67,21 @@ impl LandContext<'_> {
                 .run()
                 .map_err(|_| LandError::InvalidBranchName(name.to_owned()))?;
         }
-        from.map(|from| self.find_start(from)).transpose()?;
+        if let Some(from) = from {
+            self.find_start(from)?;
+        }
 
         ensure_not_shared(self).await?;
 
-        // A person may be working in a checkout of the target.
         let target = self.target(false)?;
-        let branch = git.current_branch()?;
-        let is_on_own_branch = branch.as_ref().is_some_and(|branch| *branch != target.branch);
-        let is_unreferenced = || {
-            Ok::<_, LandError>(
-                git.command(["for-each-ref", "--count=1", "--contains=HEAD"])
-                    .text()?
-                    .is_empty(),
-            )
-        };
         let work = list_work(self.checkout)?;
-        if !is_on_own_branch && (!work.is_empty() || branch.is_none() && is_unreferenced()?) {
+        let would_strand_work = match git.current_branch()? {
+            Some(branch) if branch != target.branch => false,
+            // A person may be working in a checkout of the target.
+            Some(_) => !work.is_empty(),
+            None => !work.is_empty() || !is_head_referenced(git)?,
+        };
+        if would_strand_work {
             return Err(LandError::WorkWithoutBranch);
         }
 
@@ -110,9 +108,10 @@ impl LandContext<'_> {
 
         // The agent may have come back to this branch with plain git.
         let current = git.current_branch()?;
-        let restored = current
-            .as_ref()
-            .map_or(Ok(false), |current| restore(checkout, current))?;
+        let restored = match &current {
+            Some(current) => restore(checkout, current)?,
+            None => false,
+        };
         let mut switched = Switched {
             branch,
             created_at,
@@ -135,7 +134,9 @@ impl LandContext<'_> {
 
         record_left_behind(checkout)?;
         let uncommitted = list_work(checkout)?;
-        if let Some(current) = current.as_ref().filter(|_| !uncommitted.is_empty()) {
+        if let Some(current) = &current
+            && !uncommitted.is_empty()
+        {
             set_aside(checkout, current, uncommitted)?;
             switched.set_aside = Some(current.clone());
         }
@@ -175,6 +176,7 @@ impl LandContext<'_> {
 
         let mut bindings = list_bindings(git)?;
         bindings.retain(|binding| binding.task == task.key);
+        // The branch of the current claim comes first.
         bindings.sort_by_key(|binding| !binding.is_for_claim_on(task));
         let is_unlanded = |one: &Submission| one.is_for(&task.key) && (one.state.is_open() || one.state.is_failed());
         let submission = self.queue.submissions()?.into_iter().rfind(is_unlanded);
@@ -251,19 +253,31 @@ pub(crate) fn find_way_back(checkout: &Checkout, submission: &Submission) -> Res
 fn has_only_its_work(checkout: &Checkout, submission: &Submission) -> Result<bool> {
     let Submission { branch, tip, .. } = submission;
     let git = &checkout.git;
-    let has_newer_work = || {
-        let is_current = git.current_branch()?.as_ref() == Some(branch);
-        Ok::<_, LandError>(git.resolve(&branch_ref(branch))? != *tip || is_current && !list_work(checkout)?.is_empty())
-    };
+    if !is_available(checkout, branch)? {
+        return Ok(false);
+    }
 
-    Ok(is_available(checkout, branch)?
-        && match submission.lineage(checkout)? {
-            Lineage::Kept => !submission.options.is_background || !has_newer_work()?,
-            Lineage::Rewritten => true,
-            Lineage::Left => false,
-        })
+    match submission.lineage(checkout)? {
+        Lineage::Left => Ok(false),
+        Lineage::Rewritten => Ok(true),
+        Lineage::Kept if !submission.options.is_background => Ok(true),
+        Lineage::Kept => {
+            if git.resolve(&branch_ref(branch))? != *tip {
+                return Ok(false);
+            }
+            let is_current = git.current_branch()?.as_ref() == Some(branch);
+            Ok(!is_current || list_work(checkout)?.is_empty())
+        }
+    }
 }
 
+/// Returns whether any ref would keep a detached HEAD's commits.
+fn is_head_referenced(git: &Git) -> Result<bool> {
+    let first_ref = git.command(["for-each-ref", "--count=1", "--contains=HEAD"]).text()?;
+    Ok(!first_ref.is_empty())
+}
+
+/// Returns whether no other worktree has a branch checked out.
 fn is_available(checkout: &Checkout, branch: &str) -> Result<bool> {
     Ok(checkout
         .checkouts_of(branch)?

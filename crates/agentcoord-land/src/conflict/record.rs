@@ -75,17 +75,22 @@ impl Record {
 
         // The agent may instead have given up and started over, so only git's own account of the rebase counts.
         let reflog = git.reflog(&branch_ref(&record.branch))?;
-        let rebased = reflog.windows(2).find(|pair| {
-            let reason = &pair[0].1;
-            let before = &pair[1].0;
-            Some(before) == record.commits.last()
-                && reason.starts_with("rebase")
-                && reason.ends_with(record.onto.as_str())
-        });
-        if let Some(pair) = rebased {
-            record.link_rebased_commits(checkout, &pair[0].0)?;
+        if let Some(rebased) = record.find_rebased_tip(&reflog) {
+            record.link_rebased_commits(checkout, rebased)?;
         }
         Ok(Some(record))
+    }
+
+    /// Finds where our rebase took the branch, in the branch's reflog, which has its newest entry first.
+    fn find_rebased_tip<'a>(&self, reflog: &'a [(CommitId, String)]) -> Option<&'a CommitId> {
+        let old_tip = self.commits.last()?;
+
+        for ((after, reason), (before, _)) in reflog.iter().zip(reflog.iter().skip(1)) {
+            if before == old_tip && reason.starts_with("rebase") && reason.ends_with(self.onto.as_str()) {
+                return Some(after);
+            }
+        }
+        None
     }
 
     /// Records that each old commit lands along with its rebased version, because other branches may be stacked on it.

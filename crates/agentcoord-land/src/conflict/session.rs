@@ -64,18 +64,20 @@ pub(crate) fn begin(
     }
 
     let mut record = Record::new(branch, options, auto_merged, series.onto.clone());
-    let (command, other_side) = match series.commits.first().filter(|_| series.is_linear()) {
+    let (command, other_side) = match series.first_linear_commit() {
         Some(first) => {
             record.commits = series.ids().cloned().collect();
-            let has_picks = !series.find_cherry_picked(&git)?.is_empty();
-            let rebase = git.command(REBASE).arg(if has_picks {
-                "--no-reapply-cherry-picks"
+            let (picks, upstream) = if series.find_cherry_picked(&git)?.is_empty() {
+                ("--reapply-cherry-picks", &first.parents[0])
             } else {
-                "--reapply-cherry-picks"
-            });
-            // Git only looks for cherry-picks in the history of what it takes for the upstream.
-            let upstream = if has_picks { &series.onto } else { &first.parents[0] };
-            (rebase.arg("--onto").args([&series.onto, upstream]), series.onto.clone())
+                // Git only looks for cherry-picks in the history of what it takes for the upstream.
+                ("--no-reapply-cherry-picks", &series.onto)
+            };
+            let rebase = git
+                .command(REBASE)
+                .args([picks, "--onto"])
+                .args([&series.onto, upstream]);
+            (rebase, series.onto.clone())
         }
         None => {
             let partner = series.merge_partner(&git)?;
@@ -116,11 +118,10 @@ pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<
         let unmerged = git.unmerged_files()?;
 
         // If the agent ran `git rebase --continue`, it may already have edited these files, so we leave them as they are.
-        let known = record
-            .stop
-            .take()
-            .filter(|stop| stop.picked == picked && stop.covers(&unmerged));
-        let mut stop = known.map_or_else(|| Stop::observe(checkout, picked.clone(), &unmerged), Ok)?;
+        let mut stop = match record.stop.take() {
+            Some(known) if known.picked == picked && known.covers(&unmerged) => known,
+            _ => Stop::observe(checkout, picked.clone(), &unmerged)?,
+        };
         let files = stop.stage_resolved(checkout, &record.onto)?;
         let is_at_stop = stop.head == git.resolve("HEAD")?;
         record.stop = Some(stop);
@@ -133,15 +134,7 @@ pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<
             }));
         }
 
-        let status = checkout.git.status(&["--ignore-submodules=all"], &[])?;
-        let unstaged: Vec<_> = status
-            .into_iter()
-            .filter(|entry| entry.is_unstaged() && record.options.must_commit(entry))
-            .map(|entry| entry.path)
-            .collect();
-        if !unstaged.is_empty() {
-            return Err(LandError::Unstaged(unstaged));
-        }
+        ensure_staged(checkout, &record.options)?;
 
         let commit = git.command([
             "commit",
@@ -158,15 +151,7 @@ pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<
         }
 
         // `rebase --continue` would pass the message through the editor, which treats `#42` as a comment.
-        let compare = [
-            "diff-index",
-            "--cached",
-            "--quiet",
-            "--ignore-submodules=none",
-            "HEAD",
-            "--",
-        ];
-        let has_changes = git.command(compare).run_optional()?.is_none();
+        let has_changes = has_staged_changes(&git)?;
         match picked {
             Some(picked) if has_changes => drop(commit.arg("--reuse-message").arg(picked).run()?),
             // `git reset` and `git stash` remove this file. Resolving every file in the target's favor doesn't.
@@ -179,6 +164,26 @@ pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<
         stop_at_conflicts(checkout, record, continued.map(drop))?;
     }
     Ok(None)
+}
+
+/// Fails if the agent has changed files without staging them, because we can't tell if they belong to the resolution.
+fn ensure_staged(checkout: &Checkout, options: &Options) -> Result<()> {
+    let status = checkout.git.status(&["--ignore-submodules=all"], &[])?;
+    let unstaged: Vec<_> = status
+        .into_iter()
+        .filter(|entry| entry.is_unstaged() && options.must_commit(entry))
+        .map(|entry| entry.path)
+        .collect();
+
+    if unstaged.is_empty() {
+        return Ok(());
+    }
+    Err(LandError::Unstaged(unstaged))
+}
+
+fn has_staged_changes(git: &Git) -> Result<bool> {
+    let compare = git.command(["diff-index", "--cached", "--quiet", "--ignore-submodules=none"]);
+    Ok(compare.args(["HEAD", "--"]).run_optional()?.is_none())
 }
 
 /// Looks at what a git command that has just returned left behind, and auto-merges what it can.

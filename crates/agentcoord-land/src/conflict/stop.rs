@@ -98,14 +98,14 @@ impl Stop {
             let is_edited = fingerprint.is_some() && fingerprint != file.fingerprint;
             let is_unmerged = unmerged.contains(&file.path);
 
-            if file.has_markers(checkout) || is_unmerged && !is_edited {
+            if file.has_markers(checkout) || (is_unmerged && !is_edited) {
                 let last_change = git.describe_last_change(onto, &file.path)?;
                 unresolved.push(ConflictedFile {
                     path: file.path.clone(),
                     kind: file.kind,
                     last_change,
                 });
-            } else if is_unmerged || is_edited && file.kind == ConflictKind::Markers {
+            } else if is_unmerged || (is_edited && file.kind == ConflictKind::Markers) {
                 // This includes a file that was staged while it still had markers, and then fixed.
                 resolved.push(file.path.clone());
             }
@@ -185,6 +185,7 @@ impl StoppedFile {
         let git = &checkout.git;
         let sides = || file.ours.iter().chain(&file.theirs);
 
+        // The attribute is usually `unspecified`.
         let size = git
             .attribute("conflict-marker-size", &file.path)?
             .parse()
@@ -222,20 +223,18 @@ impl StoppedFile {
     }
 
     fn has_markers(&self, checkout: &Checkout) -> bool {
-        let content = read_regular_file(checkout, &self.path);
-        let content = String::from_utf8_lossy(&content);
+        if self.kind != ConflictKind::Markers {
+            return false;
+        }
 
-        // `git checkout --merge` writes the markers again with other labels.
-        let is_relabelled = |line: &str| {
-            ["<<<<<<< ours", ">>>>>>> theirs"]
-                .iter()
-                .any(|marker| line.ends_with(marker))
-        };
-        self.kind == ConflictKind::Markers
-            && content
-                .lines()
-                .map(str::trim_end)
-                .any(|line| self.markers.contains(line) || is_relabelled(line))
+        let content = read_regular_file(checkout, &self.path);
+        String::from_utf8_lossy(&content)
+            .lines()
+            .map(str::trim_end)
+            .any(|line| {
+                // `git checkout --merge` writes the markers again with other labels.
+                self.markers.contains(line) || line.ends_with("<<<<<<< ours") || line.ends_with(">>>>>>> theirs")
+            })
     }
 }
 

@@ -47,9 +47,8 @@ pub(crate) fn ensure_not_busy(checkout: &Checkout, branch: &str) -> Result<Vec<C
 
     let holders = checkout.checkouts_of(branch)?;
     for holder in &holders {
-        if let Some(operation) = holder
-            .operation_in_progress()
-            .filter(|operation| *operation != Operation::Bisect)
+        if let Some(operation) = holder.operation_in_progress()
+            && operation != Operation::Bisect
         {
             return Err(busy(holder.root.clone(), operation));
         }
@@ -176,6 +175,7 @@ impl FastForward<'_> {
             return Ok(Update::LostRace);
         };
 
+        // With nothing in the way, git may have failed after it had written some files.
         if in_the_way.is_empty() {
             ensure_not_busy(holder, branch)?;
             if let Err(undo_error) = undo_partial_update(holder, &changed, to, self.interrupt) {
@@ -229,9 +229,12 @@ impl FastForward<'_> {
     }
 }
 
+/// What came of updating the checkout that has the branch.
 enum Update {
     Done,
+    /// Someone else moved the branch first, or left it.
     LostRace,
+    /// These files are in the way.
     Blocked(Vec<RepoPath>),
 }
 
@@ -266,7 +269,8 @@ fn undo_partial_update(holder: &Checkout, changed: &[RepoPath], to: &CommitId, i
     );
     written.retain(|entry| {
         let is_missing = entry.path.under(&holder.root).symlink_metadata().is_err();
-        is_missing || known.contains(&entry.path) && !differing.contains(&entry.path)
+        let is_as_in_commit = known.contains(&entry.path) && !differing.contains(&entry.path);
+        is_missing || is_as_in_commit
     });
 
     let mut tracked = Vec::new();
@@ -292,6 +296,7 @@ fn undo_partial_update(holder: &Checkout, changed: &[RepoPath], to: &CommitId, i
     Ok(())
 }
 
+/// Moves a branch without its checkouts, which stay at `from` with a detached HEAD. If that fails, they're reattached.
 fn detach_and_swap(
     checkout: &Checkout,
     holders: &[Checkout],

@@ -15,12 +15,13 @@ const REASON: &str = "land: follow";
 /// follows by compare-and-swap. After a kill in between, calling this again finishes the job.
 pub fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 2]) -> Result<Option<String>> {
     let name = branch_ref(branch);
-    let Some(current) = checkout.git.find_commit(&name)?.filter(|current| current != new) else {
-        return Ok(None);
-    };
-    if current != *old {
-        let has_followed = checkout.git.is_ancestor(new, &current)?;
-        return Ok((!has_followed).then(|| "it has changed since it was queued".to_owned()));
+    match checkout.git.find_commit(&name)? {
+        // The branch has been deleted, or has followed already.
+        None => return Ok(None),
+        Some(current) if current == *new => return Ok(None),
+        Some(current) if current == *old => {}
+        Some(current) if checkout.git.is_ancestor(new, &current)? => return Ok(None),
+        Some(_) => return Ok(Some("it has changed since it was queued".to_owned())),
     }
 
     let holders = checkout.checkouts_of(branch)?;

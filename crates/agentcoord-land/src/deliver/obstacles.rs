@@ -56,6 +56,7 @@ pub(crate) fn find_uncommitted_in_the_way(checkout: &Checkout, written: &[RepoPa
     Ok(overlapping(checkout, uncommitted, written))
 }
 
+/// Lists the `written` paths that would replace something `present`.
 fn overlapping(checkout: &Checkout, present: Vec<RepoPath>, written: &[RepoPath]) -> Vec<RepoPath> {
     let present: BTreeSet<RepoPath> = present.into_iter().collect();
     let holders: BTreeSet<RepoPath> = present.iter().flat_map(RepoPath::parents).collect();

@@ -55,18 +55,24 @@ impl Lineage {
         }
 
         let reflog = git.reflog(&name)?;
-        let submitted = reflog.iter().position(|(commit, _)| commit == tip);
-        let own_commits = git.rev_list(tip, start.or(Some(tip)))?;
+        let Some(submitted_at) = reflog.iter().position(|(commit, _)| commit == tip) else {
+            return Ok(Self::Left);
+        };
+        let own_commits = git.rev_list(tip, [start.unwrap_or(tip)])?;
 
-        // The step at which the branch lost the commit decides. A reset to one of its own commits is a partial undo,
-        // unless the branch was stacked on that commit and the target has it by now.
-        for (commit, reason) in reflog[..submitted.unwrap_or(0)].iter().rev() {
+        // The step at which the branch lost the commit decides.
+        for (commit, reason) in reflog[..submitted_at].iter().rev() {
             if git.is_ancestor(tip, commit)? {
                 continue;
             }
-            let is_rewrite = REWRITING_ACTIONS.iter().any(|action| reason.starts_with(action))
-                || own_commits.iter().any(|own| own.id == *commit) && !target.contains(git, commit)?;
-            return Ok(if is_rewrite { Self::Rewritten } else { Self::Left });
+            if REWRITING_ACTIONS.iter().any(|action| reason.starts_with(action)) {
+                return Ok(Self::Rewritten);
+            }
+
+            // A reset to one of its own commits is a partial undo, unless the branch was stacked on that commit and the
+            // target has it by now.
+            let is_partial_undo = own_commits.iter().any(|own| own.id == *commit) && !target.contains(git, commit)?;
+            return Ok(if is_partial_undo { Self::Rewritten } else { Self::Left });
         }
         Ok(Self::Left)
     }

@@ -7,10 +7,10 @@ use crate::error::Result;
 /// Returns whether two branches have versions of the same commit, apart from what's in `landed`.
 pub(crate) fn share_commits(git: &Git, tips: [&CommitId; 2], landed: &[CommitId]) -> Result<bool> {
     let excluded: String = landed.iter().map(|commit| format!("^{commit}\n")).collect();
-    let [ours, theirs] = tips.map(|tip| list_origins(git, &[], format!("{tip}\n{excluded}")));
+    let ours = list_origins(git, &[], format!("{}\n{excluded}", tips[0]))?;
+    let theirs = list_origins(git, &[], format!("{}\n{excluded}", tips[1]))?;
 
-    let theirs = theirs?;
-    Ok(ours?
+    Ok(ours
         .iter()
         .any(|(_, origin)| theirs.iter().any(|(_, other)| origin == other)))
 }

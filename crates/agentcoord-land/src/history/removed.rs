@@ -73,8 +73,10 @@ impl<'a> RemovedCommits<'a> {
 
     /// Returns whether `series` starts from the same files that `commit` has.
     fn starts_from(&self, series: &Series, commit: &CommitId) -> Result<bool> {
-        let start = series.start(self.git)?.map(|start| self.git.tree_of(&start));
-        Ok(start.transpose()? == Some(self.git.tree_of(commit)?))
+        match series.start(self.git)? {
+            Some(start) => Ok(self.git.tree_of(&start)? == self.git.tree_of(commit)?),
+            None => Ok(false),
+        }
     }
 
     /// Fails if any of them would land with `series`. A commit whose patch the target still has, as after

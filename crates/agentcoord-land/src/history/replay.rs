@@ -121,12 +121,11 @@ impl Replayer<'_> {
         let mut head_tree = git.tree_of(&head)?;
 
         let cherry_picked = self.series.find_cherry_picked(git)?;
-        for revision in self
-            .series
-            .commits
-            .iter()
-            .filter(|revision| !cherry_picked.contains(&revision.id))
-        {
+        for revision in &self.series.commits {
+            if cherry_picked.contains(&revision.id) {
+                continue;
+            }
+
             let parent = &revision.parents[0];
             let picked = self.hold_back_plan(&revision.id, parent, &head_tree)?;
             let merged = self.attributes.merge_from(parent, &head_tree, &picked)?;
@@ -222,11 +221,13 @@ impl Replayer<'_> {
         let mut commit = git.read_commit(tip)?;
         commit.tree = tree.clone();
         commit.parents = vec![onto.clone()];
-        commit.parents.extend(if is_squashed {
-            published.clone()
+        if is_squashed {
+            // Commits that are already public stay in the history, even when the branch's own are squashed.
+            commit.parents.extend(published.clone());
         } else {
-            Some(tip.clone())
-        });
+            commit.parents.push(tip.clone());
+        }
+
         if is_squashed && !own.is_empty() {
             let messages = git.messages(own)?;
             commit.set_message(&match self.options.title {

@@ -42,18 +42,20 @@ impl Series {
         }
 
         let mut onto = target.clone();
-        let shared = upstream
-            .map(|upstream| git.merge_base(tip, upstream))
-            .transpose()?
-            .flatten();
-        let mut published = shared.filter(|shared| commits.iter().any(|commit| commit.id == *shared));
-        if let Some(shared) = published.clone() {
+        let mut published = None;
+        // The branch may have commits from the upstream that the target lacks. They're public, so they aren't its own.
+        if let Some(upstream) = upstream
+            && let Some(shared) = git.merge_base(tip, upstream)?
+            && commits.iter().any(|commit| commit.id == shared)
+        {
             commits = git.rev_list(tip, landed.iter().map(|(old, _)| old).chain([target, &shared]))?;
             if git.is_ancestor(target, &shared)? {
                 onto = shared;
-                published = None;
+            } else {
+                published = Some(shared);
             }
         }
+
         Ok(Self {
             tip: tip.clone(),
             onto,
@@ -86,9 +88,14 @@ impl Series {
         self.published.is_none() && self.commits.iter().all(|commit| commit.parents.len() == 1)
     }
 
+    /// Returns the oldest commit, if the series [is linear](Self::is_linear).
+    pub(crate) fn first_linear_commit(&self) -> Option<&Revision> {
+        if self.is_linear() { self.commits.first() } else { None }
+    }
+
     /// Returns the commit that the series' own changes start from.
     pub(crate) fn start(&self, git: &Git) -> Result<Option<CommitId>> {
-        match self.commits.first().filter(|_| self.is_linear()) {
+        match self.first_linear_commit() {
             Some(first) => Ok(first.parents.first().cloned()),
             None => Ok(git.merge_base(&self.tip, &self.onto)?),
         }
@@ -138,6 +145,7 @@ impl Series {
             .arg(format!("{}...{}", self.onto, self.tip))
             .memoized()
             .text()?;
+        // Git marks a commit with `=` if the other side has one with the same patch.
         let equivalent: Vec<(&str, &str)> = listing
             .lines()
             .filter_map(|line| line.strip_prefix('=')?.split_once(' '))
@@ -178,8 +186,9 @@ impl Series {
 /// that has merges, or nothing left to land, has none.
 pub fn find_series_start(git: &Git, tip: &CommitId, target: &CommitId) -> Result<Option<CommitId>> {
     let series = Series::find(git, &LandedCommits::load(git)?, tip, target, None)?;
-    let first = series.commits.first().filter(|_| series.is_linear());
-    Ok(first.and_then(|first| first.parents.first().cloned()))
+    Ok(series
+        .first_linear_commit()
+        .and_then(|first| first.parents.first().cloned()))
 }
 
 fn newest_landed(

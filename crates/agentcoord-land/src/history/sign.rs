@@ -40,7 +40,9 @@ pub(crate) fn sign(
             .collect();
 
         let is_ours = commit.committer_email() == own_email || replayed.iter().any(|one| one.id == revision.id);
-        if commit.parents != revision.parents || is_ours && !commit.is_signed {
+        // Signing a commit changes its id, so every commit on top of it has to be written again.
+        let has_new_parent = commit.parents != revision.parents;
+        if has_new_parent || (is_ours && !commit.is_signed) {
             signed.insert(revision.id.clone(), git.write_signed_commit(&commit, interrupt)?);
         }
     }

@@ -8,9 +8,12 @@ use crate::error::Squash;
 /// Pairs the commits of `series` with earlier ones that have the same files. `visited` says where HEAD has been, newest
 /// first.
 pub(super) fn list_squashes(series: &Series, visited: &[(CommitId, TreeId)]) -> Vec<Squash> {
-    let mut squashes = Vec::new();
+    if !series.is_linear() {
+        return Vec::new();
+    }
 
-    for commit in series.ids().filter(|_| series.is_linear()) {
+    let mut squashes = Vec::new();
+    for commit in series.ids() {
         let Some(made_at) = visited.iter().rposition(|(other, _)| other == commit) else {
             continue;
         };

@@ -39,20 +39,29 @@ impl Suspect<'_> {
             .pop()
             .map(|(commit, _)| commit);
 
+        // The files date from the work that was squashed, or else from when the branch was created.
         let squash = self.find_stale_squash(&visited, &fork)?;
-        let Some(began) = squash.as_ref().map(|squash| &squash.original).or(created_at.as_ref()) else {
-            return Ok(());
+        let began = match (&squash, &created_at) {
+            (Some(squash), _) => &squash.original,
+            (None, Some(created_at)) => created_at,
+            (None, None) => return Ok(()),
         };
+
+        // A branch that's still based where it began can only have stale files if its creation raced with a landing.
         let may_have_raced = !self.is_created_by_us && *began == fork && has_switched_to(&visited, began);
         if *began == fork && !may_have_raced {
             return Ok(());
         }
 
-        let moves = list_moves(git, self.target, began)?;
         let since = git.rev_list(&fork, self.own_landings.iter().chain([began]))?;
-        let newest_first = since.iter().rev().map(|commit| &commit.id);
-        let suspects = newest_first.chain(may_have_raced.then_some(began));
-        let landings = suspects.flat_map(|commit| moves.iter().filter(move |(after, _)| after == commit));
+        let mut suspects: Vec<&CommitId> = since.iter().rev().map(|commit| &commit.id).collect();
+        if may_have_raced {
+            suspects.push(began);
+        }
+        let moves = list_moves(git, self.target, began)?;
+        let landings = suspects
+            .into_iter()
+            .flat_map(|commit| moves.iter().filter(move |(after, _)| after == commit));
 
         // Stale files show in the first commit that has the landing. Whoever changes them later has seen the new ones.
         let first = match &squash {
@@ -64,12 +73,16 @@ impl Suspect<'_> {
         let mut undone = None;
         for (after, before) in landings.take(MAX_LANDINGS) {
             let landing = Landing::read(git, before, after)?;
-            let is_undone = |commit| landing.is_undone_between(&fork, commit, squash.is_some());
-            // After a race, a commit that has nothing else is a deliberate undo.
-            if is_undone(&series.tip)?
-                && is_undone(first)?
-                && !(may_have_raced && git.tree_of(first)? == git.tree_of(before)?)
+            let is_stale = squash.is_some();
+            if !landing.is_undone_between(&fork, &series.tip, is_stale)?
+                || !landing.is_undone_between(&fork, first, is_stale)?
             {
+                continue;
+            }
+
+            // After a race, a commit that has nothing else is a deliberate undo.
+            let is_deliberate = may_have_raced && git.tree_of(first)? == git.tree_of(before)?;
+            if !is_deliberate {
                 undone = Some(landing);
             }
         }
@@ -106,11 +119,11 @@ impl Suspect<'_> {
 
 /// Returns whether HEAD came to `commit` from elsewhere and left it again at once, as when a branch is created there.
 fn has_switched_to(visited: &[(CommitId, TreeId)], commit: &CommitId) -> bool {
-    let mut steps = visited.windows(3);
-    steps.any(|step| step[0].0 != *commit && step[1].0 == *commit && step[2].0 != *commit)
+    let was_there: Vec<bool> = visited.iter().map(|(other, _)| other == commit).collect();
+    was_there.windows(3).any(|steps| steps == [false, true, false])
 }
 
-/// Lists where the target has moved to and from, here and on the remote.
+/// Lists the target's moves, here and on the remote, each as the commit after it and the one before.
 fn list_moves(git: &Git, target: &Target, start: &CommitId) -> Result<BTreeSet<(CommitId, CommitId)>> {
     let read = |name: &str| Ok::<_, LandError>(git.former_commits(name)?.into_iter().map(|(commit, _)| commit));
     let mut histories = vec![read(&branch_ref(&target.branch))?.collect::<Vec<_>>()];
@@ -174,9 +187,14 @@ impl<'a> Landing<'a> {
         let mut flipped = 0;
         for path in &changed {
             let find = |commit| self.git.find_object(commit, path);
-            let versions = [find(&self.before)?, find(&self.after)?, find(old)?, find(new)?];
+            let versions = Versions {
+                before_landing: find(&self.before)?,
+                after_landing: find(&self.after)?,
+                old: find(old)?,
+                new: find(new)?,
+            };
 
-            if versions[3] == versions[0] {
+            if versions.new == versions.before_landing {
                 restored += 1;
             } else if self.are_lines_undone(&versions) {
                 flipped += 1;
@@ -205,23 +223,34 @@ impl<'a> Landing<'a> {
 
     /// Returns whether the branch has flipped most of the lines that the landing added to a file or removed from it.
     /// The branch may have changes of its own there, as in a changelog, and a few of its lines may be the same.
-    fn are_lines_undone(&self, versions: &[Option<ObjectId>; 4]) -> bool {
-        // A directory or a submodule has no lines.
-        let read = |id: &Option<ObjectId>| {
-            id.as_ref()
-                .and_then(|id| self.git.read_blob(id).ok())
-                .unwrap_or_default()
-        };
-        let contents = versions.each_ref().map(read);
-        let [before, after, old, new] = contents
-            .each_ref()
-            .map(|content| content.split(|byte| *byte == b'\n').collect::<BTreeSet<_>>());
+    fn are_lines_undone(&self, versions: &Versions) -> bool {
+        let before = self.read_lines(versions.before_landing.as_ref());
+        let after = self.read_lines(versions.after_landing.as_ref());
+        let old = self.read_lines(versions.old.as_ref());
+        let new = self.read_lines(versions.new.as_ref());
 
-        let landed = &before ^ &after;
-        let is_undone = |line: &&&[u8]| {
-            let was_added = after.contains(**line);
-            old.contains(**line) == was_added && new.contains(**line) != was_added
-        };
-        landed.iter().filter(is_undone).count() * 2 > landed.len()
+        let added = &after - &before;
+        let removed = &before - &after;
+        let removed_again = added.iter().filter(|line| old.contains(*line) && !new.contains(*line));
+        let added_again = removed
+            .iter()
+            .filter(|line| !old.contains(*line) && new.contains(*line));
+
+        let flipped = removed_again.count() + added_again.count();
+        flipped * 2 > added.len() + removed.len()
     }
+
+    fn read_lines(&self, file: Option<&ObjectId>) -> BTreeSet<Vec<u8>> {
+        // A directory or a submodule has no lines.
+        let content = file.and_then(|id| self.git.read_blob(id).ok()).unwrap_or_default();
+        content.split(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect()
+    }
+}
+
+/// One file on either side of a landing, and on either side of the changes that may undo it.
+struct Versions {
+    before_landing: Option<ObjectId>,
+    after_landing: Option<ObjectId>,
+    old: Option<ObjectId>,
+    new: Option<ObjectId>,
 }

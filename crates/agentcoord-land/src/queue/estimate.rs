@@ -68,8 +68,10 @@ pub(super) fn estimate_wait(
 }
 
 fn estimate_remaining(elapsed: Duration, typical: Duration) -> Option<Duration> {
-    let is_comparable = elapsed <= typical.saturating_mul(MAX_OVERRUN);
-    is_comparable.then(|| typical.saturating_sub(elapsed).max(elapsed / OVERDUE_DIVISOR))
+    if elapsed > typical.saturating_mul(MAX_OVERRUN) {
+        return None;
+    }
+    Some(typical.saturating_sub(elapsed).max(elapsed / OVERDUE_DIVISOR))
 }
 
 /// Removes the first submission, and those that will share its check.
@@ -79,7 +81,9 @@ fn remove_next_batch(queue: &mut Vec<&Submission>) {
     let mut size = 1;
     queue.retain(|other| {
         let joins = size < MAX_BATCH && head.can_share_check_with(other);
-        size += usize::from(joins);
+        if joins {
+            size += 1;
+        }
         !joins
     });
 }

@@ -49,16 +49,13 @@ impl Queue {
         let obstacle = rest.first().and_then(|own| own.obstacle.clone());
 
         // There's no telling when a build slot will be free, or an obstacle gone.
-        let estimated_wait = typical_duration(&self.dir, &own.target.branch)
-            .filter(|_| !is_waiting_for_slot && obstacle.is_none())
-            .and_then(|typical| {
-                estimate_wait(
-                    &own.id,
-                    &active,
-                    checking.as_ref().map(|(_, elapsed)| *elapsed),
-                    typical,
-                )
-            });
+        let estimated_wait = if is_waiting_for_slot || obstacle.is_some() {
+            None
+        } else {
+            let elapsed = checking.as_ref().map(|(_, elapsed)| *elapsed);
+            let typical = typical_duration(&self.dir, &own.target.branch);
+            typical.and_then(|typical| estimate_wait(&own.id, &active, elapsed, typical))
+        };
 
         Ok(Position {
             ahead: ahead.iter().map(|other| other.branch.clone()).collect(),
@@ -85,8 +82,11 @@ impl Contents {
             let goes_first = own
                 .active_reservation()
                 .is_some_and(|mine| mine.until <= reservation.until);
-            // An agent can't resolve a conflict while it waits for its own branch.
-            if goes_first || other.target != own.target || other.root == own.root || other.bases.contains(&own.id) {
+            if goes_first || other.target != own.target {
+                continue;
+            }
+            // Its agent can't resolve the conflict while it's waiting for this very submission.
+            if other.root == own.root || other.bases.contains(&own.id) {
                 continue;
             }
 

@@ -76,6 +76,7 @@ impl Queue {
         Ok(Feed { latest, _waker: waker })
     }
 
+    /// Drops `value` once a submission has no worker, which closes the channel that the caller is waiting on.
     fn drop_after_worker(&self, id: &Id, value: impl Send + 'static) {
         let Ok(file) = open_worker_lock(&self.dir_of(id)) else {
             return;

@@ -38,7 +38,10 @@ impl Install {
 
         let receipts = INSTALL_RECEIPTS.iter().filter(|(command, _)| *command == self.command);
         let installed_at = receipts.filter_map(|(_, file)| modified(&self.dir.join(file))).max();
-        installed_at > self.files.iter().filter_map(modified).max()
+        let changed_at = self.files.iter().filter_map(modified).max();
+
+        // Without a receipt there's no time, and `None` is never the greater.
+        installed_at > changed_at
     }
 }
 
@@ -59,20 +62,19 @@ pub(super) fn find_installs(git: &Git, old: &CommitId, new: &CommitId) -> Result
     // A deleted manifest leaves nothing to install.
     for (ecosystem, path) in manifests.into_iter().filter(|(_, path)| files.contains(path)) {
         let (dir, command) = choose_command(ecosystem, &path, |file| files.contains(file));
-        let known = installs
-            .iter()
-            .position(|install| install.dir == dir && install.command == command);
-        if known.map_or(installs.len(), |index| installs[index].files.len()) == MAX_KEPT {
-            continue;
-        }
+        let has_room = installs.len() < MAX_KEPT;
 
-        match known {
-            Some(index) => installs[index].files.push(path),
-            None => installs.push(Install {
+        match installs
+            .iter_mut()
+            .find(|install| install.dir == dir && install.command == command)
+        {
+            Some(known) if known.files.len() < MAX_KEPT => known.files.push(path),
+            None if has_room => installs.push(Install {
                 dir,
                 command,
                 files: vec![path],
             }),
+            _ => {}
         }
     }
     Ok(installs)

@@ -310,7 +310,11 @@ impl Submission {
         match &next {
             State::Failed(LandingFailure::Conflict(paths)) => self.count_conflict(paths),
             // A failed submission has been settled once already, but is about to get another outcome.
-            State::Delivering { .. } => (self.is_settled, self.is_logged, self.seen) = (false, false, Seen::Nothing),
+            State::Delivering { .. } => {
+                self.is_settled = false;
+                self.is_logged = false;
+                self.seen = Seen::Nothing;
+            }
             _ => {}
         }
         self.state = next;
@@ -319,12 +323,13 @@ impl Submission {
 
     fn count_conflict(&mut self, paths: &[RepoPath]) {
         self.conflicts += 1;
-        self.reservation = (2..2 + MAX_RESERVATIONS)
-            .contains(&self.conflicts)
-            .then(|| Reservation {
-                paths: paths.to_vec(),
-                until: SystemTime::now() + RESERVATION_PERIOD,
-            });
+
+        // One conflict is bad luck. After that, others have to wait, but not forever.
+        let may_reserve = self.conflicts > 1 && self.conflicts <= 1 + MAX_RESERVATIONS;
+        self.reservation = may_reserve.then(|| Reservation {
+            paths: paths.to_vec(),
+            until: SystemTime::now() + RESERVATION_PERIOD,
+        });
     }
 
     /// Returns its reservation, while that's in force.
@@ -336,12 +341,21 @@ impl Submission {
 
     /// Returns whether the agent has had the answer that it asked for. One that was waiting expects it from `land`.
     pub fn is_reported(&self) -> bool {
-        self.seen == Seen::Shown || self.seen == Seen::Mentioned && self.options.is_background
+        match self.seen {
+            Seen::Shown => true,
+            Seen::Mentioned => self.options.is_background,
+            Seen::Nothing => false,
+        }
     }
 
     /// Returns whether it's for this task.
     pub fn is_for(&self, task: &str) -> bool {
         self.options.task.as_deref() == Some(task)
+    }
+
+    /// Returns whether the merge queue holds this task for it.
+    pub(crate) fn holds(&self, task: &Task) -> bool {
+        self.claim.as_ref().is_some_and(|claim| claim.holds(task))
     }
 
     /// Returns whether it failed a check that the target fails too.
@@ -367,7 +381,11 @@ impl Submission {
         LandError::StackedOnUnlanded {
             branch: self.branch.clone(),
             tip: self.tip.clone(),
-            task: self.options.task.clone().filter(|_| !is_task_cancelled),
+            task: if is_task_cancelled {
+                None
+            } else {
+                self.options.task.clone()
+            },
             can_be_replaced: !is_task_cancelled && self.bound_task.is_none(),
             onto: self.target.branch.clone(),
         }

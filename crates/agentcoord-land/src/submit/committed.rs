@@ -13,10 +13,11 @@ pub(super) fn ensure_committed(checkout: &Checkout, options: &Options) -> Result
     let status = checkout.git.status(&[&format!("--ignore-submodules={ignored}")], &[])?;
 
     for entry in status.into_iter().filter(|entry| options.must_commit(entry)) {
-        if !(entry.is_unstaged() && is_outdated_submodule(checkout, &entry.path)?) {
-            has_untracked |= entry.is_untracked();
-            paths.push(entry.path);
+        if entry.is_unstaged() && is_outdated_submodule(checkout, &entry.path)? {
+            continue;
         }
+        has_untracked |= entry.is_untracked();
+        paths.push(entry.path);
     }
     if paths.is_empty() {
         Ok(())
@@ -47,11 +48,7 @@ fn is_outdated_submodule(checkout: &Checkout, path: &RepoPath) -> Result<bool> {
         "--ignore-submodules=none",
         "HEAD",
     ];
-    Ok(!checkout
-        .git
-        .command(search)
-        .arg(format!("--find-object={head}"))
-        .paths([path])
-        .text()?
-        .is_empty())
+    let search = checkout.git.command(search).arg(format!("--find-object={head}"));
+    let commit_with_that_version = search.paths([path]).text()?;
+    Ok(!commit_with_that_version.is_empty())
 }

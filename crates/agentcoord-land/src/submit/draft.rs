@@ -46,28 +46,25 @@ impl Draft {
         // A predecessor's worker may be giving the task back right now, or completing it.
         let (submission, is_claim_new, retired) = loop {
             let mut submission = self.submission.clone();
-            let key = submission.options.task.as_deref();
-            let task = match key {
+            let task = match &submission.options.task {
                 Some(key) => context.find_task(key).await?,
                 None => None,
             };
-
-            let is_holding = |one: &Submission| {
-                one.claim
-                    .as_ref()
-                    .zip(task.as_ref())
-                    .is_some_and(|(claim, task)| claim.holds(task))
-            };
-            let holding = context.queue.submissions()?.into_iter().find(is_holding);
             let custody = Custody {
                 context,
                 submission: &self.submission,
             };
-            if let Some(task) = task.filter(|_| holding.is_none()) {
-                submission.claim = custody.open_holder(&task, self.is_from_worker).await?;
+
+            // If the queue already holds the task for a predecessor, the new submission inherits that claim.
+            let mut holding = None;
+            if let Some(task) = &task {
+                let mut submissions = context.queue.submissions()?.into_iter();
+                holding = submissions.find(|one| one.holds(task)).map(|one| one.id);
+                if holding.is_none() {
+                    submission.claim = custody.open_holder(task, self.is_from_worker).await?;
+                }
             }
 
-            let holding = holding.map(|one| one.id);
             let is_claim_new = submission.claim.is_some();
             let store =
                 |contents: &mut Contents| self.store(contents, &mut submission, holding.as_ref(), outcome.clone());
@@ -87,10 +84,9 @@ impl Draft {
             context,
             submission: &submission,
         };
-        if let Some(claim) = submission
-            .claim
-            .as_ref()
-            .filter(|_| is_claim_new && submission.state.is_open())
+        if is_claim_new
+            && submission.state.is_open()
+            && let Some(claim) = &submission.claim
             && let Err(error) = custody.take(claim).await
         {
             let note = format!(
@@ -138,11 +134,12 @@ impl Draft {
                 retired.push(earlier.clone());
             }
             submission.conflicts = submission.conflicts.max(earlier.conflicts);
-            submission.reservation = earlier.active_reservation().cloned().or(submission.reservation.take());
+            if let Some(reservation) = earlier.active_reservation() {
+                submission.reservation = Some(reservation.clone());
+            }
 
-            if earlier.apply(Event::Replace {
-                by: submission.id.clone(),
-            }) {
+            let by = submission.id.clone();
+            if earlier.apply(Event::Replace { by }) {
                 earlier.seen = Seen::Shown;
             }
         }
@@ -164,8 +161,9 @@ impl Draft {
         if matches!(earlier.state, State::Delivering { .. }) {
             return Err(LandError::DeliveryInDoubt(earlier.branch));
         }
-        let task = &mut self.submission.options.task;
-        task.take_if(|key| earlier.completed_task.as_ref() == Some(key));
+        if earlier.completed_task == self.submission.options.task {
+            self.submission.options.task = None;
+        }
         Ok(())
     }
 }

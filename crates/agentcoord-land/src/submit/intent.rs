@@ -73,19 +73,14 @@ impl Candidate<'_> {
             ..Intent::default()
         };
 
-        // The agent may have reused a task's branch for another task since.
-        let last_for_task = self.list_earlier().rfind(|one| one.options.task.is_some());
-        let is_reused =
-            last_for_task.is_some_and(|one| one.bound_task == intent.bound_task && one.options.task != one.bound_task);
-
-        let key = match (choice, bound.filter(|_| !is_reused)) {
+        let key = match (choice, bound) {
             (TaskChoice::NoTask, _) => None,
             (TaskChoice::Named(key) | TaskChoice::Assigned(key), _) => Some(key.clone()),
-            (TaskChoice::Default, Some(binding)) => {
+            (TaskChoice::Default, Some(binding)) if !self.has_moved_on_from(binding) => {
                 self.ensure_not_reused(&binding.task).await?;
                 Some(binding.task.clone())
             }
-            (TaskChoice::Default, None) => self.infer_task(predecessor.as_ref(), &mut intent.notes).await?,
+            (TaskChoice::Default, _) => self.infer_task(predecessor.as_ref(), &mut intent.notes).await?,
         };
         if let Some(key) = key {
             let is_named = matches!(choice, TaskChoice::Named(_));
@@ -104,7 +99,10 @@ impl Candidate<'_> {
             }
         }
         self.find_bases(&mut intent).await?;
-        if let Some(own) = bound.filter(|own| intent.bases.is_empty() && self.series.contains(&own.start)) {
+        if let Some(own) = bound
+            && intent.bases.is_empty()
+            && self.series.contains(&own.start)
+        {
             self.ensure_base_is_submitted(own).await?;
         }
         Ok(intent)
@@ -114,6 +112,18 @@ impl Candidate<'_> {
     fn list_earlier(&self) -> impl DoubleEndedIterator<Item = &Submission> {
         let earlier = self.contents.submissions.iter();
         earlier.filter(|one| one.branch == self.branch && !matches!(one.state, State::Replaced { .. }))
+    }
+
+    fn find_last_with_task(&self) -> Option<&Submission> {
+        self.list_earlier().rfind(|one| one.options.task.is_some())
+    }
+
+    /// Returns whether the branch has been submitted for another task since it was started for this one.
+    fn has_moved_on_from(&self, binding: &Binding) -> bool {
+        let Some(last) = self.find_last_with_task() else {
+            return false;
+        };
+        last.bound_task.as_ref() == Some(&binding.task) && !last.is_for(&binding.task)
     }
 
     fn find_predecessor(&self) -> Result<Option<Predecessor<'_>>> {
@@ -148,18 +158,12 @@ impl Candidate<'_> {
 
     /// Lists the caller's claims that have no branch of their own.
     async fn list_unbound_claims(&self) -> Result<Vec<Task>> {
-        let mut claims = match self.caller {
-            Some(caller) => {
-                self.context
-                    .invocation
-                    .store()
-                    .await?
-                    .tasks()
-                    .of_session(&caller.session)
-                    .await?
-            }
-            None => Vec::new(),
+        let Some(caller) = self.caller else {
+            return Ok(Vec::new());
         };
+
+        let store = self.context.invocation.store().await?;
+        let mut claims = store.tasks().of_session(&caller.session).await?;
         claims.retain(|task| !self.bindings.iter().any(|binding| binding.is_for_claim_on(task)));
         Ok(claims)
     }
@@ -181,6 +185,7 @@ impl Candidate<'_> {
         Ok(())
     }
 
+    /// Finds the task of a branch that wasn't started for one: its predecessor's, or else one of the agent's claims.
     async fn infer_task(
         &self,
         predecessor: Option<&Predecessor<'_>>,
@@ -195,7 +200,9 @@ impl Candidate<'_> {
         {
             let has_other_claim = claims.iter().any(|task| !submission.is_for(&task.key));
             let is_unlanded_task = !submission.state.is_landed() && submission.options.task.is_some();
-            if *is_in_doubt && (submission.state.is_open() || is_unlanded_task && has_other_claim) {
+            // A wrong guess would drop a submission that's still queued, or complete the wrong task.
+            let is_risky = submission.state.is_open() || (is_unlanded_task && has_other_claim);
+            if *is_in_doubt && is_risky {
                 return Err(LandError::AmbiguousReset {
                     branch: self.branch.to_owned(),
                     task: submission.options.task.clone(),
@@ -210,40 +217,66 @@ impl Candidate<'_> {
                         self.branch
                     ));
                 }
-                return Ok(Some(key.clone()).filter(|_| !submission.state.is_landed()));
+                if submission.state.is_landed() {
+                    return Ok(None);
+                }
+                return Ok(Some(key.clone()));
             }
         }
 
-        // A task that has been submitted before is for this branch only if the branch has its commits, or if the agent
-        // has just watched it fail and has no other.
-        let all = &self.contents.submissions;
-        let earlier = |task: &Task| all.iter().rfind(|one| one.is_for(&task.key));
-        let is_retried = |one: &Submission| {
-            let is_latest = !all
-                .iter()
-                .any(|other| other.agent == one.agent && other.queued_at > one.queued_at);
-            self.series.contains(&one.tip) || is_latest && one.seen == Seen::Shown && !one.options.is_background
-        };
-
-        // A claim that the agent passed over when it last submitted this branch is for some other work.
-        let last_for_task = self.list_earlier().rfind(|one| one.options.task.is_some());
-        let last_submitted = last_for_task.and_then(|one| one.queued_at.duration_since(UNIX_EPOCH).ok());
-        let is_fresh = |task: &&Task| earlier(task).is_none() && task.claimed_at >= last_submitted.map(millis);
-        let fresh: Vec<&Task> = claims.iter().filter(is_fresh).collect();
-
-        match (fresh.as_slice(), claims.as_slice()) {
-            ([task], _) => return Ok(Some(task.key.clone())),
-            ([], [task]) if earlier(task).is_some_and(is_retried) => return Ok(Some(task.key.clone())),
-            (_, []) => {}
-            _ => {
-                let flags: Vec<String> = claims.iter().map(|task| format!("--task {}", task.key)).collect();
-                notes.push(format!(
-                    "this landing completes no task. To complete one, pass {}",
-                    flags.join(" or ")
-                ));
-            }
+        if let Some(task) = self.choose_claim(&claims) {
+            return Ok(Some(task.key.clone()));
+        }
+        if !claims.is_empty() {
+            let flags: Vec<String> = claims.iter().map(|task| format!("--task {}", task.key)).collect();
+            notes.push(format!(
+                "this landing completes no task. To complete one, pass {}",
+                flags.join(" or ")
+            ));
         }
         Ok(None)
+    }
+
+    /// Returns the one claim that the branch is clearly for.
+    fn choose_claim<'t>(&self, claims: &'t [Task]) -> Option<&'t Task> {
+        let fresh: Vec<&Task> = claims.iter().filter(|task| self.is_fresh(task)).collect();
+
+        match (fresh.as_slice(), claims) {
+            (&[task], _) => Some(task),
+            ([], [task]) if self.is_retry_of(task) => Some(task),
+            _ => None,
+        }
+    }
+
+    /// Returns whether a task has never been submitted, and was claimed since the branch was last submitted for one.
+    fn is_fresh(&self, task: &Task) -> bool {
+        if self.contents.submissions.iter().any(|one| one.is_for(&task.key)) {
+            return false;
+        }
+        let Some(last) = self.find_last_with_task() else {
+            return true;
+        };
+
+        // A claim that the agent passed over back then is for some other work.
+        let submitted_at = last.queued_at.duration_since(UNIX_EPOCH).ok().map(millis);
+        task.claimed_at >= submitted_at
+    }
+
+    /// Returns whether the branch is another attempt at a task that has been submitted before.
+    fn is_retry_of(&self, task: &Task) -> bool {
+        let all = &self.contents.submissions;
+        let Some(earlier) = all.iter().rfind(|one| one.is_for(&task.key)) else {
+            return false;
+        };
+        if self.series.contains(&earlier.tip) {
+            return true;
+        }
+
+        // Without its commits, it only counts if the agent has just watched it fail.
+        let has_later = all
+            .iter()
+            .any(|other| other.agent == earlier.agent && other.queued_at > earlier.queued_at);
+        !has_later && earlier.seen == Seen::Shown && !earlier.options.is_background
     }
 
     /// Makes a task the submission's, provided that the caller has it.
@@ -260,8 +293,10 @@ impl Candidate<'_> {
             }
         };
 
-        let is_bound_here = |binding: &Binding| binding.branch == self.branch && binding.task == task.key;
-        let is_bound_here = self.bindings.iter().any(is_bound_here);
+        let is_bound_here = self
+            .bindings
+            .iter()
+            .any(|binding| binding.branch == self.branch && binding.task == task.key);
         if let Some(binding) = self.bindings.iter().find(|binding| binding.is_for_claim_on(&task))
             && is_named
             && !is_bound_here
@@ -271,12 +306,12 @@ impl Candidate<'_> {
         }
 
         // The queue may be holding it for an agent.
-        let mut submissions = self.contents.submissions.iter();
-        let holding = submissions.find(|one| one.claim.as_ref().is_some_and(|claim| claim.holds(&task)));
+        let holding = self.contents.submissions.iter().find(|one| one.holds(&task));
         let owner = holding.map_or(&task.name, |one| &one.agent);
         let is_ours = match self.caller {
             Some(caller) if holding.is_some() => owner.as_ref() == Some(&caller.name),
             Some(caller) => task.session.as_ref() == Some(&caller.session),
+            // A person may land a task's own branch for whichever agent has claimed it.
             None => is_bound_here && task.session.is_some(),
         };
 
@@ -293,39 +328,50 @@ impl Candidate<'_> {
         Ok(())
     }
 
+    /// Finds the submissions that the new one takes the place of: its older version, and any others for its task.
     fn find_replaced(&self, predecessor: Option<&Predecessor<'_>>, choice: &TaskChoice, intent: &mut Intent) {
         let key = intent.task.as_ref().map(|task| task.key.as_str());
+        let older_version = match predecessor {
+            Some(predecessor) if self.supersedes(predecessor, choice, key) => Some(&predecessor.submission.id),
+            _ => None,
+        };
+
+        for one in &self.contents.submissions {
+            if matches!(one.state, State::Landed { .. } | State::Replaced { .. }) {
+                continue;
+            }
+            if older_version == Some(&one.id) || key.is_some_and(|key| one.is_for(key)) {
+                intent.replaced.push(one.clone());
+            }
+        }
+    }
+
+    /// Returns whether the branch, submitted for the task `key`, is a newer version of its predecessor.
+    fn supersedes(&self, predecessor: &Predecessor<'_>, choice: &TaskChoice, key: Option<&str>) -> bool {
+        let old = predecessor.submission;
+
+        // If both have a task, then the tasks decide, unless the agent names a new one for the very same commits.
+        let is_relabelled = old.tip == self.series.tip && matches!(choice, TaskChoice::Named(_));
+        if key.is_some() && old.options.task.is_some() && !is_relabelled {
+            return false;
+        }
+        if !old.state.is_open() {
+            return true;
+        }
 
         // An open submission only gives way if this is clearly a newer version, and its task wouldn't be dropped.
-        let older_version = predecessor.filter(
-            |Predecessor {
-                 submission: old,
-                 is_in_doubt,
-             }| {
-                let is_relabelled = old.tip == self.series.tip && matches!(choice, TaskChoice::Named(_));
-                let is_for_other_task = key.is_some() && old.options.task.is_some() && !is_relabelled;
-                let must_stay = old.state.is_open() && (*is_in_doubt || key.is_none() && old.claim.is_some());
-                !is_for_other_task && !must_stay
-            },
-        );
-
-        let is_replaced = |one: &&Submission| {
-            let is_over = one.state.is_landed() || matches!(one.state, State::Replaced { .. });
-            let is_older_version = older_version.is_some_and(|older| older.submission.id == one.id);
-            !is_over && (is_older_version || key.is_some_and(|key| one.is_for(key)))
-        };
-        intent.replaced = self.contents.submissions.iter().filter(is_replaced).cloned().collect();
+        let would_drop_task = key.is_none() && old.claim.is_some();
+        !predecessor.is_in_doubt && !would_drop_task
     }
 
     /// Finds the submissions whose commits the branch contains. It has to wait for the open ones, and may not bring along
     /// an old version or another task's work.
     async fn find_bases(&self, intent: &mut Intent) -> Result<()> {
-        for base in self
-            .contents
-            .submissions
-            .iter()
-            .filter(|one| self.series.contains(&one.tip))
-        {
+        for base in &self.contents.submissions {
+            if !self.series.contains(&base.tip) {
+                continue;
+            }
+
             let latest = self.contents.find_latest(&base.id);
             if latest.is_some_and(|latest| intent.replaced.iter().any(|one| one.id == latest.id)) {
                 continue;

@@ -47,6 +47,24 @@ pub struct Request {
     pub max_fetch_time: Duration,
 }
 
+impl Request {
+    /// Returns whether an existing submission has the options and the task that this asks for. Others would make it a
+    /// new version.
+    fn asks_for(&self, existing: &Submission) -> bool {
+        let mut options = existing.options.clone();
+        options.inherit(&self.options);
+        if options != existing.options {
+            return false;
+        }
+
+        match &self.task {
+            TaskChoice::Named(key) => existing.is_for(key),
+            TaskChoice::NoTask => existing.options.task.is_none(),
+            TaskChoice::Default | TaskChoice::Assigned(_) => true,
+        }
+    }
+}
+
 /// What a worktree has to offer.
 #[derive(Debug)]
 pub enum Plan {
@@ -116,18 +134,11 @@ impl LandContext<'_> {
             return Ok(None);
         };
 
-        // Other options make it a new version.
-        let mut options = existing.options.clone();
-        options.inherit(&request.options);
-        let is_same_request = options == existing.options
-            && match &request.task {
-                TaskChoice::Named(key) => existing.is_for(key),
-                TaskChoice::NoTask => existing.options.task.is_none(),
-                TaskChoice::Default | TaskChoice::Assigned(_) => true,
-            };
-
+        let is_same_request = request.asks_for(&existing);
         let is_repeated = match &existing.state {
+            // Another branch at the same commit, such as the next task's, has no new version to offer.
             state if state.is_open() => is_same_request || !is_here(&existing),
+            // An agent that has seen the outcome wants another attempt.
             _ if existing.is_reported() => false,
             State::Landed { commit, .. } => existing.target.contains(git, commit)?,
             State::Failed(LandingFailure::CheckFailed(_) | LandingFailure::Error(_)) => {
@@ -135,10 +146,16 @@ impl LandContext<'_> {
             }
             _ => false,
         };
-        if is_repeated && !(request.may_only_wait && is_here(&existing)) {
+        if !is_repeated {
+            return Ok(None);
+        }
+
+        // Unless it only wants to wait, the agent would take the earlier outcome for that of its uncommitted work.
+        let is_only_waiting = request.may_only_wait && is_here(&existing);
+        if !is_only_waiting {
             ensure_committed(self.checkout, &request.options)?;
         }
-        Ok(is_repeated.then_some(existing))
+        Ok(Some(existing))
     }
 
     fn ensure_submittable(self, branch: Option<String>, target: &Target, options: &Options) -> Result<String> {
@@ -178,8 +195,10 @@ impl LandContext<'_> {
         }
 
         let intent = self.find_intent(&mut request, branch, &target, &series).await?;
+        // If the task has a target of its own, start again with that one.
         if let Some(task) = &intent.task
-            && let Some(onto) = target_of(task).filter(|onto| *onto != target.branch)
+            && let Some(onto) = target_of(task)
+            && onto != target.branch
         {
             if request.task == TaskChoice::Default {
                 request.task = TaskChoice::Named(task.key.clone());

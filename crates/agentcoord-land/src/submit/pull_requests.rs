@@ -54,21 +54,37 @@ impl Inquiry<'_> {
                 continue;
             }
 
-            let head = git.resolve_head()?;
-            let landed = submission.target.tips(git)?;
-            let mut has_its_work =
-                self.branch == Some(&submission.branch) || share_commits(git, [&head, &submission.tip], &landed)?;
-            for commit in git.rev_list(&head, landed.iter())? {
-                has_its_work = has_its_work || records.find_landed(git, &commit.id, &pushed)?.is_some();
-            }
-            // A team's tasks have the work of the branch that they land on, which gets nothing past its review.
-            has_its_work &= self.context.target(false)?.branch != submission.branch;
+            let has_its_work = self.has_work_of(submission, &pushed, &records)?;
             let is_ours = submission.root == self.context.checkout.root || self.find_heir(submission).await?.is_some();
-            if has_its_work || is_ours && submission.state.is_failed() {
+            if has_its_work || (is_ours && submission.state.is_failed()) {
                 is_required |= self.follow(submission, remote, &pushed, has_its_work).await?;
             }
         }
         Ok(is_required)
+    }
+
+    /// Returns whether the branch that's checked out has any of the work in a submission's pull request.
+    fn has_work_of(&self, submission: &Submission, pushed: &CommitId, records: &LandedCommits) -> Result<bool> {
+        // A team's tasks have the work of the branch that they land on, which gets nothing past its review.
+        if self.context.target(false)?.branch == submission.branch {
+            return Ok(false);
+        }
+        if self.branch == Some(&submission.branch) {
+            return Ok(true);
+        }
+
+        let git = &self.context.checkout.git;
+        let head = git.resolve_head()?;
+        let landed = submission.target.tips(git)?;
+        if share_commits(git, [&head, &submission.tip], &landed)? {
+            return Ok(true);
+        }
+        for commit in git.rev_list(&head, landed.iter())? {
+            if records.find_landed(git, &commit.id, pushed)?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Asks GitHub about the pull request that has `pushed`. Returns whether the branch has to use one too.
@@ -121,9 +137,13 @@ impl Inquiry<'_> {
 
     /// Returns the caller if it has claimed the task of a failed submission again, as after its agent has left.
     async fn find_heir(&self, submission: &Submission) -> Result<Option<&Caller>> {
-        let (Some(caller), Some(claim), true) = (self.caller, &submission.claim, submission.state.is_failed()) else {
+        if !submission.state.is_failed() {
+            return Ok(None);
+        }
+        let (Some(caller), Some(claim)) = (self.caller, &submission.claim) else {
             return Ok(None);
         };
+
         let task = self.context.find_task(&claim.key).await?;
         let is_heir =
             task.is_some_and(|task| task.session.as_ref() == Some(&caller.session) && task.token != Some(claim.token));

@@ -66,7 +66,11 @@ pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Re
         let ending = run(environment, reviewer).await;
         let unanswered = close_requests(environment.client).await?;
         if let Some(failure) = ending? {
-            let (verdict, why) = unanswered.map_or(failure, |why| (ReviewFailure::NoVerdict, why.to_owned()));
+            // A reviewer that has asked a person in vain hasn't rejected the branch, however it has exited.
+            let (verdict, why) = match unanswered {
+                Some(why) => (ReviewFailure::NoVerdict, why.to_owned()),
+                None => failure,
+            };
             return Ok(Some(Event::Fail(LandingFailure::CheckFailed(FailedCheck {
                 seconds: started.elapsed().as_secs(),
                 review: Some(verdict),
@@ -85,7 +89,9 @@ pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Re
     }
 
     queue.update_one(&own.id, |stored| {
-        (stored.review, stored.obstacle, stored.is_approved) = (None, None, true);
+        stored.review = None;
+        stored.obstacle = None;
+        stored.is_approved = true;
     })?;
     Ok(None)
 }
@@ -194,6 +200,7 @@ async fn run(environment: Environment<'_>, reviewer: Command) -> Result<Option<(
         ended = tokio::time::timeout(limit, supervised.child.wait()) => Some(ended),
         () = environment.wait_for_withdrawal() => None,
     };
+    // The verdict is in by now, however its remaining processes exit.
     drop(supervised.stop(Signal::TERM, tokio::time::sleep(STOP_GRACE)).await);
 
     match ended.ok_or(LandError::Cancelled)? {

@@ -22,7 +22,7 @@ use crate::error::Result;
 use crate::history::LandedCommits;
 use crate::queue::Contents;
 use crate::report::describe_outcome;
-use crate::submission::{State, Submission};
+use crate::submission::{Claim, State, Submission};
 
 /// Settles a submission that has an outcome. `elapsed` is how long its worker took to get there.
 pub(crate) async fn settle(context: LandContext<'_>, id: &Id, elapsed: Duration) -> Result<()> {
@@ -42,19 +42,20 @@ pub(crate) async fn settle(context: LandContext<'_>, id: &Id, elapsed: Duration)
 
     let mut notes = Vec::new();
     let mut completed_task = None;
-    let mut note = |problem: &str, result: Result<Vec<String>>| {
-        notes.extend(result.unwrap_or_else(|error| vec![format!("{problem}: {error}")]));
-    };
 
     if let State::Landed { commit, .. } = &submission.state {
-        let released = release_locks(context, worktree, submission, commit).await;
-        note("your locks weren't released", released.map(|()| Vec::new()));
-        note("could not tidy up", tidy_up(context, submission, commit).await);
-
+        if let Err(error) = release_locks(context, worktree, submission, commit).await {
+            notes.push(format!("your locks weren't released: {error}"));
+        }
+        match tidy_up(context, submission, commit).await {
+            Ok(remarks) => notes.extend(remarks),
+            Err(error) => notes.push(format!("could not tidy up: {error}")),
+        }
         if let Some(key) = &submission.options.task {
-            let completed = custody.complete(key, commit).await;
-            completed_task = completed.as_ref().ok().cloned();
-            note("couldn't mark the task as done", completed.map(|_| Vec::new()));
+            match custody.complete(key, commit).await {
+                Ok(key) => completed_task = Some(key),
+                Err(error) => notes.push(format!("couldn't mark the task as done: {error}")),
+            }
         }
     }
 
@@ -68,18 +69,15 @@ pub(crate) async fn settle(context: LandContext<'_>, id: &Id, elapsed: Duration)
         State::Failed(_) => report_failure(context, submission).await,
         _ => retire(context, submission).await,
     };
-    note("could not update the inbox", concluded.map(|()| Vec::new()));
+    if let Err(error) = concluded {
+        notes.push(format!("could not update the inbox: {error}"));
+    }
 
     if let Some(claim) = &submission.claim {
-        let released = async {
-            let whereabouts = match submission.state {
-                State::Landed { .. } => None,
-                _ => custody.give_back(claim).await?,
-            };
-            custody.close_holder(claim).await?;
-            Ok(Vec::from_iter(whereabouts))
-        };
-        note("the merge queue may still hold the task", released.await);
+        match release_task(custody, claim).await {
+            Ok(whereabouts) => notes.extend(whereabouts),
+            Err(error) => notes.push(format!("the merge queue may still hold the task: {error}")),
+        }
     }
 
     context.queue.update_one(id, |stored| {
@@ -87,6 +85,16 @@ pub(crate) async fn settle(context: LandContext<'_>, id: &Id, elapsed: Duration)
         stored.completed_task = completed_task;
         stored.notes.extend(notes);
     })
+}
+
+/// Ends the queue's hold on a task. If it hasn't landed, this returns a sentence that says where the task is now.
+async fn release_task(custody: Custody<'_>, claim: &Claim) -> Result<Option<String>> {
+    let whereabouts = match custody.submission.state {
+        State::Landed { .. } => None,
+        _ => custody.give_back(claim).await?,
+    };
+    custody.close_holder(claim).await?;
+    Ok(whereabouts)
 }
 
 /// Cleans up after a submission that needs no more attention: unpins its commits, and takes it out of the inbox.
@@ -111,17 +119,20 @@ async fn resolve_thread(context: LandContext<'_>, thread: String) -> Result<()> 
 /// Leaves a message about a failure, which people see in their inbox if the agent stops before fixing it.
 async fn report_failure(context: LandContext<'_>, submission: &Submission) -> Result<()> {
     // People hear of a broken target once, not from every branch that runs into it.
-    let needs_thread = submission.thread.is_none() && !submission.has_broken_target();
-    let Some(agent) = submission.agent.as_ref().filter(|_| needs_thread) else {
+    if submission.thread.is_some() || submission.has_broken_target() {
+        return Ok(());
+    }
+    let Some(agent) = &submission.agent else {
         return Ok(());
     };
 
-    let task = submission.claim.as_ref();
+    let task = match &submission.claim {
+        Some(claim) => format!(" It's for task {}.", claim.label()),
+        None => String::new(),
+    };
     let text = format!(
-        "{}. {agent} has stopped without fixing it.{} To land it, fix {} in {} and run `{}`.",
+        "{}. {agent} has stopped without fixing it.{task} To land it, fix {} in {} and run `{}`.",
         describe_outcome(submission),
-        task.map(|task| format!(" It's for task {}.", task.label()))
-            .unwrap_or_default(),
         submission.branch,
         submission.root.display(),
         submission.options.command()
@@ -208,22 +219,26 @@ async fn tidy_up(context: LandContext<'_>, submission: &Submission, landed: &Com
 
     // The target passes its check again.
     for broken in &context.queue.read()?.broken_targets {
-        if broken.0 == submission.target.branch {
-            resolve_thread(context, broken.1.clone()).await?;
+        let (target, thread) = broken;
+        if *target == submission.target.branch {
+            resolve_thread(context, thread.clone()).await?;
             let forget = |contents: &mut Contents| contents.broken_targets.retain(|other| other != broken);
             context.queue.update(forget)?;
         }
     }
 
     LandedCommits::load(git)?.prune(git)?;
-    review(context.checkout, submission, landed)
+    describe_differences(context.checkout, submission, landed)
 }
 
 /// Points out how what landed differs from the branch in ways that no check would notice.
-fn review(checkout: &Checkout, submission: &Submission, landed: &CommitId) -> Result<Vec<String>> {
+fn describe_differences(checkout: &Checkout, submission: &Submission, landed: &CommitId) -> Result<Vec<String>> {
     let Submission { tip, start, .. } = submission;
     let git = &checkout.git;
-    let Some(start) = start.as_ref().filter(|_| tip != landed) else {
+    if tip == landed {
+        return Ok(Vec::new());
+    }
+    let Some(start) = start else {
         return Ok(Vec::new());
     };
     let mut differing = git.changed_paths(tip, landed)?;

@@ -95,10 +95,11 @@ impl Waiter<'_> {
             }
 
             // Only waiting for those ahead rules out a deadlock.
-            let bases = own.bases.iter().filter_map(|base| contents.find_latest(base));
-            let bases: Vec<_> = bases.map(|base| &base.id).collect();
+            let bases: Vec<_> = own.bases.iter().filter_map(|base| contents.find_latest(base)).collect();
             let mut ahead = contents.submissions.iter().take_while(|other| other.id != own.id);
-            if reservation.is_none() && !ahead.any(|other| bases.contains(&&other.id) && queue.is_active(other)) {
+            let waits_for_base =
+                ahead.any(|other| bases.iter().any(|base| base.id == other.id) && queue.is_active(other));
+            if reservation.is_none() && !waits_for_base {
                 return Ok(true);
             }
             drop(changes.changed().await);
@@ -112,13 +113,14 @@ impl Waiter<'_> {
         let mut changes = environment.feed.latest.clone();
         let mut contents = changes.borrow().clone();
         let mut changed_at = Instant::now();
-        let mut seen = Vec::new();
+        let mut seen_tips = Vec::new();
 
         loop {
             drop(changes.changed().await);
             let latest = environment.context.queue.read()?;
             if latest != contents {
-                (contents, changed_at) = (latest, Instant::now());
+                contents = latest;
+                changed_at = Instant::now();
             }
 
             match contents.find(&own.id).map(|stored| &stored.state) {
@@ -135,11 +137,13 @@ impl Waiter<'_> {
             }
 
             let tips = own.target.tips(git)?;
-            if tips == seen {
+            if tips == seen_tips {
                 continue;
             }
-            let previous = std::mem::replace(&mut seen, tips).pop().or(own.start.clone());
-            if let (Some(old), Some(new)) = (&previous, seen.last())
+            // The first time, compare the target with where the branch started.
+            let previous = seen_tips.pop().or(own.start.clone());
+            seen_tips = tips;
+            if let (Some(old), Some(new)) = (&previous, seen_tips.last())
                 && self.is_unaffected(old, new)?
             {
                 continue;

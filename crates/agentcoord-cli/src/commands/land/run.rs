@@ -44,7 +44,7 @@ pub(super) async fn land_run(
     let stop = async { _ = signals.next().await };
     let landing = handover.land(options, args.allow_revert, explain, stop).await;
     drop(row);
-    let landing = landing.map_err(|error| with_branch(error.into(), branch))?;
+    let landing = landing.map_err(|error| adapt_steps_to_run(error.into(), branch))?;
 
     // Each start of a run merges its base, with an agent's help if that conflicts or fails the check.
     let advise = |error: CliError| {
@@ -73,7 +73,7 @@ pub(super) async fn land_run(
         Landing::Finished(submission) => match &submission.state {
             State::Landed { .. } | State::Failed(LandingFailure::Error(_)) => {
                 let view = View::finished(queue.checkout, (**submission).clone(), None, Vec::new());
-                view.map_err(|error| with_branch(error, branch))?
+                view.map_err(|error| adapt_steps_to_run(error, branch))?
             }
             State::Failed(LandingFailure::CheckFailed(failure)) => {
                 let error = CliError::check_failed(describe_outcome(submission), &failure.log, &failure.notes);
@@ -172,15 +172,17 @@ fn describe_plan(context: &Context, outcome: &PlanOutcome) {
     }
 }
 
-/// The merge queue's advice is for a branch that's checked out.
-fn with_branch(mut error: CliError, branch: &str) -> CliError {
-    error.next.retain(|next| !next.command.starts_with("git reset"));
-    for next in error
-        .next
-        .iter_mut()
-        .filter(|next| next.command.starts_with("agentcoord land"))
-    {
-        next.command = format!("{} {}", next.command, shell_quote(branch));
+/// Adapts the merge queue's next steps, which assume that the branch is checked out. A run's branch isn't.
+///
+/// This goes by the commands, because the queue stores a failed landing's steps as nothing more than that.
+fn adapt_steps_to_run(mut error: CliError, branch: &str) -> CliError {
+    // A reset would move whichever branch the person is on.
+    error.next.retain(|step| !step.command.starts_with("git reset"));
+
+    for step in &mut error.next {
+        if step.command.starts_with("agentcoord land") {
+            step.command = format!("{} {}", step.command, shell_quote(branch));
+        }
     }
     error
 }

@@ -3,7 +3,7 @@
 //! Sharing a number is often harmless, so the file has to show that it identifies something: the nearest lines of the
 //! same shape each have a different one.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use super::entries::{Addition, measure_indent};
 
@@ -36,14 +36,11 @@ pub(super) fn clash(main: &Addition<'_, '_>, branch: &Addition<'_, '_>, is_prose
         // If both sides set the same field, such as `version: `, only that field's other values count.
         let is_peer =
             |other: &&Claim<'_>| other.shape == claim.shape && (*prefix != claim.prefix || other.prefix == *prefix);
-        let mut values: Vec<_> = existing
-            .iter()
-            .filter(is_peer)
-            .take(NEIGHBOURS)
-            .map(|peer| peer.value)
-            .collect();
-        values.push(claim.value);
-        values.len() > 1 && (1..values.len()).all(|at| !values[..at].contains(&values[at]))
+        let peers: Vec<_> = existing.iter().filter(is_peer).take(NEIGHBOURS).collect();
+
+        // If existing lines share a value, or already have this one, then values don't identify anything here.
+        let mut seen = HashSet::from([claim.value]);
+        !peers.is_empty() && peers.iter().all(|peer| seen.insert(peer.value))
     })
 }
 
@@ -65,7 +62,9 @@ fn find_claims(line: &str, is_prose: bool) -> Vec<Claim<'_>> {
         let prefix = &line[..start];
         let rest = &line[start + value.len()..];
         start += part.len();
-        words += usize::from(!value.is_empty());
+        if !value.is_empty() {
+            words += 1;
+        }
 
         let is_claim = if is_prose {
             words <= LEADING_WORDS && is_number(prefix, value, rest)

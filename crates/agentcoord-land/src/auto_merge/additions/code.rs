@@ -44,6 +44,7 @@ pub(super) fn join<'a>(
     )
 }
 
+/// Splits an addition into imports and definitions. Returns `None` if it has anything else, or reuses a name.
 fn split<'s, 'a>(language: Language, side: Side<'s, 'a>, scan: &Scan<'a>) -> Option<Addition<'s, 'a>> {
     if !scan.lines[side.start].is_top_level() || !scan.lines[side.end].is_top_level() {
         return None;
@@ -56,7 +57,9 @@ fn split<'s, 'a>(language: Language, side: Side<'s, 'a>, scan: &Scan<'a>) -> Opt
         let (attributes, tokens) = tokens.split_at(tokens.len() - skip_attributes(language, tokens).len());
         let routes = name_routes(attributes);
         let import = name_import(language, tokens);
-        if end <= side.start || start >= side.end {
+
+        let is_existing = end <= side.start || start >= side.end;
+        if is_existing {
             let names = import.or_else(|| name_definition(language, tokens)).unwrap_or_default();
             follows_definition |= !names.is_empty();
             taken.extend(names.into_iter().chain(routes));
@@ -64,9 +67,11 @@ fn split<'s, 'a>(language: Language, side: Side<'s, 'a>, scan: &Scan<'a>) -> Opt
                 taken.insert((*variable).to_owned());
             }
         } else if let Some(names) = import {
-            let head = (start..end)
-                .find(|at| looks_like_import(side.lines[*at]))
-                .filter(|_| start >= side.start);
+            // The addition is inside an existing import, or below one of its attributes.
+            if start < side.start {
+                return None;
+            }
+            let head = (start..end).find(|at| looks_like_import(side.lines[*at]));
             addition.push_item(head.unwrap_or(start), end, names)?;
         } else if language == Language::Make && !follows_definition {
             // The first target is the default goal.
@@ -131,6 +136,7 @@ fn list_statements<'t, 'a>(language: Language, lines: &[&str], scan: &'t Scan<'a
     statements
 }
 
+/// Returns whether tokens make a whole statement, so that the next line starts a new one.
 fn is_finished(language: Language, tokens: &[&str]) -> bool {
     use Language::{C, CSharp, Go, Java, JavaScript, Kotlin, Php, Rust, Sql};
 

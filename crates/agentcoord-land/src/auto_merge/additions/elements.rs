@@ -42,6 +42,7 @@ pub(super) fn join<'a>(
         _ => return None,
     };
 
+    // The order of names doesn't matter. In any other list it may, so those keep their positions.
     let lists_names = matches!(container, Container::Imports | Container::GoImports)
         || (container == Container::Map && language == Language::Json)
         || matches!(scans[0].tokens[..opener], [.., "__all__" | "dependencies", "="]);
@@ -91,12 +92,14 @@ fn split<'s, 'a>(
         }
     }
 
+    // Only a plain list may repeat what it already has.
     let mut taken = HashSet::new();
     if container != Container::List {
         let close = scan.tokens.len() - skip_brackets(&scan.tokens[opener..]).len() - 1;
         let above = &scan.tokens[opener + 1..scan.lines[side.start].token];
         let below = scan.tokens.get(scan.lines[side.end].token..close)?;
         let [above, below] = [above, below].map(|tokens| name_elements(language, container, tokens));
+        // A member below that has no value of its own would be numbered from whichever side comes last.
         if container == Container::NumberedEnum && below.first() == Some(&None) {
             return None;
         }
@@ -114,6 +117,7 @@ fn name_elements(language: Language, container: Container, tokens: &[&str]) -> V
             .collect();
     }
 
+    // Commas separate the elements, except in a type such as `Map<K, V>`.
     let mut names = Vec::new();
     let mut start = 0;
     let mut open_generics = 0_usize;

@@ -74,9 +74,13 @@ impl<'s, 'a> Addition<'s, 'a> {
 
     /// Makes an item of all remaining lines above `end`. Fails below a block, where it would belong to that block.
     pub(super) fn push_item(&mut self, head: usize, end: usize, names: Vec<String>) -> Option<()> {
+        if !self.blocks.is_empty() {
+            return None;
+        }
+
         let entry = self.take_entry(head, end, names)?;
         self.items.push(entry);
-        self.blocks.is_empty().then_some(())
+        Some(())
     }
 
     /// Makes a block of all remaining lines above `end`.
@@ -109,7 +113,12 @@ impl<'s, 'a> Addition<'s, 'a> {
         let is_complete = self.side.lines[self.cursor..self.side.end]
             .iter()
             .all(|line| is_blank(line));
-        (self.cursor > self.side.start && is_complete && !self.clashes_with(taken)).then_some(self)
+        let has_entries = self.cursor > self.side.start;
+
+        if !has_entries || !is_complete || self.clashes_with(taken) {
+            return None;
+        }
+        Some(self)
     }
 
     pub(super) fn clashes_with(&self, taken: &HashSet<String>) -> bool {

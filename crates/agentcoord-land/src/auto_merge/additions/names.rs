@@ -157,10 +157,13 @@ fn name_by_keyword(language: Language, tokens: &[&str]) -> Option<Vec<String>> {
         };
     }
 
-    let is_variable = language == Language::JavaScript && keyword? == "const" && tokens.first() != Some(&"export");
-    if keyword.is_none() || (is_variable && !is_constant(read_value(rest)?)) {
+    let keyword = keyword?;
+    // A value that runs code may depend on what comes before it.
+    let is_variable = language == Language::JavaScript && keyword == "const" && tokens.first() != Some(&"export");
+    if is_variable && !is_constant(read_value(rest)?) {
         return None;
     }
+
     let mut names = vec![read_path(rest)?];
     if tokens.starts_with(&["export", "default"]) {
         names.push("export default".to_owned());

@@ -1,5 +1,6 @@
 //! Puts the entries of two additions in order, with the right blank lines between them.
 
+use std::cmp::Ordering;
 use std::collections::HashSet;
 use std::ptr;
 
@@ -32,7 +33,11 @@ pub(super) struct ListStyle {
 }
 
 /// An entry, and the addition that it came from.
-type Placed<'p, 's, 'a> = (&'p Addition<'s, 'a>, &'p Entry<'a>);
+#[derive(Clone, Copy)]
+struct Placed<'p, 's, 'a> {
+    addition: &'p Addition<'s, 'a>,
+    entry: &'p Entry<'a>,
+}
 
 /// Joins the additions of main and the branch, unless they share a name or claim the same value.
 /// All items go above all blocks.
@@ -57,30 +62,29 @@ pub(super) fn join<'a>(additions: [Addition<'_, 'a>; 2], style: ListStyle, usual
     let is_contested = !main.blocks.is_empty() && !branch.blocks.is_empty();
     let placement = if is_contested { usual() } else { None };
     for addition in arrange(&main, &branch, placement.unwrap_or(Placement::End)) {
-        placed.extend(addition.blocks.iter().map(|block| (addition, block)));
+        placed.extend(addition.blocks.iter().map(|entry| Placed { addition, entry }));
     }
 
-    let mut lines = placed.first()?.0.leading_blanks().to_vec();
-    for (index, &(addition, entry)) in placed.iter().enumerate() {
+    let mut lines = placed.first()?.addition.leading_blanks().to_vec();
+    for (index, &current) in placed.iter().enumerate() {
         if let Some(&previous) = placed[..index].last() {
-            let gap = if ptr::eq(previous.0, addition) && is_next(previous.1, entry, addition.side) {
-                addition.added_blanks_above(entry.start).to_vec()
-            } else if index >= item_count {
-                choose_block_gap(previous, (addition, entry), style)
-            } else if style.is_prose {
-                if neighbours.is_spaced {
-                    make_blank_line(entry)
-                } else {
-                    Vec::new()
-                }
+            let is_block = index >= item_count;
+            let gap = if were_adjacent(previous, current) {
+                current.addition.added_blanks_above(current.entry.start).to_vec()
+            } else if is_block {
+                choose_block_gap(previous, current, style)
+            } else if !style.is_prose {
+                choose_item_gap(previous, current)
+            } else if neighbours.is_spaced {
+                make_blank_line(current.entry)
             } else {
-                choose_item_gap(previous, (addition, entry))
+                Vec::new()
             };
             lines.extend(gap);
         }
-        lines.extend(&entry.lines);
+        lines.extend(&current.entry.lines);
     }
-    lines.extend(placed.last()?.0.trailing_blanks());
+    lines.extend(placed.last()?.addition.trailing_blanks());
     Some(lines)
 }
 
@@ -100,7 +104,7 @@ fn order_items<'p, 's, 'a>(
     let list_items = |placement| {
         let additions = arrange(main, branch, placement).into_iter();
         additions
-            .flat_map(|addition| addition.items.iter().map(move |item| (addition, item)))
+            .flat_map(|addition| addition.items.iter().map(move |entry| Placed { addition, entry }))
             .collect::<Vec<_>>()
     };
     if style.is_positional || main.items.is_empty() || branch.items.is_empty() {
@@ -108,18 +112,34 @@ fn order_items<'p, 's, 'a>(
     }
 
     // A side that starts a group of its own must not come between the other side and its group.
-    let [main_pull, branch_pull] = [main, branch].map(|addition| {
-        let has_gap_below = addition.blocks.is_empty() && !addition.trailing_blanks().is_empty();
-        i8::from(!addition.leading_blanks().is_empty()) - i8::from(has_gap_below)
-    });
-    if main_pull != branch_pull && !style.is_prose {
-        return list_items(if main_pull < branch_pull {
-            Placement::End
-        } else {
-            Placement::Top
-        });
+    if !style.is_prose {
+        match find_position(main).cmp(&find_position(branch)) {
+            Ordering::Less => return list_items(Placement::End),
+            Ordering::Greater => return list_items(Placement::Top),
+            Ordering::Equal => {}
+        }
     }
     list_items(usual().unwrap_or(neighbours.placement))
+}
+
+/// Where an addition's items belong among the added lines, from top to bottom.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Position {
+    WithGroupAbove,
+    Anywhere,
+    WithGroupBelow,
+}
+
+/// A blank line on only one side of the items shows that they belong to the group on the other.
+fn find_position(addition: &Addition<'_, '_>) -> Position {
+    let has_gap_above = !addition.leading_blanks().is_empty();
+    let has_gap_below = addition.blocks.is_empty() && !addition.trailing_blanks().is_empty();
+
+    match (has_gap_above, has_gap_below) {
+        (false, true) => Position::WithGroupAbove,
+        (true, false) => Position::WithGroupBelow,
+        _ => Position::Anywhere,
+    }
 }
 
 fn arrange<T>(main: T, branch: T, placement: Placement) -> [T; 2] {
@@ -129,32 +149,41 @@ fn arrange<T>(main: T, branch: T, placement: Placement) -> [T; 2] {
     }
 }
 
-fn is_next(previous: &Entry<'_>, entry: &Entry<'_>, side: Side<'_, '_>) -> bool {
-    previous.end + side.blanks_above(entry.start).len() == entry.start
+/// Returns whether two entries come from the same side, where only blank lines were between them.
+fn were_adjacent<'s, 'a>(above: Placed<'_, 's, 'a>, below: Placed<'_, 's, 'a>) -> bool {
+    let gap = below.addition.side.blanks_above(below.entry.start);
+    ptr::eq(above.addition, below.addition) && above.entry.end + gap.len() == below.entry.start
 }
 
 /// Keeps the blank lines that a block has on its own side, or that the other side left below its last entry.
 fn choose_block_gap<'a>(above: Placed<'_, '_, 'a>, below: Placed<'_, '_, 'a>, style: ListStyle) -> Vec<&'a str> {
-    let gap = pick_longer(find_trailing_gap(above), below.0.side.blanks_above(below.1.start));
+    let gap = pick_longer(
+        find_trailing_gap(above),
+        below.addition.side.blanks_above(below.entry.start),
+    );
     if gap.is_empty() && style.is_prose {
-        make_blank_line(below.1)
+        make_blank_line(below.entry)
     } else {
         gap
     }
 }
 
 fn choose_item_gap<'a>(above: Placed<'_, '_, 'a>, below: Placed<'_, '_, 'a>) -> Vec<&'a str> {
-    let additions = [above.0, below.0];
+    let additions = [above.addition, below.addition];
     let both_start_a_group = additions.iter().all(|addition| !addition.leading_blanks().is_empty())
         || additions.iter().all(|addition| !addition.trailing_blanks().is_empty());
-    if both_start_a_group && below.1.lines.len() == 1 {
+    if both_start_a_group && below.entry.lines.len() == 1 {
         return Vec::new();
     }
-    pick_longer(find_trailing_gap(above), below.0.added_blanks_above(below.1.start))
+    pick_longer(
+        find_trailing_gap(above),
+        below.addition.added_blanks_above(below.entry.start),
+    )
 }
 
 /// Returns the added blank lines below an entry, if it's the last one of its side.
-fn find_trailing_gap<'s, 'a>((addition, entry): Placed<'_, 's, 'a>) -> &'s [&'a str] {
+fn find_trailing_gap<'s, 'a>(placed: Placed<'_, 's, 'a>) -> &'s [&'a str] {
+    let Placed { addition, entry } = placed;
     let blanks = addition.trailing_blanks();
     if entry.end + blanks.len() == addition.side.end {
         blanks
@@ -172,11 +201,8 @@ fn pick_longer<'a>(one: &[&'a str], other: &[&'a str]) -> Vec<&'a str> {
 }
 
 fn make_blank_line(beside: &Entry<'_>) -> Vec<&'static str> {
-    vec![if beside.lines.iter().any(|line| line.ends_with("\r\n")) {
-        "\r\n"
-    } else {
-        "\n"
-    }]
+    let uses_crlf = beside.lines.iter().any(|line| line.ends_with("\r\n"));
+    if uses_crlf { vec!["\r\n"] } else { vec!["\n"] }
 }
 
 /// What the existing items around a hunk say about their list.

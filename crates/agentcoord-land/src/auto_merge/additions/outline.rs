@@ -77,6 +77,7 @@ fn find_verbatim_end(markup: Markup, lines: &[&str], at: usize) -> Option<usize>
         }
     }
 
+    // What's left is a fenced code block, which may start a list item.
     let marks: &[char] = match markup {
         Markup::Markdown => &['`', '~'],
         Markup::Rst => &[],
@@ -111,8 +112,9 @@ fn parse_heading(markup: Markup, lines: &[&str], at: usize, styles: &mut Vec<(ch
         });
     }
 
+    // Otherwise it has to be a title with a line below it, and perhaps one above.
     let has_overline = markup != Markup::Markdown && parse_rule(line).is_some();
-    let title = at + usize::from(has_overline);
+    let title = if has_overline { at + 1 } else { at };
     let mark = parse_rule(lines.get(title + 1)?)?;
     if is_blank(lines[title]) || is_item(lines[title]) || (measure_indent(lines[title]) > 0 && !has_overline) {
         return None;
@@ -183,9 +185,15 @@ pub(super) fn parse_label(line: &str) -> Option<&str> {
 /// Outside a changelog, a short number after other words is part of a name, as in "OAuth 2.0".
 pub(super) fn mentions_release(title: &str, is_in_changelog: bool) -> bool {
     let words = split_words(title);
-    let mut starts =
-        (0..words.len()).filter(|at| is_in_changelog || *at == 0 || words[*at].split(['.', '-']).count() > 2);
-    starts.any(|at| is_release(&words[at..])) || matches!(words.as_slice(), [word] if is_number(word))
+    if matches!(words.as_slice(), [word] if is_number(word)) {
+        return true;
+    }
+
+    words.iter().enumerate().any(|(at, word)| {
+        // Only a version or a date has three parts.
+        let may_be_release = is_in_changelog || at == 0 || word.split(['.', '-']).count() > 2;
+        may_be_release && is_release(&words[at..])
+    })
 }
 
 /// Returns whether a line begins with a version number or a date, as releases do in changelogs without markup.
@@ -265,8 +273,8 @@ fn list_items(text: &str) -> Vec<(&str, Vec<&str>)> {
             open.push(heading);
         } else if role == Role::Text && strip_bullet(line).is_some() {
             let has_title = open.len() > 1 && open[0].level == 1 && !is_changelog_section(lines[open[0].title]);
-            let headings = open.iter().skip(usize::from(has_title));
-            items.push((*line, headings.map(|heading| lines[heading.title]).collect()));
+            let headings = if has_title { &open[1..] } else { &open[..] };
+            items.push((*line, headings.iter().map(|heading| lines[heading.title]).collect()));
         }
     }
     items

@@ -112,6 +112,7 @@ impl<'s, 'a> Text<'s, 'a> {
             .any(|at| self.roles[*at] == Role::Attached)
     }
 
+    /// Returns whether the addition starts a release in a changelog. Only a person knows which entries belong to it.
     fn adds_release(self) -> bool {
         let mut existing = self.roles[..self.side.start].iter().chain(&self.roles[self.side.end..]);
         let is_changelog = existing.any(|role| match role {
@@ -157,17 +158,18 @@ impl<'s, 'a> Text<'s, 'a> {
         })
     }
 
+    /// Splits the addition into items and sections. Unless it `needs_items`, any text above its first heading is one item.
     fn split(self, needs_items: bool) -> Option<Addition<'s, 'a>> {
         let mut addition = Addition::new(self.side);
         let first_heading = self.list_headings().next();
         let end = first_heading.map_or(self.side.end, |(at, _)| at);
 
         if needs_items {
-            Self {
+            let above_heading = Self {
                 side: Side { end, ..self.side },
                 ..self
-            }
-            .push_items(&mut addition)?;
+            };
+            above_heading.push_items(&mut addition)?;
         } else if self.find_continuation().is_some() {
             addition.push_item(self.side.start, end, Vec::new())?;
         }
@@ -268,14 +270,16 @@ impl<'s, 'a> Text<'s, 'a> {
         let follows_row = lines[..start]
             .last()
             .is_some_and(|line| line.trim_start().starts_with('|'));
-        let mut rows = lines[start..end].iter().skip_while(|line| !is_blank(line));
+        // A blank line ends a table.
+        let mut after_table = lines[start..end].iter().skip_while(|line| !is_blank(line));
+        let has_only_rows = after_table.all(|line| is_blank(line));
+        // A delimiter, even on the next line, would make one of the added rows a header.
+        let has_header = lines[start..]
+            .iter()
+            .take(end - start + 1)
+            .any(|line| is_delimiter(line));
 
-        follows_row
-            && rows.all(|line| is_blank(line))
-            && !lines[start..]
-                .iter()
-                .take(end - start + 1)
-                .any(|line| is_delimiter(line))
+        follows_row && has_only_rows && !has_header
     }
 }
 
@@ -310,31 +314,47 @@ fn list_issues(lines: &[&str]) -> impl Iterator<Item = String> {
 
 /// Returns whether two items look like two wordings of one. Only their authors know which is right.
 fn may_repeat_an_item(main: &[Entry<'_>], branch: &[Entry<'_>]) -> bool {
-    let [main, branch] = [main, branch].map(|items| {
-        let texts = items.iter().map(|item| {
-            let text: Vec<char> = normalize(&item.lines.concat())
-                .chars()
-                .take(MAX_COMPARED_CHARS)
-                .collect();
-            (text, list_issues(&item.lines).next().is_some())
-        });
-        texts
-            .filter(|(text, _)| text.len() >= MIN_COMPARED_CHARS)
-            .collect::<Vec<_>>()
-    });
-    let [main_size, branch_size] =
-        [&main, &branch].map(|texts| texts.iter().map(|(text, _)| text.len()).sum::<usize>());
+    let main: Vec<Wording> = main.iter().filter_map(Wording::from_item).collect();
+    let branch: Vec<Wording> = branch.iter().filter_map(Wording::from_item).collect();
+
+    let main_size: usize = main.iter().map(|wording| wording.text.len()).sum();
+    let branch_size: usize = branch.iter().map(|wording| wording.text.len()).sum();
     if main_size.saturating_mul(branch_size) > MAX_COMPARISON_STEPS {
         return true;
     }
 
-    // When both items name an issue, the numbers decide.
-    main.iter().any(|(one, has_issue)| {
-        let mut others = branch
-            .iter()
-            .filter(|(_, other_has_issue)| !(*has_issue && *other_has_issue));
-        others.any(|(other, _)| {
-            strsim::generic_levenshtein(one, other) * 100 < one.len().max(other.len()) * MIN_DIFFERENCE_PERCENT
-        })
-    })
+    main.iter().any(|one| branch.iter().any(|other| one.resembles(other)))
+}
+
+/// The start of an item's text, for comparing it with others.
+struct Wording {
+    text: Vec<char>,
+    names_issue: bool,
+}
+
+impl Wording {
+    /// Returns `None` for an item that's too short to compare.
+    fn from_item(item: &Entry<'_>) -> Option<Self> {
+        let text: Vec<char> = normalize(&item.lines.concat())
+            .chars()
+            .take(MAX_COMPARED_CHARS)
+            .collect();
+        if text.len() < MIN_COMPARED_CHARS {
+            return None;
+        }
+
+        let names_issue = list_issues(&item.lines).next().is_some();
+        Some(Self { text, names_issue })
+    }
+
+    fn resembles(&self, other: &Self) -> bool {
+        // When both items name an issue, the numbers decide.
+        if self.names_issue && other.names_issue {
+            return false;
+        }
+
+        let distance = strsim::generic_levenshtein(&self.text, &other.text);
+        let length = self.text.len().max(other.text.len());
+        distance * 100 < length * MIN_DIFFERENCE_PERCENT
+    }
 }

@@ -194,15 +194,17 @@ impl<'a> Scanner<'a> {
         after.unwrap_or_default()
     }
 
+    /// Returns `None` for a closing bracket that doesn't match the one that's open.
     fn push_token(&mut self, token: &'a str) -> Option<()> {
         let [opening, closing] = self.language.brackets();
         if token.len() == 1 {
             if opening.contains(token) {
                 self.openers.push(self.tokens.len());
-            } else if let Some(kind) = closing.find(token)
-                && opening.find(self.tokens[self.openers.pop()?]) != Some(kind)
-            {
-                return None;
+            } else if let Some(kind) = closing.find(token) {
+                let opener = self.tokens[self.openers.pop()?];
+                if opening.find(opener) != Some(kind) {
+                    return None;
+                }
             }
         }
         self.tokens.push(token);
@@ -210,13 +212,18 @@ impl<'a> Scanner<'a> {
     }
 }
 
+/// Returns what follows the closing delimiter, if the text has one.
 fn find_close(quote: Quote, mut text: &str) -> Option<&str> {
     loop {
         if let Some(after) = text.strip_prefix(quote.close) {
             return Some(after);
         }
-        let escaped = text.strip_prefix('\\').filter(|_| quote.has_escapes);
-        text = skip_char(escaped.unwrap_or(text))?;
+        if quote.has_escapes
+            && let Some(escaped) = text.strip_prefix('\\')
+        {
+            text = escaped;
+        }
+        text = skip_char(text)?;
     }
 }
 

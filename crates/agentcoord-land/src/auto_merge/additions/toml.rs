@@ -48,6 +48,7 @@ pub(super) fn join<'a>(sides: [Side<'_, 'a>; 2], scans: &[Scan<'a>; 2], usual: U
 
 fn split<'s, 'a>(side: Side<'s, 'a>, scan: &Scan<'a>) -> Option<Addition<'s, 'a>> {
     let tables = list_tables(scan)?;
+    // The first table has no header, so it's above any addition.
     let (above, rest) = tables.split_at(1 + tables[1..].partition_point(|table| table.start < side.start));
     let (added, below) = rest.split_at(rest.partition_point(|table| table.start < side.end));
     let current = above.last()?;

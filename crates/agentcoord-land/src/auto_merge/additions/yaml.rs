@@ -55,6 +55,7 @@ fn is_in_collection(above: &[&str], shape: Shape) -> bool {
         let text = strip_dash(line).unwrap_or(line.trim());
         let is_sibling = line.trim_end().len() - text.len() == indent && split_key(text).is_some();
         let value = split_key(text).map_or(text, |(_, value)| value);
+        // A parent may only have an anchor or a tag. Any other value continues on the lines below.
         let mut words = value.split_whitespace().take_while(|word| !word.starts_with('#'));
         if !is_sibling && !words.all(|word| word.starts_with(['&', '!'])) {
             return false;
@@ -140,7 +141,11 @@ fn name_entry(lines: &[&str]) -> Option<Vec<String>> {
 
 fn split_key(text: &str) -> Option<(&str, &str)> {
     let (key, value) = text.split_once(": ").or_else(|| Some((text.strip_suffix(':')?, "")))?;
-    (!key.starts_with(['{', '[', '?', '<'])).then(|| (unquote(key.trim()), value.trim()))
+    // Flow collections, complex keys and merge keys aren't plain names.
+    if key.starts_with(['{', '[', '?', '<']) {
+        return None;
+    }
+    Some((unquote(key.trim()), value.trim()))
 }
 
 fn strip_dash(line: &str) -> Option<&str> {

@@ -106,7 +106,9 @@ pub(super) fn import(queue: &Queue, checkout: &Checkout, onto: Option<&str>) -> 
         let outcome_file = outcome_file(&root);
         if state_file::is_open(&outcome_file) {
             has_worker = true;
-        } else if let Some(worktree) = Checkout::open(&root).filter(|_| outcome_file.exists()) {
+        } else if outcome_file.exists()
+            && let Some(worktree) = Checkout::open(&root)
+        {
             let old = contents.entries.iter().find(|entry| entry.root == worktree.root);
             let submission = convert(&worktree, old, read(&outcome_file)?, &target)?;
             queue.adopt(git, Vec::from_iter(submission))?;
