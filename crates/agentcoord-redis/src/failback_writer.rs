@@ -2,6 +2,7 @@
 //! made in the meantime, and finally the last few changes while neither backend is active.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::panic::{RefUnwindSafe, UnwindSafe};
 
 use agentcoord_core::ids::Id;
 use agentcoord_core::op::encode_compact;
@@ -34,6 +35,11 @@ pub struct FailbackWriter {
     namespace: String,
     conn: ServerConnection,
 }
+
+// The type was released with these traits. The connection only lacks them because of its task's handle and its record
+// of progress, and a panic can't leave either of those in an invalid state.
+impl UnwindSafe for FailbackWriter {}
+impl RefUnwindSafe for FailbackWriter {}
 
 impl FailbackWriter {
     /// Connects and starts the generation, which must be new. A marker is written first, and if a flush deletes it, the
