@@ -22,7 +22,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [macos-check, windows-check, models, servers, privileged, installers, promtool, portable, wine, wheel, deployment, python-versions, frameworks, agents, demo, packages]
+        stage: [macos-check, windows-check, semver, msrv, models, random, servers, privileged, installers, promtool, portable, wine, wheel, deployment, python-versions, frameworks, agents, demo, packages]
     runs-on: ubuntu-latest
     # Several stages unpack Debian packages, mount file systems or create namespaces.
     container:
@@ -31,7 +31,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The `packages` stage installs from this clone, which mustn't be shallow.
+          # The `packages` and `semver` stages need a clone that isn't shallow.
           fetch-depth: 0
       - uses: actions/setup-node@v5
         with:

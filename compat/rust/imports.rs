@@ -1,4 +1,4 @@
-//! Names that programs import from the crate root. They're re-exports, which `lists/rust.txt` only knows by their
+//! Names that programs import from the crate root. They're re-exports, which cargo-semver-checks only knows by their
 //! original paths.
 #![allow(unused_imports, reason = "they only have to compile")]
 
@@ -7,4 +7,8 @@ use agentcoord::{
     AuditLog, Backend, Backoff, Board, CreatedTask, Csn, Dependency, EngineKind, Event, FileLock, FileLocks, IdPrefix,
     Inbox, LockMode, LockPath, Mail, Message, Owner, Page, PathState, Search, Suspect, Suspicion, TaskDetail,
     TaskFilter, TaskInfo, TaskQueue, TaskStatus, Thread, ThreadFilter, ThreadPriority, ThreadStatus, Token,
+};
+use agentcoord::{
+    Disposition, Durability, Error, NewTask, Noun, Result, Risk, Store, accept_caller, addresses_by_system, core,
+    is_disk_full, notes, process,
 };

@@ -1,4 +1,4 @@
-//! Builds the API documentation, and checks it against the list of public items in `compat/`.
+//! Builds the API documentation as it will be published, and fails on any warning.
 
 use std::fs;
 
@@ -32,9 +32,5 @@ pub(crate) fn check() -> Result<()> {
         "--examples",
     ];
     let mut doc = command::cargo(&["doc", "--no-deps", "--jobs=1"]);
-    // Items that have been released must stay, even if the published docs hide them.
-    let flags = "-D warnings --cfg document_internals";
-    command::run(doc.args(targets).env("RUSTDOCFLAGS", flags))?;
-
-    command::run(&mut command::cargo(&["test", "--workspace", "--test", "public_api"]))
+    command::run(doc.args(targets).env("RUSTDOCFLAGS", "-D warnings"))
 }

@@ -88,8 +88,15 @@ pub(crate) fn empty(folder: &str) -> Result<PathBuf> {
 
 /// Returns whether a program is on the `PATH`.
 pub(crate) fn installed(program: &str) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).any(|directory| directory.join(program).is_file())
+    find(program).is_some()
+}
+
+/// Looks for a program on the `PATH`. An absolute path is returned if it exists.
+pub(crate) fn find(program: &str) -> Option<PathBuf> {
+    let path = std::env::var_os("PATH")?;
+    std::env::split_paths(&path)
+        .map(|directory| directory.join(program))
+        .find(|file| file.is_file())
 }
 
 fn spelled(command: &Command) -> String {

@@ -17,9 +17,11 @@ mod limits;
 mod lint;
 mod lua;
 mod macos;
+mod msrv;
 mod promtool;
 mod python;
 mod report;
+mod semver;
 mod servers;
 mod setup;
 mod soak;
@@ -37,11 +39,11 @@ use crate::agents::Which;
 const USAGE: &str = "\
 cargo xtask test                       installs redis-server if it's missing, and runs the Rust tests
 cargo xtask test ARG...                does the same, but passes ARGs to `cargo test --workspace`
-cargo xtask check                      checks formatting, clippy, docs, the public API, the dashboard, pull requests
-                                       and Python
+cargo xtask check                      checks formatting, clippy, docs, the dashboard, pull requests and Python
 cargo xtask ci                         runs `test`, then `check`; every change has to pass this
-cargo xtask ci --all                   adds the macOS and Windows code, the full-size models, other Redis versions, tests
-                                       that need root, the packages, agent frameworks and real coding agents
+cargo xtask ci --all                   adds the macOS and Windows code, API compatibility, the oldest Rust, full-size
+                                       tests, other Redis versions, tests that need root, the packages, agent frameworks
+                                       and real coding agents
 cargo xtask ci --real-agents           adds only agent frameworks and real coding agents
 cargo xtask ci STAGE...                runs only these stages
 cargo xtask agents [--all]             drives Claude Code and Codex offline; npm installs them under target/ (0.7 GB);

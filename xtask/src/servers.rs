@@ -3,6 +3,7 @@
 //! The Debian trixie packages and their libraries are downloaded from this machine's configured mirror. Nothing outside
 //! DIR is changed, and no server is started.
 
+use std::ffi::OsString;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -12,7 +13,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::{command, report, setup};
 
-/// The variable that lists the server binaries for the Redis tests, separated by commas.
+/// The variable that lists the servers for the `servers` stage, separated by commas.
 pub(crate) const VARIABLE: &str = "AGENTCOORD_TEST_SERVERS";
 
 const RELEASE: &str = "trixie";
@@ -56,12 +57,24 @@ pub(crate) fn prepare() -> Result<()> {
     list().map(drop)
 }
 
-/// Returns the value of [`VARIABLE`] for testing on all servers.
+/// Returns the servers that [`VARIABLE`] names, or else the unpacked ones.
 pub(crate) fn list() -> Result<String> {
     std::env::var(VARIABLE).or_else(|_| unpack(&command::root().join("target/servers")))
 }
 
-/// Unpacks the servers if necessary, and returns the value for [`VARIABLE`], with the system's server first.
+/// Returns a `PATH` on which `redis-server` is this server, so that every test starts it, however the test does that.
+pub(crate) fn put_on_path(server: &str) -> Result<OsString> {
+    let program = command::find(server)
+        .with_context(|| format!("{VARIABLE} names `{server}`, which isn't an absolute path or on the PATH"))?;
+    let directory = command::empty("target/servers/selected")?;
+    std::os::unix::fs::symlink(program, directory.join(setup::SERVER))?;
+
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let directories = std::iter::once(directory).chain(std::env::split_paths(&path));
+    Ok(std::env::join_paths(directories)?)
+}
+
+/// Unpacks the servers if necessary, and returns the value for [`VARIABLE`].
 fn unpack(directory: &Path) -> Result<String> {
     fs::create_dir_all(directory)?;
     let directory = directory.canonicalize()?;
@@ -77,8 +90,7 @@ fn unpack(directory: &Path) -> Result<String> {
             bail!("{} was unpacked but does not start", broken.display());
         }
     }
-    let mut list = vec![setup::SERVER.to_owned()];
-    list.extend(servers.iter().map(|server| server.display().to_string()));
+    let list: Vec<String> = servers.iter().map(|server| server.display().to_string()).collect();
     Ok(list.join(","))
 }
 

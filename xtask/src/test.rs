@@ -8,12 +8,12 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::{command, lint, servers, setup};
+use crate::{command, lint, report, servers, setup};
 
 /// Runs the models and randomized tests at full size; see `size.rs` in the testkit.
 pub(crate) const FULL_SIZE: (&str, &str) = ("AGENTCOORD_TEST_SIZE", "full");
 
-/// Matches the model tests. At full size, [`models`] runs these and [`on_all_servers`] runs all the others.
+/// Matches the model tests. At full size, [`models`] runs these and [`at_full_size`] runs all the others.
 const MODELS: &str = "_model::";
 
 /// The slowest tests, which the README's command leaves to the check tier. It still runs others of each kind.
@@ -56,6 +56,33 @@ const SLOW: [&str; 36] = [
     "untrusted::named_pipes",
 ];
 
+/// The tests whose results depend on the Redis server.
+const REDIS: [&str; 19] = [
+    // The tests of `agentcoord-redis`.
+    "admission::",
+    "conformance::",
+    "costs::",
+    "follower::",
+    "namespace::",
+    "purge::",
+    "scripts::",
+    "upgrade::",
+    "wakes::",
+    // The library's tests. The deployments include TLS, Sentinel and Cluster.
+    "backends::",
+    "crashes::",
+    "deployments::",
+    "failover::",
+    "races::",
+    "reopening::",
+    "sharing::",
+    "upgrades::",
+    // The CLI's tests of backends and outages.
+    "store::",
+    // Any test that has a variant for each backend, or that names Redis.
+    "redis",
+];
+
 /// The highest open file limit that every macOS version allows.
 const OPEN_FILES: u64 = 10_240;
 
@@ -82,14 +109,27 @@ pub(crate) fn models() -> Result<()> {
     command::run(runner(&[MODELS])?.envs([FULL_SIZE]))
 }
 
-/// Runs everything but the models at full size, on every supported Redis and Valkey version.
-pub(crate) fn on_all_servers() -> Result<()> {
+/// Runs everything but the models at full size, which gives the randomized tests many more seeds.
+pub(crate) fn at_full_size() -> Result<()> {
     command::run(
         runner(&["--skip", MODELS])?
             .envs([FULL_SIZE])
-            .env("NEXTEST_PROFILE", "full")
-            .env(servers::VARIABLE, servers::list()?),
+            .env("NEXTEST_PROFILE", "full"),
     )
+}
+
+/// Runs the [`REDIS`] tests once for each of the other servers. The first two tiers run them on the system's Redis.
+pub(crate) fn on_each_server() -> Result<()> {
+    let filters = [&REDIS[..], &["--skip", "::sqlite::", "--skip", MODELS]].concat();
+
+    for server in servers::list()?.split(',') {
+        let path = servers::put_on_path(server.trim())?;
+        let version = command::output(Command::new(setup::SERVER).arg("--version").env("PATH", &path))?;
+        report::stage(version.trim());
+
+        command::run(runner(&filters)?.env("PATH", &path).env_remove(servers::VARIABLE))?;
+    }
+    Ok(())
 }
 
 /// Runs the tests that need root or user namespaces.

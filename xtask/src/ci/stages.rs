@@ -5,8 +5,8 @@ use anyhow::Result;
 use crate::agents::{self, Which};
 use crate::python::{DEPLOYMENT, FRAMEWORKS, Install, PACKAGE, versions};
 use crate::{
-    api, browser, code_size, dist, docs, github, installers, lint, lua, macos, promtool, servers, setup, test, tidy,
-    windows,
+    api, browser, code_size, dist, docs, github, installers, lint, lua, macos, msrv, promtool, semver, servers, setup,
+    test, tidy, windows,
 };
 
 /// How thorough a run is. Each tier builds on the ones before it.
@@ -73,8 +73,11 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Check, "python", || PACKAGE.test(Install::Workspace, &[])).after(|| PACKAGE.prepare()),
     Stage::new(Tier::Full, "macos-check", macos::check).after(macos::prepare),
     Stage::new(Tier::Full, "windows-check", windows::check).after(windows::add_target),
+    Stage::new(Tier::Full, "semver", semver::check).after(semver::prepare),
+    Stage::new(Tier::Full, "msrv", msrv::check).after(msrv::prepare),
     Stage::new(Tier::Full, "models", test::models),
-    Stage::new(Tier::Full, "servers", test::on_all_servers).after(servers::prepare),
+    Stage::new(Tier::Full, "random", test::at_full_size).after(setup::for_tests),
+    Stage::new(Tier::Full, "servers", test::on_each_server).after(servers::prepare),
     Stage::new(Tier::Full, "privileged", test::privileged),
     Stage::new(Tier::Full, "installers", installers::test).after(installers::prepare),
     Stage::new(Tier::Full, "promtool", promtool::test).after(promtool::prepare),
