@@ -16,7 +16,7 @@ use crate::error::Result;
 use crate::record::{Records, RunRecord};
 use crate::refs::Refs;
 use crate::run::Run;
-use crate::summary::{Summary, TaskState};
+use crate::summary::{Summary, TaskState, TaskSummary};
 use crate::team::RUNS_DIR;
 
 /// Inside a run's directory.
@@ -45,6 +45,7 @@ pub fn list_summaries(common_dir: &Path) -> Vec<Summary> {
         .into_iter()
         .flatten()
         .flatten();
+    // A summary that can't be read is as good as none, since the next start writes another.
     let read = |run: DirEntry| DurableFile::new(run.path().join(SUMMARY_FILE)).read().ok()?;
 
     let mut summaries: Vec<Summary> = runs.filter_map(read).collect();
@@ -112,34 +113,26 @@ impl Run {
 
         // Another machine may have just finished the same run.
         close_review(&self.connection, &summary.target).await?;
-        let landed = summary
-            .tasks
-            .iter()
-            .filter(|task| matches!(task.state, TaskState::Landed { .. }))
-            .count();
+        let is_landed = |task: &TaskSummary| matches!(task.state, TaskState::Landed { .. });
+        let has_work = summary.tasks.iter().any(is_landed) && self.team.refs.awaits_review(record)?;
         let branch = shell_quote(&summary.target);
-        let count = format!(
-            "It has {landed} of {} tasks. See `agentcoord report {branch}`",
-            summary.tasks.len()
-        );
-        let stop = explain_early_stop(summary);
 
-        let (tag, news, text) = if landed > 0 && self.team.refs.awaits_review(record)? {
-            let review = format!("{count}, and then run `agentcoord land {branch}`.");
-            (
-                REVIEW_TAG,
-                "is ready for your review",
-                Vec::from_iter(stop.into_iter().chain([review])).join("\n"),
-            )
-        } else if let Some(stop) = stop {
-            (
-                STOP_TAG,
-                "has stopped early",
-                format!("{stop}\n{count}. To continue, repeat the command that started it."),
-            )
+        // The thread has no figures, because feedback would outdate them.
+        let stop = explain_early_stop(summary);
+        let (tag, news, advice) = if has_work {
+            let advice = format!("Read `agentcoord report {branch}`, and then run `agentcoord land {branch}`.");
+            (REVIEW_TAG, "is ready for your review", advice)
+        } else if stop.is_some() {
+            let advice = format!("Read `agentcoord report {branch}`. `agentcoord status` says how to continue.");
+            (STOP_TAG, "has stopped early", advice)
         } else {
             return Ok(());
         };
+        let text = match stop {
+            Some(stop) => format!("{stop}\n{advice}"),
+            None => advice,
+        };
+
         let thread = OpenThread {
             to: vec![Principal::ANY_PERSON.to_string()],
             mentions: Vec::new(),

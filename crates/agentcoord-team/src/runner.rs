@@ -171,6 +171,13 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
     Ok(landings)
 }
 
+/// Whether a run goes on.
+enum Look {
+    Continue,
+    /// There's no reason if there's simply nothing left to do.
+    Over(Option<Stop>),
+}
+
 /// Looks after the tasks that no seat has.
 struct Watch<'a, 'run> {
     run: &'run Run,
@@ -196,19 +203,18 @@ impl Watch<'_, '_> {
             was_failing = look.is_err();
 
             match look {
-                Ok(Some(stop)) => return stop,
-                Ok(None) if self.idle_looks > 0 => tokio::time::sleep(POLL_INTERVAL / 2).await,
-                Ok(None) => drop(tokio::time::timeout(POLL_INTERVAL, self.run.changed.notified()).await),
+                Ok(Look::Over(stop)) => return stop,
+                Ok(Look::Continue) if self.idle_looks > 0 => tokio::time::sleep(POLL_INTERVAL / 2).await,
+                Ok(Look::Continue) => drop(tokio::time::timeout(POLL_INTERVAL, self.run.changed.notified()).await),
                 Err(error) => pause_after(&error).await,
             }
         }
     }
 
-    /// Returns how the run ends, if it's over.
-    async fn look(&mut self) -> Result<Option<Option<Stop>>> {
+    async fn look(&mut self) -> Result<Look> {
         let run = self.run;
         let Some(client) = run.borrow_session() else {
-            return Ok(None);
+            return Ok(Look::Continue);
         };
         wake_answered(run, &client).await?;
         run.wake_waiting(&client).await?;
@@ -217,7 +223,7 @@ impl Watch<'_, '_> {
 
         let idle_looks = std::mem::take(&mut self.idle_looks) + 1;
         if run.has_jobs() {
-            return Ok(None);
+            return Ok(Look::Continue);
         }
         let mut tasks = run.list_tasks(&[]).await?;
         let is_done = |task: &Task| task.status == TaskStatus::Completed;
@@ -245,12 +251,12 @@ impl Watch<'_, '_> {
             .any(|task| can_make_progress(task) && !is_waiting_for_others(task, &tasks))
         {
             if self.workloads.iter().all(|workload| workload.crew.is_retired()) {
-                return Ok(Some(Some(Stop::NoAgents)));
+                return Ok(Look::Over(Some(Stop::NoAgents)));
             }
             if run.is_over_budget() {
-                return Ok(Some(Some(Stop::CostCap)));
+                return Ok(Look::Over(Some(Stop::CostCap)));
             }
-            return Ok(None);
+            return Ok(Look::Continue);
         }
 
         self.idle_looks = idle_looks;
@@ -260,7 +266,10 @@ impl Watch<'_, '_> {
         }
         let is_complete = tasks.iter().all(is_done) && tasks.len() >= self.task_count;
         let is_idle = is_complete || idle_looks >= MIN_IDLE_LOOKS && !is_waiting;
-        Ok((is_idle && !self.has_late_feedback().await?).then_some(None))
+        if is_idle && !self.has_late_feedback().await? {
+            return Ok(Look::Over(None));
+        }
+        Ok(Look::Continue)
     }
 
     /// Looks for messages once more, now that the last task is over, and returns whether they make for more work.

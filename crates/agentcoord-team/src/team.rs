@@ -152,22 +152,16 @@ impl Team {
         let digest = work
             .file()
             .map_or_else(|| short_digest([&options.plan_text]), |file| file.digest.clone());
-        let onto = options.onto.as_deref();
         let (name, target) = match (&options.plan, &mut work) {
-            (None, Work::Tasks(tasks)) => {
-                // A claimed task is someone else's, unless a run has given it a target.
-                tasks.retain(|task| task.session.is_none() || target_of(task).is_some());
-                let (name, target) = name_queue(onto, tasks);
-                tasks.retain(|task| target_of(task).is_none_or(|own| own == target));
-                if tasks.is_empty() && !options.retries {
-                    return Err(TeamError::NoTasks("the queue".to_owned()));
-                }
-                (name, target)
-            }
+            (None, Work::Tasks(tasks)) => choose_tasks(&options, tasks)?,
             (plan, _) => {
-                let usual = || Some(context.target(false).ok()?.branch);
-                let branch = git.current_branch()?.or_else(usual).unwrap_or_default();
                 let path = plan.as_deref().unwrap_or_default();
+                let branch = match git.current_branch()? {
+                    Some(branch) => branch,
+                    // Without a usual target either, the start fails later, and says why.
+                    None => context.target(false).map(|usual| usual.branch).unwrap_or_default(),
+                };
+                let onto = options.onto.as_deref();
                 let name = name_plan(&Records(&refs).list()?, &settings.root, path, &digest, &branch, onto);
                 let target = onto.map_or_else(|| format!("team/{name}"), str::to_owned);
                 (name, target)
@@ -178,18 +172,9 @@ impl Team {
         if !is_valid {
             return Err(LandError::InvalidBranchName(target).into());
         }
-        if let Some(holder) = context
-            .checkout
-            .checkouts_of(&target)?
-            .pop()
-            .filter(|_| options.onto.is_none())
-            .filter(|holder| !holder.root.ends_with(Path::new(RUNS_DIR).join(&name).join(LANDING_DIR)))
-        {
-            return Err(TeamError::TargetCheckedOut {
-                is_here: holder.root == context.checkout.root,
-                branch: target,
-                root: holder.root,
-            });
+        // Someone who names a branch that's checked out expects its files to change.
+        if options.onto.is_none() {
+            ensure_not_checked_out(context, &name, &target)?;
         }
         if git.find_commit(&branch_ref("team"))?.is_some() {
             return Err(TeamError::BranchInTheWay);
@@ -334,6 +319,35 @@ impl Team {
             }
         }
     }
+}
+
+/// Keeps the `tasks` that a run without a plan takes, and returns its name and its target.
+fn choose_tasks(options: &Options, tasks: &mut Vec<Task>) -> Result<(String, String)> {
+    // A claimed task is someone else's, unless a run has given it a target.
+    tasks.retain(|task| task.session.is_none() || target_of(task).is_some());
+    let (name, target) = name_queue(options.onto.as_deref(), tasks);
+    tasks.retain(|task| target_of(task).is_none_or(|own| own == target));
+
+    if tasks.is_empty() && !options.retries {
+        return Err(TeamError::NoTasks("the queue".to_owned()));
+    }
+    Ok((name, target))
+}
+
+fn ensure_not_checked_out(context: LandContext<'_>, name: &str, target: &str) -> Result<()> {
+    let Some(holder) = context.checkout.checkouts_of(target)?.pop() else {
+        return Ok(());
+    };
+    // Our own worktree is left from a landing that was killed, and the start removes it.
+    if holder.root.ends_with(Path::new(RUNS_DIR).join(name).join(LANDING_DIR)) {
+        return Ok(());
+    }
+
+    Err(TeamError::TargetCheckedOut {
+        is_here: holder.root == context.checkout.root,
+        branch: target.to_owned(),
+        root: holder.root,
+    })
 }
 
 /// Becomes the only command in this clone that works on the run with this directory.

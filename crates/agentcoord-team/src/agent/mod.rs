@@ -64,8 +64,10 @@ impl Agent {
         let Some(product) = self.product else {
             return self.words[1..].to_vec();
         };
-        let mode = product.mode.iter().filter(|_| !self.has_own_mode());
-        let mut arguments: Vec<String> = product.options.iter().chain(mode).map(ToString::to_string).collect();
+        let mut arguments: Vec<String> = product.options.iter().map(ToString::to_string).collect();
+        if !self.has_own_mode() {
+            arguments.extend(product.mode.iter().map(ToString::to_string));
+        }
 
         match (grant, product.allow_command) {
             (Grant::All(places), _) => {

@@ -333,6 +333,7 @@ impl Run {
     /// Keeps new tasks out of every worktree that has work in it, even if its task has been deleted.
     pub(crate) fn reserve_used_worktrees(&self) {
         let marks = self.list_jobs().into_iter();
+        // If a file is damaged, recovering its job reports that.
         let records = marks.filter_map(|mark| self.team.read_job(&mark).ok());
 
         for number in records.filter_map(|record| record.worktree) {

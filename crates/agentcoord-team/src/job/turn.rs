@@ -94,9 +94,13 @@ impl Turn<'_, '_> {
 
     /// Any error is the agent's own, until it has happened twice on a task while a trivial prompt works.
     async fn judge_outage(&self, job: &mut Job<'_>, outage: Outage, finished: &Finished) -> Result<Next> {
-        job.record.errors += u32::from(outage == Outage::Error);
+        if outage == Outage::Error {
+            job.record.errors += 1;
+        }
         let is_task_suspect = job.record.errors >= MAX_ERRORS;
-        job.record.errors %= MAX_ERRORS;
+        if is_task_suspect {
+            job.record.errors = 0;
+        }
         // The session may be full or gone, and a new one gets everything that it needs from the prompt.
         if is_task_suspect || outage == Outage::Error && finished.transcript.session.is_none() {
             job.record.session = None;

@@ -89,6 +89,7 @@ impl Entry {
 
     async fn read_result(&mut self, store: &Store, task: &Task) -> Result<Outcome> {
         let detail = store.tasks().show(&IdPrefix::from(&task.id)).await?;
+        // Someone who completes a task by hand can give it any result, or none.
         let result: Value = serde_json::from_str(&detail.result.unwrap_or_default()).unwrap_or_default();
         self.landed_on = result["onto"].as_str().and_then(|commit| CommitId::parse(commit).ok());
         let summary = result["summary"]
@@ -151,11 +152,10 @@ impl Records<'_> {
             let mut record = stored.clone();
             change(&mut record).await?;
 
-            match if record == stored {
-                Ok(())
-            } else {
-                self.write(&mut record)
-            } {
+            if record == stored {
+                return Ok(record);
+            }
+            match self.write(&mut record) {
                 Err(TeamError::Overtaken) => {}
                 result => return result.map(|()| record),
             }
@@ -178,7 +178,7 @@ pub(crate) async fn copy_all_outcomes(context: LandContext<'_>) -> Result<Vec<Ru
             .plan
             .as_ref()
             .and_then(|path| PlanFile::read(root, path, path, Phases::InOrder).ok());
-        let is_ticked = |entry: &&mut Entry| {
+        let is_ticked = |entry: &Entry| {
             copy.as_ref()
                 .and_then(|copy| copy.find(&entry.part))
                 .is_some_and(|part| part.is_ticked)
@@ -186,13 +186,10 @@ pub(crate) async fn copy_all_outcomes(context: LandContext<'_>) -> Result<Vec<Ru
 
         let change = async |record: &mut RunRecord| {
             record.copy_outcomes(&store, refs.git(), None).await?;
-            for entry in record
-                .entries
-                .iter_mut()
-                .filter(|entry| entry.is_done())
-                .filter(is_ticked)
-            {
-                entry.ticked_in.get_or_insert_with(|| copy_name.clone());
+            for entry in &mut record.entries {
+                if entry.is_done() && entry.ticked_in.is_none() && is_ticked(entry) {
+                    entry.ticked_in = Some(copy_name.clone());
+                }
             }
             Ok(())
         };

@@ -36,10 +36,11 @@ impl Records<'_> {
         for fetched in git.list_refs(FETCHED)? {
             let name = fetched.replacen(FETCHED, PREFIX, 1);
             let theirs = git.resolve(&fetched)?;
-            if !git
-                .find_commit(&name)?
-                .map_or(Ok(false), |ours| git.is_ancestor(&theirs, &ours))?
-            {
+            let is_ahead = match git.find_commit(&name)? {
+                Some(ours) => git.is_ancestor(&theirs, &ours)?,
+                None => false,
+            };
+            if !is_ahead {
                 git.update_refs([(name, Some(&theirs))])?;
             }
         }
@@ -83,18 +84,19 @@ impl Records<'_> {
             return Ok(None);
         };
 
-        // Marks end up in the names of files, and the record may come from another machine.
-        let is_valid = |record: &RunRecord| {
-            let mut marks = record.entries.iter().chain(&record.retired).map(|entry| &entry.mark);
-            marks.all(Mark::is_well_formed)
-        };
-        let json = git.read_file(&version, &RepoPath::new(FILE))?.unwrap_or_default();
-        let record = serde_json::from_slice(&json).ok().filter(is_valid);
+        let damaged = || TeamError::DamagedRecord(full_name.clone());
+        let json = git.read_file(&version, &RepoPath::new(FILE))?.ok_or_else(damaged)?;
+        let record: RunRecord = serde_json::from_slice(&json).map_err(|_| damaged())?;
 
+        // Marks end up in the names of files, and the record may come from another machine.
+        let mut entries = record.entries.iter().chain(&record.retired);
+        if !entries.all(|entry| entry.mark.is_well_formed()) {
+            return Err(damaged());
+        }
         Ok(Some(RunRecord {
             name: name.to_owned(),
             version: Some(version),
-            ..record.ok_or(TeamError::DamagedRecord(full_name))?
+            ..record
         }))
     }
 
