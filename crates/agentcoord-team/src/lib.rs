@@ -65,7 +65,7 @@ pub use feedback::{Addressee, Dropped, Effect, MAX_MESSAGE_BYTES, Told, drop_res
 pub use handover::{Handover, Landing, PlanOutcome};
 pub use marks::{is_mark_tag, is_part_of_run};
 pub use record::{Effort, is_follow_up, list_tracked_parts};
-pub use review::{close_review, find_reviewed_branch, is_awaiting_review, list_summaries};
+pub use review::{close_review, find_reviewed_branch, is_awaiting_review, is_notice_tag, list_summaries};
 pub use run::SEAT_ROLE;
 pub use runner::run;
 pub use standing::{RunStanding, has_runs, list_unfinished_runs};

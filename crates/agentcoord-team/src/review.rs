@@ -28,6 +28,11 @@ const STOP_TAG: &str = "team-stopped";
 /// Earlier releases only had the branch in the thread's title, followed by this.
 const RELEASED_TITLE_END: &str = " is ready for your review";
 
+/// Returns whether a tag marks a thread in which a run reports that it has stopped.
+pub fn is_notice_tag(tag: &str) -> bool {
+    tag == REVIEW_TAG || tag == STOP_TAG
+}
+
 /// Returns the branch that a thread is about, if it asks for the review of a run.
 pub fn find_reviewed_branch(thread: &Thread) -> Option<&str> {
     if thread.posted_by != "system" {

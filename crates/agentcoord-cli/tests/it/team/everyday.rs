@@ -36,7 +36,12 @@ fn listings_show_what_needs_a_person_and_nothing_internal() {
     let screens = ["status", "inbox", "board", "tasks", "locks"]
         .map(|command| format!("$ agentcoord {command}\n{}\n", show(&project, &[command])));
 
-    check_snapshot("everyday_80", &screens.join("\n"), "[none]");
+    let agent = project.path("agent");
+    check_snapshot(
+        "everyday_80",
+        &screens.join("\n"),
+        agent.parent().unwrap().to_str().unwrap(),
+    );
 }
 
 #[test]
