@@ -2,7 +2,8 @@
 Completions) and Google (Gemini).
 
 A script is a list of steps: {"tool": NAME, "input": {...}}, {"tool": NAME, "custom": TEXT} for a free-form call, or a list of
-such calls that are made at once. "namespace" names the MCP server of a tool in Codex.
+such calls that are made at once. "namespace" names the MCP server of a tool in Codex, and "say" is what the model says before
+the call.
 
 The server keeps no state. It finds the next step by counting the calls in the request's own history, and the script by a word
 in the first message, so that retries and parallel conversations cannot confuse it.
@@ -12,6 +13,7 @@ import json
 import threading
 import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
 
 # The request that this thread is answering, and the server's `split`.
 current = threading.local()
@@ -78,10 +80,15 @@ def final_text(body):
     return "I changed a file.\n\n**DONE:** Change a file" if "# How to end" in json.dumps(body) else "done"
 
 
+def list_remarks(calls: list[dict[str, Any]]) -> list[str]:
+    return [call["say"] for call in calls if "say" in call]
+
+
 def anthropic(calls, body):
     """Yields the events of an answer of the Messages API."""
     blocks = [{"type": "tool_use", "id": new_id("toolu"), "name": c["tool"], "input": c["input"]} for c in calls]
     blocks = blocks or [{"type": "text", "text": "APPROVE" if "+approve me" in json.dumps(body) else final_text(body)}]
+    blocks = [{"type": "text", "text": text} for text in list_remarks(calls)] + blocks
     stop = "tool_use" if calls else "end_turn"
     usage = {"input_tokens": 9, "output_tokens": 9, "cache_creation_input_tokens": 0, "cache_read_input_tokens": 0}
     message = {"id": new_id("msg"), "type": "message", "role": "assistant", "model": body.get("model"), "usage": usage}
@@ -116,7 +123,8 @@ def openai(calls, body):
             items.append(item | {"type": "function_call", "id": new_id("fc"), "arguments": json.dumps(call["input"])})
     text = [{"type": "output_text", "text": final_text(body), "annotations": []}]
     end = {"type": "message", "id": new_id("msg"), "role": "assistant", "status": "completed", "content": text}
-    items = items or [end]
+    remarks = [end | {"id": new_id("msg"), "content": [text[0] | {"text": said}]} for said in list_remarks(calls)]
+    items = remarks + items or [end]
     details = {"input_tokens_details": {"cached_tokens": 0}, "output_tokens_details": {"reasoning_tokens": 0}}
     usage = {"input_tokens": 9, "output_tokens": 9, "total_tokens": 18} | details
     response = {"id": new_id("resp"), "object": "response", "created_at": 0, "model": body.get("model")}
@@ -134,7 +142,7 @@ def chat(calls, body):
     """Yields the chunks of an answer of the Chat Completions API."""
     functions = [{"name": c["tool"], "arguments": json.dumps(c["input"])} for c in calls]
     tools = [{"index": i, "id": new_id("call"), "type": "function", "function": f} for i, f in enumerate(functions)]
-    message = {"role": "assistant", "content": None, "tool_calls": tools} if tools else {"role": "assistant", "content": final_text(body)}
+    message = {"role": "assistant", "content": "".join(list_remarks(calls)) or None, "tool_calls": tools} if tools else {"role": "assistant", "content": final_text(body)}
     reason = "tool_calls" if tools else "stop"
     usage = {"prompt_tokens": 9, "completion_tokens": 9, "total_tokens": 18}
     head = {"id": new_id("chatcmpl"), "created": 0, "model": body.get("model")}
@@ -151,6 +159,7 @@ def gemini(calls, body):
     config = body.get("generationConfig") or {}
     schema = config.get("responseJsonSchema") or config.get("responseSchema")
     parts = [{"functionCall": {"name": c["tool"], "args": c["input"]}} for c in calls] or [{"text": final_text(body)}]
+    parts = [{"text": text} for text in list_remarks(calls)] + parts
     parts = [{"text": json.dumps(fitting(schema))}] if schema else parts
     usage = {"promptTokenCount": 9, "candidatesTokenCount": 9, "totalTokenCount": 18}
     candidate = {"index": 0, "content": {"role": "model", "parts": parts}, "finishReason": "STOP"}

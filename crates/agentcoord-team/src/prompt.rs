@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::core::task::TaskDetail;
 use agentcoord_git::CommitId;
+use agentcoord_util::digest::short_digest;
 use agentcoord_util::escape::{escape_line, mention_author};
 
 use crate::agent::Agent;
@@ -71,6 +72,22 @@ pub(crate) struct Briefing {
     pub(crate) was_dropped: bool,
     /// The subjects of some recent commits.
     pub(crate) subjects: String,
+}
+
+impl Briefing {
+    /// Lists what has been said to the task. Each text comes with a key that tells it from a repetition.
+    pub(crate) fn list_messages(&self) -> Vec<(String, String)> {
+        let answers = self.answers.iter();
+        let answers = answers.map(|(question, answer)| (short_digest([question, answer]), answer.clone()));
+        let messages = self.received.iter().map(|message| {
+            let text = match &message.sender {
+                Sender::Person => message.text.clone(),
+                Sender::Mail(author) => format!("{} wrote:\n{}", mention_author(author), quote(&message.text)),
+            };
+            (message.id.to_string(), text)
+        });
+        answers.chain(messages).collect()
+    }
 }
 
 impl From<&TaskDetail> for Briefing {

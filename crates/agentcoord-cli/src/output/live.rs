@@ -60,6 +60,21 @@ impl LiveRow {
         Self(bar)
     }
 
+    /// Adds a faint line below this row, which disappears when it's dropped.
+    pub(crate) fn add_detail(&self, colour: Colour) -> Self {
+        let template = match colour {
+            Colour::Never => "    {wide_msg}",
+            Colour::Auto | Colour::Always => "    {wide_msg:.dim}",
+        };
+        let rows = ROWS.get_or_init(MultiProgress::new);
+        let bar = rows.insert_after(&self.0, ProgressBar::new_spinner());
+
+        if let Ok(style) = ProgressStyle::with_template(template) {
+            bar.set_style(style);
+        }
+        Self(bar.with_finish(ProgressFinish::AndClear))
+    }
+
     pub(crate) fn set_subject(&self, subject: &str) {
         self.0.set_message(escape_line(subject));
     }

@@ -1,8 +1,9 @@
 //! Shows the history of one task or agent, together with the logs that this machine has.
 
 mod logs;
+mod steps;
 mod view;
 
-#[cfg(feature = "serve")]
 pub(crate) use self::logs::LogFile;
+pub(crate) use self::steps::{LatestSteps, catch_up, print_session_command, print_step, summarize_step};
 pub(crate) use self::view::StoryView;

@@ -1,7 +1,5 @@
 //! Shows the end of a history in a terminal.
 
-use std::path::PathBuf;
-
 use agentcoord_check::last_lines;
 use agentcoord_history::story::{Entry, Kind, Story, Subject};
 use agentcoord_util::escape::{quote_excerpt, shorten_principal};
@@ -22,7 +20,6 @@ pub(crate) struct StoryView {
     entries: Vec<(Entry, Option<LogFile>)>,
     /// What to say about the entries before these, if there are any.
     earlier: Option<String>,
-    agent_log: Option<PathBuf>,
 }
 
 impl StoryView {
@@ -32,9 +29,9 @@ impl StoryView {
             return Ok(None);
         }
 
-        let (command, agent_log) = match &subject {
-            Subject::Task { key, .. } => (format!("log {key}"), LogFile::find_agent_log(context, key)),
-            Subject::Agent { name, .. } => (format!("log --agent {name}"), None),
+        let command = match &subject {
+            Subject::Task { key, .. } => format!("log {key}"),
+            Subject::Agent { name, .. } => format!("log --agent {name}"),
         };
         let story = Story::read(context.connection().await?, subject).await?;
         let hidden = story.entries.len().saturating_sub(MAX_SHOWN_ENTRIES);
@@ -52,7 +49,6 @@ impl StoryView {
         };
         Ok(Some(Self {
             entries: story.entries.into_iter().skip(hidden).map(with_log).collect(),
-            agent_log: agent_log.map(|log| log.path().to_owned()),
             earlier,
         }))
     }
@@ -66,10 +62,6 @@ impl StoryView {
 
         for (entry, log) in &self.entries {
             print_entry(entry, log.as_ref(), page);
-        }
-        if let Some(path) = &self.agent_log {
-            page.gap();
-            page.line(format!("the agent's output is in {}", path.display()));
         }
     }
 }

@@ -22,7 +22,7 @@ pub(crate) use self::caveats::{append_caveats, find_caveats, list_marked, shorte
 pub(crate) use self::closing::{Closing, Keyword};
 pub use self::cost::Cost;
 pub(crate) use self::health::Health;
-pub(crate) use self::log::Log;
+pub(crate) use self::log::{Log, LogLine, Purpose, TurnHeader, to_earlier_log};
 pub(crate) use self::process::{Ending, Finished, Process};
 pub use self::table::{PRODUCTS, Product};
 pub(crate) use self::transcript::{Outage, Transcript};

@@ -68,8 +68,7 @@ impl Process<'_> {
         prompt: String,
         stop: impl Future<Output = ()>,
     ) -> io::Result<Finished> {
-        self.log
-            .write(format!("\n--- prompt ---\n{prompt}\n--- output ---\n").as_bytes());
+        self.log.write_prompt(&prompt);
         let child = &mut supervised.child;
 
         // These tasks end when the pipes close.
@@ -121,7 +120,7 @@ impl Process<'_> {
         }
 
         let (Line::Stdout(bytes) | Line::Stderr(bytes)) = line;
-        self.log.write(&bytes);
+        self.log.write_line(&bytes);
         self.progress.notify_one();
     }
 

@@ -23,11 +23,11 @@ use tokio::sync::Notify;
 use super::record::Session;
 use super::state::Change;
 use super::{Job, Next, State, WORKTREE_NUMBER};
-use crate::agent::{Ending, Finished, Keyword, Log, Outage, Process, Transcript};
+use crate::agent::{Ending, Finished, Keyword, Log, Outage, Process, Purpose, Transcript, TurnHeader};
 use crate::crew::Crew;
 use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop};
-use crate::prompt::{Prompt, shorten};
+use crate::prompt::{Briefing, Prompt, shorten};
 use crate::record::{Effort, Message};
 use crate::run::{Release, Run, SEAT_ROLE};
 
@@ -201,15 +201,15 @@ impl Turn<'_, '_> {
             }
         };
         job.record.process = supervised.child.id().and_then(process::identify);
+        let log = self.open_log(job, &briefing)?;
         job.apply(Change::Start)?;
         let task = job.task.clone();
         let name = self.client.name().to_owned();
         run.report(Event::Started { task, agent: name });
 
         let progress = &Notify::new();
-        let path = job.log_path();
         let process = Process {
-            log: Log::open(path.clone()).map_err(TeamError::io("open", &path))?,
+            log,
             transcript: Transcript::new(agent.product, resumed.map_or(0.0, |session| session.cost)),
             max_silence: run.team.options.limits.silence,
             max_time: run.team.options.limits.turn,
@@ -226,6 +226,26 @@ impl Turn<'_, '_> {
             tracing::info!("could not close an agent's session: {error}");
         }
         Ok(finished)
+    }
+
+    /// Opens the task's log, and notes who's taking a turn and why.
+    fn open_log(&self, job: &Job<'_>, briefing: &Briefing) -> Result<Log> {
+        let path = job.log_path();
+        let mut log = Log::open(path.clone()).map_err(TeamError::io("open", &path))?;
+
+        log.write_header(&TurnHeader {
+            seat: self.client.name().to_owned(),
+            program: self.crew.agent.product.map(|product| product.program.to_owned()),
+            dir: job.worktree.root.clone(),
+            purpose: match job.state() {
+                State::Rejected => Purpose::Fix,
+                State::Conflicted | State::Resolving => Purpose::Resolve,
+                State::Unclear => Purpose::Conclude,
+                State::Open | State::Waiting | State::Ready => Purpose::Work,
+            },
+            messages: briefing.list_messages(),
+        });
+        Ok(log)
     }
 
     fn record_session(&self, job: &mut Job<'_>, transcript: &Transcript, resumed: Option<&Session>) -> Result<()> {

@@ -8,6 +8,7 @@ mod done;
 mod edit;
 mod extend;
 mod fail;
+mod follow;
 mod graph;
 mod import;
 mod list;
@@ -62,7 +63,7 @@ super::noun! {
         /// Requeue tasks that failed, were cancelled or ran out of attempts, and reset their attempt counts
         #[command(aliases = ["redrive"])]
         Retry(retry),
-        /// Show a task's description, result and history
+        /// Show a task, or watch what its agent is doing
         Show(show),
         /// Wait for tasks to finish, and print their results
         Wait(wait),

@@ -1,28 +1,42 @@
 //! `tasks show`.
 
+use super::follow::follow;
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::lookup::find_task;
-use crate::story::StoryView;
+use crate::output::{Answer, IntoAnswer};
+use crate::story::{LatestSteps, StoryView};
 
 /// Arguments for `tasks show`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Task ID, unique prefix or label
     id: String,
+    /// Print everything that a team's agent says and does on the task, until the task ends
+    #[arg(short, long)]
+    follow: bool,
 }
 
 /// Shows a task.
 ///
 /// # Errors
 /// `NOT_FOUND` if no task matches, or `AMBIGUOUS` if several do.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
+pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
     let task = find_task(context, &args.id).await?;
+    if args.follow {
+        return Ok(follow(context, &task.task.key).await?.into_answer());
+    }
+
     let dependency_results = context.connection().await?.dependency_results(&task).await?;
     let story = StoryView::read(context, (&task.task).into()).await?;
+    let transcript = match context.options().quiet {
+        true => None,
+        false => LatestSteps::read(context, &task.task)?,
+    };
 
     let mut view = OneTask::full(task, dependency_results);
     view.story = story;
-    Ok(view)
+    view.transcript = transcript;
+    Ok(view.into_answer())
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use agentcoord_team::{Event, TaskName};
+use agentcoord_team::{Event, StepReader, TaskName};
 use agentcoord_util::duration::format_short;
 use agentcoord_util::escape::{escape_line, excerpt};
 use agentcoord_util::text::{shorten_title, truncate};
@@ -12,15 +12,26 @@ use crate::clock::Stamp;
 use crate::context::Context;
 use crate::output::live::{self, LiveRow};
 use crate::output::{self, Format};
+use crate::story::{LogFile, summarize_step};
 
 const MAX_TITLE_CHARS: usize = 60;
 const MAX_QUESTION_LINES: usize = 20;
 const MAX_LINE_CHARS: usize = 1_000;
+/// Enough to find the latest action behind an agent's warnings.
+const MAX_READ_STEPS: usize = 20;
 
 pub(super) struct Printer<'a> {
     context: &'a Context,
-    /// The row of each active task, and whether its work has been sent back.
-    rows: BTreeMap<String, (LiveRow, bool)>,
+    /// The row of each active task.
+    rows: BTreeMap<String, TaskRow>,
+}
+
+struct TaskRow {
+    row: LiveRow,
+    /// Whether its work has been sent back.
+    is_fix: bool,
+    /// While an agent works on it, the line with that agent's latest action.
+    action: Option<(LiveRow, StepReader)>,
 }
 
 impl<'a> Printer<'a> {
@@ -69,8 +80,13 @@ impl<'a> Printer<'a> {
         };
 
         let subject = format!("{} {}", task.id, shorten_title(&task.title));
-        let new_row = || (LiveRow::new(&subject, self.context.options().colour), false);
-        let (row, is_fix) = self.rows.entry(task.id.clone()).or_insert_with(new_row);
+        let colour = self.context.options().colour;
+        let new_row = || TaskRow {
+            row: LiveRow::new(&subject, colour),
+            is_fix: false,
+            action: None,
+        };
+        let TaskRow { row, is_fix, action } = self.rows.entry(task.id.clone()).or_insert_with(new_row);
         *is_fix |= matches!(event, Event::SentBack { .. });
 
         let (agent, state) = match event {
@@ -79,7 +95,27 @@ impl<'a> Printer<'a> {
             _ => ("", "sent back"),
         };
         row.set_state(&format!("{agent:>10} {state:9}"));
+
+        *action = None;
+        if matches!(event, Event::Started { .. })
+            && let Some(log) = LogFile::find_agent_log(self.context, &task.id)
+        {
+            let reader = StepReader::new(log.path().to_owned(), MAX_READ_STEPS);
+            *action = Some((row.add_detail(colour), reader));
+        }
         true
+    }
+
+    /// Shows what each agent has done last.
+    pub(super) fn update_actions(&mut self) {
+        for (line, reader) in self.rows.values_mut().filter_map(|row| row.action.as_mut()) {
+            // If the log can't be read, the line stays as it is.
+            if reader.catch_up().is_ok()
+                && let Some(step) = reader.find_latest_action()
+            {
+                line.set_subject(&summarize_step(step));
+            }
+        }
     }
 }
 

@@ -9,6 +9,7 @@ mod proposal;
 mod view;
 
 use std::pin::pin;
+use std::time::Duration;
 
 use agentcoord_land::LandError;
 use agentcoord_system::signals::Signal;
@@ -32,6 +33,9 @@ use crate::operations::landings::Repository;
 use crate::output::{self, Format, Page, Render};
 use crate::process::Signals;
 use crate::run_report::{RunReport, find_run};
+
+/// How often the live rows look for their agents' latest actions.
+const ACTION_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs the plan.
 ///
@@ -208,8 +212,10 @@ async fn follow(context: &Context, started: StartedRun) -> Result<(Summary, Opti
 
     let mut interrupt = Some(interrupt);
     let mut signal = None;
+    let mut clock = tokio::time::interval(ACTION_INTERVAL);
     loop {
         tokio::select! {
+            _ = clock.tick() => printer.update_actions(),
             event = events.recv() => match event {
                 Some(event) => printer.print(&event),
                 None => break,

@@ -22,4 +22,5 @@ mod splitting;
 mod starting;
 mod submodules;
 mod tasks;
+mod watching;
 mod weeks;

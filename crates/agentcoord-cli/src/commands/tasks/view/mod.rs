@@ -15,7 +15,7 @@ use super::outcome_view::{OutcomeView, print_outcomes};
 use crate::operations::tags::join_tags;
 use crate::output::text::join_nonempty;
 use crate::output::{Grid, Label, Page, Render, Stamp, Tone, ago};
-use crate::story::StoryView;
+use crate::story::{LatestSteps, StoryView};
 
 /// The maximum number of dependencies or failed attempts to print.
 const MAX_LISTED_ROWS: usize = 20;
@@ -454,6 +454,8 @@ pub(crate) struct OneTask {
     full: bool,
     #[serde(skip)]
     pub(super) story: Option<StoryView>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) transcript: Option<LatestSteps>,
 }
 
 impl OneTask {
@@ -462,6 +464,7 @@ impl OneTask {
             task: TaskView::from(detail).with_dependency_results(dependency_results),
             full: true,
             story: None,
+            transcript: None,
         }
     }
 
@@ -470,6 +473,7 @@ impl OneTask {
             task: detail.into(),
             full: false,
             story: None,
+            transcript: None,
         }
     }
 }
@@ -481,6 +485,9 @@ impl Render for OneTask {
             print_details(task, false, page);
             if let Some(story) = &self.story {
                 story.print(page);
+            }
+            if let Some(transcript) = &self.transcript {
+                transcript.print(&task.id, task.status.is_final(), page);
             }
         } else {
             page.line(format!(

@@ -1,0 +1,146 @@
+//! `tasks show --follow`: prints a task's steps as they happen, until it ends.
+
+use std::time::Duration;
+
+use agentcoord::core::task::TaskDetail;
+use agentcoord::task_state::TaskState;
+use agentcoord_team::{Step, StepReader};
+use agentcoord_util::text::shorten_title;
+
+use crate::context::Context;
+use crate::error::CliError;
+use crate::events::retry_while_unavailable;
+use crate::exit::Exit;
+use crate::operations::tasks::lookup::find_task;
+use crate::output::{self, Format, Page, Tone, json};
+use crate::process::StopConditions;
+use crate::story::{LogFile, catch_up, print_session_command, print_step};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// A log has at most this many steps, unless a plain command prints nothing but very short lines.
+const MAX_STEPS: usize = 1_000_000;
+
+pub(super) async fn follow(context: &Context, key: &str) -> Result<Exit, CliError> {
+    let mut stop = StopConditions::for_output()?;
+    let follower = Follower {
+        context,
+        reader: None,
+        last_number: 0,
+        last_state: None,
+    };
+
+    tokio::select! {
+        exit = follower.run(key) => exit,
+        exit = stop.next() => Ok(exit),
+    }
+}
+
+struct Follower<'a> {
+    context: &'a Context,
+    /// There's no log until an agent starts.
+    reader: Option<StepReader>,
+    /// The last step and the last state that have been printed.
+    last_number: u64,
+    last_state: Option<TaskState>,
+}
+
+impl Follower<'_> {
+    async fn run(mut self, key: &str) -> Result<Exit, CliError> {
+        let context = self.context;
+        loop {
+            // The log is read second, so that it's complete if the task has ended.
+            let detail = retry_while_unavailable(context, async || find_task(context, key).await).await?;
+            let steps = self.read_new_steps(key)?;
+
+            let text = match context.options().format {
+                Format::Table => self.describe(&detail, &steps),
+                Format::Id => steps.iter().map(|step| format!("{}\n", step.number)).collect(),
+                Format::Json | Format::Jsonl => steps.iter().map(to_json_line).collect(),
+            };
+            if let Some(exit) = output::write(&text).break_value() {
+                return Ok(exit);
+            }
+            if is_over(&detail) {
+                return Ok(Exit::Done);
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    fn read_new_steps(&mut self, key: &str) -> Result<Vec<Step>, CliError> {
+        if self.reader.is_none() {
+            let log = LogFile::find_agent_log(self.context, key);
+            self.reader = log.map(|log| StepReader::new(log.path().to_owned(), MAX_STEPS));
+        }
+        let Some(reader) = &mut self.reader else {
+            return Ok(Vec::new());
+        };
+        catch_up(reader)?;
+
+        let start = reader.steps().partition_point(|step| step.number <= self.last_number);
+        let steps: Vec<Step> = reader.steps().range(start..).cloned().collect();
+        self.last_number = steps.last().map_or(self.last_number, |step| step.number);
+        Ok(steps)
+    }
+
+    fn describe(&mut self, detail: &TaskDetail, steps: &[Step]) -> String {
+        let task = &detail.task;
+        let mut page = Page::for_terminal(self.context.options().colour);
+        if self.last_state.is_none() {
+            page.wrapped(
+                Tone::Strong,
+                "",
+                &format!("{} {}", task.key, shorten_title(&task.title)),
+            );
+        }
+        for step in steps {
+            print_step(step, usize::MAX, &mut page);
+        }
+
+        let state = TaskState::of(task);
+        let is_news = self.last_state.replace(state) != Some(state) || is_over(detail);
+        if is_news && let Some(sentence) = self.describe_state(detail) {
+            page.wrapped(Tone::Plain, "", &sentence);
+        }
+        let session = self
+            .reader
+            .as_ref()
+            .and_then(|reader| reader.write_session_command(task));
+        if is_over(detail)
+            && let Some(command) = session
+        {
+            print_session_command(&command, &mut page);
+        }
+        page.finish()
+    }
+
+    fn describe_state(&self, detail: &TaskDetail) -> Option<String> {
+        let task = &detail.task;
+        Some(match TaskState::of(task) {
+            // Its steps say that.
+            TaskState::Active if self.reader.is_some() || agentcoord_team::is_part_of_run(task) => return None,
+            TaskState::Active => "It's claimed. Only the agents that `team` starts have a transcript.".to_owned(),
+            TaskState::Landing => "Its work is being checked.".to_owned(),
+            TaskState::Waiting => format!("It's waiting for an answer: agentcoord tell {} ANSWER", task.key),
+            TaskState::Ready | TaskState::Scheduled => "It's waiting for an agent.".to_owned(),
+            TaskState::Blocked if is_over(detail) => {
+                "It can't start, because a task that it needs didn't finish.".into()
+            }
+            TaskState::Blocked => "It's waiting for other tasks.".to_owned(),
+            TaskState::Failed | TaskState::Dead => {
+                format!("It failed: {}", task.error.as_deref().unwrap_or("no reason"))
+            }
+            TaskState::Cancelled => "It was cancelled.".to_owned(),
+            TaskState::Done => "It's done.".to_owned(),
+        })
+    }
+}
+
+/// A task that has lost a dependency will never start on its own.
+fn is_over(detail: &TaskDetail) -> bool {
+    detail.task.status.is_final() || detail.task.lost.is_some_and(|lost| lost > 0)
+}
+
+fn to_json_line(step: &Step) -> String {
+    json::escape_invisible(&serde_json::json!(step).to_string()) + "\n"
+}

@@ -1,0 +1,220 @@
+//! Turns the lines of a log into steps, and makes their text safe to show.
+
+use std::collections::{HashMap, HashSet};
+use std::mem;
+use std::path::MAIN_SEPARATOR;
+
+use agentcoord::core::redact;
+use agentcoord_util::text::truncate;
+use anstream::adapter::strip_str;
+use serde_json::Value;
+
+use super::events::{Fact, translate};
+use super::session::Session;
+use super::{Step, StepKind};
+use crate::agent::{LogLine, Product, Purpose, TurnHeader};
+use crate::tasks::keep_end;
+
+const MAX_MESSAGE_CHARS: usize = 8_000;
+/// The limit for a command, a diff or any other text.
+const MAX_DETAIL_CHARS: usize = 1_500;
+
+#[derive(Debug, Default)]
+pub(super) struct Parser {
+    /// The latest session of a coding agent on the task.
+    pub(super) session: Option<Session>,
+
+    /// The header of the next turn, and of the current one.
+    next_header: Option<TurnHeader>,
+    header: Option<TurnHeader>,
+    is_in_prompt: bool,
+    is_in_private_key: bool,
+    /// The keys of the messages so far. A prompt repeats what people have said before.
+    known_messages: HashSet<String>,
+    /// The number and kind of each call of this turn, by ID.
+    calls: HashMap<String, (u64, StepKind)>,
+    partial_message: String,
+
+    step_count: u64,
+    last_text: String,
+    new_steps: Vec<Step>,
+}
+
+impl Parser {
+    pub(super) fn read_line(&mut self, line: &str) -> Vec<Step> {
+        match LogLine::parse(line) {
+            LogLine::Turn(header) => self.next_header = Some(header),
+            LogLine::PromptBegins => self.begin_turn(),
+            LogLine::OutputBegins => self.is_in_prompt = false,
+            LogLine::Text(_) if self.is_in_prompt => {}
+            LogLine::Text(text) => match self.translate(text) {
+                Some(facts) => self.record_event(facts),
+                None => self.record_text(text),
+            },
+        }
+        mem::take(&mut self.new_steps)
+    }
+
+    pub(super) fn has_coding_agent(&self) -> bool {
+        self.header.as_ref().is_some_and(|header| header.program.is_some())
+    }
+
+    fn begin_turn(&mut self) {
+        self.end_message();
+        let follows_header = self.header.is_some();
+        self.header = self.next_header.take();
+        self.is_in_prompt = true;
+        self.is_in_private_key = false;
+        self.calls.clear();
+
+        let (sentence, messages) = match &self.header {
+            Some(header) => (describe_turn(header, self.step_count == 0), header.messages.clone()),
+            None if follows_header => (
+                "the agent is given a trivial prompt, to see if it works".to_owned(),
+                vec![],
+            ),
+            None => ("an agent takes a turn".to_owned(), vec![]),
+        };
+        self.add(StepKind::Turn, &sentence, None);
+        for (key, message) in messages {
+            if self.known_messages.insert(key) {
+                self.add(StepKind::Told, &message, None);
+            }
+        }
+    }
+
+    fn translate(&self, line: &str) -> Option<Vec<Fact>> {
+        let program = match &self.header {
+            // Whatever a plain command prints is text.
+            Some(header) => Some(header.program.as_deref()?),
+            None => None,
+        };
+        translate(program, &serde_json::from_str::<Value>(line).ok()?)
+    }
+
+    fn record_event(&mut self, facts: Vec<Fact>) {
+        if !matches!(facts[..], [Fact::MessagePart(_)]) {
+            self.end_message();
+        }
+
+        for fact in facts {
+            match fact {
+                Fact::Session(id) => self.record_session(id),
+                Fact::MessagePart(part) => self.partial_message += &part,
+                // Agents repeat their last message or error when they exit.
+                Fact::Message(text) | Fact::Error(text) | Fact::Notice(text) if text == self.last_text => {}
+                Fact::Message(text) => self.add(StepKind::Said, &text, None),
+                Fact::Error(text) => self.add(StepKind::Error, &text, None),
+                Fact::Notice(text) => self.add(StepKind::Text, &text, None),
+                Fact::Call { id, .. } if self.calls.contains_key(&id) => {}
+                Fact::Call { call, .. } if call.subject.trim().is_empty() => {}
+                Fact::Call { id, call } => {
+                    self.add(call.kind, &call.subject, None);
+                    let number = self.step_count;
+                    self.calls.insert(id, (number, call.kind));
+                    self.add(StepKind::Diff, &call.diff, Some(number));
+                }
+                Fact::Result { id, output, has_failed } => self.record_result(&id, &output, has_failed),
+            }
+        }
+    }
+
+    fn record_session(&mut self, id: String) {
+        if let Some(header) = &self.header
+            && let Some(product) = header.program.as_deref().and_then(Product::find)
+            && !id.is_empty()
+        {
+            self.session = Some(Session {
+                program: product.program,
+                dir: header.dir.clone(),
+                id,
+            });
+        }
+    }
+
+    /// Only errors and the output of commands are of interest. A command's output ends with its result.
+    fn record_result(&mut self, id: &str, output: &str, has_failed: bool) {
+        let call = self.calls.get(id).copied();
+        let kind = match call {
+            _ if has_failed => StepKind::Error,
+            Some((_, StepKind::Ran)) => StepKind::Output,
+            _ => return,
+        };
+
+        let output = self.clean(output);
+        let text = match keep_end(&output, MAX_DETAIL_CHARS) {
+            "" if has_failed => "it failed without any output".to_owned(),
+            end if end.len() < output.trim().len() => format!("…{end}"),
+            whole => whole.to_owned(),
+        };
+        self.push(kind, text, call.map(|(number, _)| number));
+    }
+
+    /// Each line is masked by itself, so only we can know that it's inside a private key.
+    fn record_text(&mut self, line: &str) {
+        let has_key_marker = |marker: &str| line.contains(marker) && line.contains("PRIVATE KEY");
+
+        if !self.is_in_private_key {
+            self.add(StepKind::Text, line, None);
+        }
+        self.is_in_private_key |= has_key_marker("-----BEGIN");
+        self.is_in_private_key &= !has_key_marker("-----END") && !line.trim().is_empty();
+    }
+
+    fn end_message(&mut self) {
+        let message = mem::take(&mut self.partial_message);
+        self.add(StepKind::Said, &message, None);
+    }
+
+    fn add(&mut self, kind: StepKind, text: &str, cause: Option<u64>) {
+        if text.trim().is_empty() {
+            return;
+        }
+        let max_chars = match kind {
+            StepKind::Said | StepKind::Told => MAX_MESSAGE_CHARS,
+            _ => MAX_DETAIL_CHARS,
+        };
+
+        // Cutting it first could leave a piece of a secret that's too short to recognize.
+        let shown = truncate(self.clean(text).trim_end().trim_start_matches('\n'), max_chars);
+        self.push(kind, shown, cause);
+        text.clone_into(&mut self.last_text);
+    }
+
+    fn push(&mut self, kind: StepKind, text: String, cause: Option<u64>) {
+        if text.is_empty() {
+            return;
+        }
+        self.step_count += 1;
+        self.new_steps.push(Step {
+            number: self.step_count,
+            kind,
+            text,
+            cause,
+        });
+    }
+
+    /// Removes terminal escapes first, because one could hide a secret from the mask.
+    fn clean(&self, text: &str) -> String {
+        // A progress bar redraws its line after each carriage return.
+        let lines = text.lines().filter_map(|line| line.trim_end().rsplit('\r').next());
+        let lines: Vec<String> = lines.map(|line| strip_str(line).to_string()).collect();
+        let mut text = lines.join("\n");
+
+        if let Some(header) = self.header.as_ref().filter(|header| header.dir.is_absolute()) {
+            text = text.replace(&format!("{}{MAIN_SEPARATOR}", header.dir.display()), "");
+        }
+        redact::secrets(&text).to_string()
+    }
+}
+
+fn describe_turn(header: &TurnHeader, is_first: bool) -> String {
+    let action = match header.purpose {
+        Purpose::Work if is_first => "starts",
+        Purpose::Work => "continues",
+        Purpose::Fix => "fixes its work, which was rejected",
+        Purpose::Resolve => "resolves a conflict",
+        Purpose::Conclude => "is asked whether it's done",
+    };
+    format!("{} {action}", header.seat)
+}
