@@ -53,12 +53,12 @@ pub(crate) fn meet() -> Result<()> {
         command::root().join("target/debug/agentcoord"),
         place.join("bin/agentcoord"),
     )?;
-    for file in ["contracts.py", "journeys.py", "model.py", "run.py", "team.py"] {
+    for file in ["contracts.py", "journeys.py", "model.py", "run.py", "steering.py", "team.py"] {
         fs::copy(sources().join(file), place.join(file))?;
     }
     let plugin = command::root().join("packaging/claude-code/.");
     command::run(Command::new("cp").arg("-r").arg(plugin).arg(place.join("plugin")))?;
-    for script in ["contracts.py", "journeys.py", "team.py", "run.py"] {
+    for script in ["contracts.py", "journeys.py", "team.py", "steering.py", "run.py"] {
         boxed(&["/usr/bin/python3", script])?;
     }
     Ok(())

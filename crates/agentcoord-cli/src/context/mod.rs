@@ -41,7 +41,12 @@ pub(crate) struct Context {
 impl Context {
     /// Creates a context, without connecting yet.
     pub(crate) fn new(settings: Settings, options: Options, command_line: fn() -> clap::Command) -> Self {
-        let notes = Arc::new(Notes::new(options.quiet));
+        let notes = Notes::new(options.quiet);
+        Self::with_notes(settings, options, command_line, notes)
+    }
+
+    fn with_notes(settings: Settings, options: Options, command_line: fn() -> clap::Command, notes: Notes) -> Self {
+        let notes = Arc::new(notes);
         let invocation = Invocation::new(settings, notes.clone()).under_lock(options.under_lock.clone());
 
         Self {
@@ -55,6 +60,18 @@ impl Context {
     /// Creates a context that prints no notes, for commands that run inside the dashboard or a server.
     pub(crate) fn silent(settings: Settings, options: Options) -> Self {
         Self::new(settings, Options { quiet: true, ..options }, clap::Command::default)
+    }
+
+    /// Creates a context for one more command, whose notes are kept for [`Self::list_kept_notes`].
+    #[cfg(feature = "serve")]
+    pub(crate) fn keeping_notes(&self) -> Self {
+        let (settings, options) = (self.settings().clone(), self.options.clone());
+        Self::with_notes(settings, options, self.command_line, Notes::keeping())
+    }
+
+    #[cfg(feature = "serve")]
+    pub(crate) fn list_kept_notes(&self) -> Vec<String> {
+        self.notes.list_kept()
     }
 
     pub(crate) fn invocation(&self) -> &Invocation {

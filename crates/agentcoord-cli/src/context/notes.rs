@@ -1,5 +1,7 @@
 //! Prints a command's notes and warnings to stderr.
 
+use std::sync::Mutex;
+
 use agentcoord::settings::Channel;
 use agentcoord_caller::{Notice, NoticeLog, Reporter};
 use agentcoord_util::escape::escape_line;
@@ -11,6 +13,8 @@ use crate::output::{self, logging};
 pub(super) struct Notes {
     is_quiet: bool,
     shown: NoticeLog,
+    /// The notes so far, if the caller shows them itself.
+    kept: Option<Mutex<Vec<String>>>,
 }
 
 impl Notes {
@@ -18,11 +22,30 @@ impl Notes {
         Self {
             is_quiet,
             shown: NoticeLog::default(),
+            kept: None,
         }
+    }
+
+    #[cfg(feature = "serve")]
+    pub(super) fn keeping() -> Self {
+        Self {
+            kept: Some(Mutex::default()),
+            ..Self::new(true)
+        }
+    }
+
+    #[cfg(feature = "serve")]
+    pub(super) fn list_kept(&self) -> Vec<String> {
+        let kept = self.kept.as_ref().and_then(|kept| kept.lock().ok());
+        kept.map(|kept| kept.clone()).unwrap_or_default()
     }
 
     /// Returns false if the caller won't see the note.
     pub(super) fn add(&self, text: &str) -> bool {
+        if let Some(Ok(mut kept)) = self.kept.as_ref().map(Mutex::lock) {
+            kept.push(text.to_owned());
+            return true;
+        }
         if !self.is_quiet && self.shown.add(text) {
             output::say(&format!("note: {}\n", escape_line(text)));
         }

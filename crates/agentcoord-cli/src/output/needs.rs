@@ -32,7 +32,7 @@ pub(crate) struct NeedView {
     pub(crate) agent: Option<String>,
     /// The title and text of a question that someone is waiting to have answered.
     #[serde(skip)]
-    question: Option<(String, String)>,
+    pub(crate) question: Option<(String, String)>,
     /// The state of the approval, thread, task or agent, which determines what a person can do with it.
     #[serde(skip)]
     state: &'static str,

@@ -68,6 +68,11 @@ impl<'a> CommandRunner<'a> {
         self.context
     }
 
+    #[cfg(feature = "serve")]
+    pub(super) fn in_context(self, context: &Context) -> CommandRunner<'_> {
+        CommandRunner::new(context, self.dispatch)
+    }
+
     pub(super) async fn run(self, command: &CommandLine) -> CommandResult {
         (self.dispatch)(self.context, &command.0)?.await
     }

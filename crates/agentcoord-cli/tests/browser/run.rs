@@ -22,7 +22,7 @@ fn report_and_diff_are_one_click_from_the_overview() {
     for (width, height) in SCREENS {
         let browser = Chromium::open(&mut server, width, height);
         browser.find("//span[.='review']");
-        browser.click("//a[.='team/plan: 2 done, 1 failed']");
+        browser.click("//div[span='2 done, 1 failed']/a[.='team/plan']");
 
         for text in [
             "too bad",
@@ -31,7 +31,7 @@ fn report_and_diff_are_one_click_from_the_overview() {
         ] {
             browser.find(&format!("//ul[contains(@class, 'concerns')][contains(., '{text}')]"));
         }
-        browser.find("//code[.='agentcoord land team/plan']");
+        browser.find("//strong[.='None of this is on main yet.']");
         browser.find("//details[@class='changed-file'][contains(., 'tests/old.py')]");
         assert_eq!(browser.script("return document.querySelectorAll('main img').length"), 0);
         assert_nothing_is_wider_than_the_screen(&browser);

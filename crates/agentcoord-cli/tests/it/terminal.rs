@@ -228,12 +228,6 @@ impl Terminal {
         }
     }
 
-    /// Starts `agentcoord` with stderr on a pseudoterminal, and also returns what it draws there.
-    pub(crate) fn start_on_screen(&self, args: &[&str]) -> (Running, File) {
-        let (controller, device) = open_pty();
-        (Running::spawn(self.command(args).stderr(device)), controller)
-    }
-
     /// Starts `agentcoord` in the background.
     pub(crate) fn start(&self, args: &[&str]) -> Running {
         Running::spawn(&mut self.command(args))

@@ -14,7 +14,7 @@ use crate::exit::Exit;
 use crate::operations::tasks::lookup::find_task;
 use crate::output::{self, Format, Page, Tone, json};
 use crate::process::StopConditions;
-use crate::story::{LogFile, catch_up, print_session_command, print_step};
+use crate::story::{LogFile, catch_up, print_session_command, print_step, read_placement};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A log has at most this many steps, unless a plain command prints nothing but very short lines.
@@ -53,7 +53,7 @@ impl Follower<'_> {
             let steps = self.read_new_steps(key)?;
 
             let text = match context.options().format {
-                Format::Table => self.describe(&detail, &steps),
+                Format::Table => self.describe(&detail, &steps, read_placement(context, &detail.task).await?),
                 Format::Id => steps.iter().map(|step| format!("{}\n", step.number)).collect(),
                 Format::Json | Format::Jsonl => steps.iter().map(to_json_line).collect(),
             };
@@ -83,7 +83,7 @@ impl Follower<'_> {
         Ok(steps)
     }
 
-    fn describe(&mut self, detail: &TaskDetail, steps: &[Step]) -> String {
+    fn describe(&mut self, detail: &TaskDetail, steps: &[Step], placement: Option<String>) -> String {
         let task = &detail.task;
         let mut page = Page::for_terminal(self.context.options().colour);
         if self.last_state.is_none() {
@@ -101,6 +101,9 @@ impl Follower<'_> {
         let is_news = self.last_state.replace(state) != Some(state) || is_over(detail);
         if is_news && let Some(sentence) = self.describe_state(detail) {
             page.wrapped(Tone::Plain, "", &sentence);
+        }
+        if let Some(placement) = placement {
+            page.wrapped(Tone::Plain, "", &placement);
         }
         let session = self
             .reader

@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::lookup::find_task;
 use crate::output::{Answer, IntoAnswer};
-use crate::story::{LatestSteps, StoryView};
+use crate::story::{LatestSteps, StoryView, read_placement};
 
 /// Arguments for `tasks show`.
 #[derive(Debug, clap::Args)]
@@ -34,9 +34,15 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
         true => None,
         false => LatestSteps::read(context, &task.task)?,
     };
+    // Like the story, this is only for people.
+    let placement = match story {
+        Some(_) => read_placement(context, &task.task).await?,
+        None => None,
+    };
 
     let mut view = OneTask::full(task, dependency_results);
     view.story = story;
+    view.placement = placement;
     view.transcript = transcript;
     Ok(view.into_answer())
 }

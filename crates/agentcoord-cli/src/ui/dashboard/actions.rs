@@ -3,7 +3,9 @@
 use maud::Markup;
 use serde::Deserialize;
 
+use super::html::feedback::{DROP, LAND, TELL};
 use super::html::forms::{ADD_TASK, render_failure, render_success, success_label};
+use super::review::{drop_task, land_run, send_message};
 use super::view::View;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -19,7 +21,8 @@ const MIN_DIGEST_DIGITS: usize = 16;
 pub(super) struct ActionForm {
     /// The name of the action.
     action: String,
-    /// The digest of the approval that the page showed. A vote only counts for that exact action.
+    /// The digest of the approval that the page showed. A vote only counts for that exact action. To land a run, it's
+    /// the commit that the page showed.
     digest: Option<String>,
     /// The title of the row, to repeat in the confirmation.
     #[serde(default)]
@@ -47,7 +50,7 @@ pub(super) async fn run_action(
 ) -> ActionOutcome {
     match try_run_action(runner, access, view, form).await {
         Ok(confirmation) => ActionOutcome::Done(confirmation),
-        Err(error) => ActionOutcome::Failed(render_failure(&error.message)),
+        Err(error) => ActionOutcome::Failed(render_failure(&error)),
     }
 }
 
@@ -62,7 +65,18 @@ async fn try_run_action(
         return Err(CliError::new(Exit::Refused, "READ_ONLY", message));
     }
 
+    let context = runner.context();
     match view {
+        View::Details {
+            show_command: "tasks show",
+            id,
+        } if form.action == TELL => send_message(context, id, &form.text).await,
+        View::Details {
+            show_command: "tasks show",
+            id,
+        } if form.action == DROP => drop_task(context, id).await,
+        View::Run(branch) if form.action == TELL => send_message(context, branch, &form.text).await,
+        View::Run(branch) if form.action == LAND => land_run(runner, branch, form.digest.as_deref()).await,
         View::Details { show_command, id } => act_on_row(runner, show_command, id, form).await,
         View::Pane(Pane::Tasks) if form.action == ADD_TASK => add_task(runner, form).await,
         _ => Err(CliError::invalid(format!("this page has no action `{}`", form.action))),

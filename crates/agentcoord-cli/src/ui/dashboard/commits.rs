@@ -4,32 +4,12 @@ use agentcoord_git::{CommitId, Git};
 
 use super::html::commits::render_commits;
 use super::html::layout::Content;
-use super::html::run::render_run;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::operations::runs::awaits_review;
-use crate::run_report::{RunReport, find_run};
 
 const MAX_COMMITS: usize = 50;
 const MAX_DIFF_BYTES: u64 = 300_000;
-
-pub(super) fn load_run(context: &Context, branch: &str) -> Result<Content, CliError> {
-    let summary = find_run(context, branch)?;
-    let range = summary
-        .changes
-        .as_ref()
-        .map(|changes| format!("{}..{}", changes.from, changes.to));
-    // Git may have collected the commits since they were squashed.
-    let diff = range
-        .and_then(|range| load_commits(context, &range).ok())
-        .unwrap_or_default();
-
-    Ok(Content {
-        heading: Some(RunReport(&summary).headline()),
-        body: render_run(&summary, awaits_review(context, branch) == Some(true), &diff.body),
-    })
-}
 
 /// `range` comes from a URL, so it's only accepted as one or two complete commit IDs.
 pub(super) fn load_commits(context: &Context, range: &str) -> Result<Content, CliError> {

@@ -6,18 +6,18 @@ use agentcoord_util::escape::escape_line;
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
 
-use super::commits::{load_commits, load_run};
+use super::commits::load_commits;
 use super::histories::Histories;
 use super::html::forms::{ActionForms, render_add_task_form};
 use super::html::graph::{render_graph, render_progress};
 use super::html::layout::Content;
 use super::html::merge_queue::{render_merge_queue, render_queue_summary};
 use super::html::output::{self, DetailsPage};
-use super::html::run::render_runs;
 use super::html::story::{render_agent_story, render_task_story};
 use super::html::timeline::render_timeline;
 use super::html::{lists, locks, log, needs, table};
 use super::merge_queue::MergeQueue;
+use super::runs::{RunLoader, TeamParts};
 use super::timeline::Chart;
 use super::view::{View, ViewParams, command_noun};
 use crate::commands::locks::listing::LockList;
@@ -28,7 +28,6 @@ use crate::output::grid::Row;
 use crate::output::needs::{NeedView, show_command};
 use crate::output::page::Part;
 use crate::output::{Answer, Grid};
-use crate::run_report::list_runs;
 use crate::ui::panes::actions::{Access, Input, approval_digest, available_actions};
 use crate::ui::panes::{MAX_SEARCHED_ROWS, Pane, details_command};
 use crate::ui::runner::{CommandResult, CommandRunner};
@@ -80,12 +79,23 @@ impl ContentLoader<'_> {
             View::MergeQueue => self.load_merge_queue(params).await.map(Content::without_heading),
             View::Log => Ok(Content::without_heading(log::render_log(self.log, params))),
             View::Commits(range) => load_commits(self.runner.context(), range),
-            View::Run(branch) => load_run(self.runner.context(), branch),
+            View::Run(branch) => self.runs().load_run(branch).await,
+            View::Details { show_command: "tasks show", id } => self.load_task_page(id).await,
             View::Details { show_command, id } => {
-                let mut content = self.load_details(show_command, id).await?;
-                content.body.0 += &self.load_story(show_command, id).await?.0;
+                let mut content = self.load_details(show_command, id, &Markup::default()).await?;
+                if *show_command == "agents show" {
+                    content.body.0 += &self.load_agent_story(id).await?.0;
+                }
                 Ok(content)
             }
+        }
+    }
+
+    fn runs(&self) -> RunLoader<'_> {
+        RunLoader {
+            context: self.runner.context(),
+            histories: self.histories,
+            access: self.access,
         }
     }
 
@@ -98,6 +108,7 @@ impl ContentLoader<'_> {
 
         let context = self.runner.context();
         let progress = GraphProgress::read(&context.store().await?).await?;
+        let runs = self.runs().load_list().await?;
         let agents = self.load_overview_agents(params).await?;
         let queue = MergeQueue::read(context, None, params).await?;
 
@@ -105,7 +116,7 @@ impl ContentLoader<'_> {
             heading: inbox.heading,
             body: html! {
                 (inbox.body)
-                (render_runs(&list_runs(context)))
+                (runs)
                 @if progress.total() > 0 {
                     h2 { a href=(View::Pane(Pane::Tasks).url()) { "Tasks" } }
                     (render_progress(&progress))
@@ -154,24 +165,37 @@ impl ContentLoader<'_> {
         })
     }
 
-    async fn load_story(&self, show_command: &str, id: &str) -> Result<Markup, CliError> {
+    async fn load_task_page(&self, id: &str) -> Result<Content, CliError> {
         let context = self.runner.context();
+        let detail = find_task(context, id).await?;
+        let TeamParts { run_link, transcript } = self.runs().load_team_parts(&detail.task).await?;
+        let details = self.load_details("tasks show", id, &transcript).await?;
 
-        match show_command {
-            "tasks show" => {
-                let detail = find_task(context, id).await?;
-                let render = |story: &Story| render_task_story(context, story, &detail);
-                self.histories.with_story(context, (&detail.task).into(), render).await
-            }
-            "agents show" => {
-                let agent = context.store().await?.agents().find(id).await?;
-                let name = agent.name;
-                let since = agent.started_at;
-                let subject = Subject::Agent { name, since };
-                self.histories.with_story(context, subject, render_agent_story).await
-            }
-            _ => Ok(Markup::default()),
-        }
+        let render = |story: &Story| render_task_story(context, story, &detail);
+        let story = self
+            .histories
+            .with_story(context, (&detail.task).into(), render)
+            .await?;
+        Ok(Content {
+            heading: details.heading,
+            body: html! { div { (run_link) } (details.body) (story) },
+        })
+    }
+
+    async fn load_agent_story(&self, id: &str) -> Result<Markup, CliError> {
+        let context = self.runner.context();
+        let agent = context.store().await?.agents().find(id).await?;
+        let name = agent.name;
+        let since = agent.started_at;
+        let subject = Subject::Agent { name, since };
+        self.histories.with_story(context, subject, render_agent_story).await
+    }
+
+    /// Returns the branch of the run whose review a thread asks for.
+    fn find_reviewed_branch(&self, show_command: &str, id: &str) -> Option<&str> {
+        let mut needs = self.inbox.as_ref().ok()?.iter();
+        let need = needs.find(|need| show_command == "board show" && need.id.starts_with(id))?;
+        need.branch.as_deref()
     }
 
     /// Loads the first `max_rows` things that need a person, and the details of the expanded one.
@@ -206,7 +230,7 @@ impl ContentLoader<'_> {
             return Markup::default();
         };
 
-        match self.load_details(show_command(need.kind), &need.id).await {
+        match self.load_details(show_command(need.kind), &need.id, &Markup::default()).await {
             Ok(details) => details.body,
             // It may have disappeared since the inbox was read.
             Err(error) => html! { p.bad { (escape_line(&error.message)) } },
@@ -273,13 +297,16 @@ impl ContentLoader<'_> {
         Ok(render_merge_queue(&queue, params))
     }
 
-    /// Loads one row in full, with a form for each action on it.
-    async fn load_details(&self, show_command: &str, id: &str) -> Result<Content, CliError> {
+    /// Loads one row in full, with a form for each action on it. `more` goes above those forms.
+    async fn load_details(&self, show_command: &str, id: &str, more: &Markup) -> Result<Content, CliError> {
         let details = self.runner.run(&details_command(show_command, id)).await?;
         let page = output::to_full_page(details.as_ref());
         let DetailsPage { title, body } = output::render_details(&page, show_command, id);
 
+        let review = self.find_reviewed_branch(show_command, id);
         let actions = match self.access {
+            // A reply would only dismiss it.
+            Access::ReadWrite if review.is_some() => Vec::new(),
             Access::ReadWrite => available_actions(show_command, page.state()),
             Access::ReadOnly => Vec::new(),
         };
@@ -300,7 +327,14 @@ impl ContentLoader<'_> {
 
         Ok(Content {
             heading: Some(title.to_owned()),
-            body: html! { article class=(command_noun(show_command)) { (body) (forms.render(&actions)) } },
+            body: html! {
+                article class=(command_noun(show_command)) {
+                    div { (body) }
+                    (more)
+                    @if let Some(branch) = review { p { a.link href=(View::Run(branch.to_owned()).url()) { "Review the run" } } }
+                    (forms.render(&actions))
+                }
+            },
         })
     }
 

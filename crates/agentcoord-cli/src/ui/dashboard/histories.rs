@@ -11,10 +11,13 @@ use agentcoord::core::time::WallMs;
 use agentcoord_history::story::{Story, Subject};
 use agentcoord_history::{Cursor, History, Timeline};
 use agentcoord_plan::{GraphRecords, TaskGraph};
+use agentcoord_team::{RunWatch, StepReader};
 
+use super::html::transcript::MAX_STEPS;
 use super::range::TimeRange;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::story::{LogFile, catch_up};
 
 /// How long to keep a history that no page is showing.
 const IDLE_HISTORY_TTL: Duration = Duration::from_secs(120);
@@ -25,6 +28,9 @@ pub(super) struct Histories {
     ranges: RefCell<HashMap<u64, CachedHistory>>,
     stories: RefCell<HashMap<Subject, (Story, Instant)>>,
     graph: RefCell<Option<(GraphRecords, Cursor)>>,
+    /// The transcripts of tasks, by ID.
+    steps: RefCell<HashMap<String, (StepReader, Instant)>>,
+    runs: RefCell<RunWatch>,
 }
 
 struct CachedHistory {
@@ -86,6 +92,33 @@ impl Histories {
         Ok(rendered)
     }
 
+    /// Brings a task's transcript up to date, and passes it to `render`. There's none until a team starts on the task.
+    pub(super) fn with_steps<T>(
+        &self,
+        context: &Context,
+        key: &str,
+        render: impl FnOnce(Option<&StepReader>) -> T,
+    ) -> Result<T, CliError> {
+        let Some(log) = LogFile::find_agent_log(context, key) else {
+            return Ok(render(None));
+        };
+        let mut steps = self.steps.borrow_mut();
+        let open = || (StepReader::new(log.path().to_owned(), MAX_STEPS), Instant::now());
+        let (reader, last_used) = steps.entry(key.to_owned()).or_insert_with(open);
+
+        *last_used = Instant::now();
+        catch_up(reader)?;
+        Ok(render(Some(reader)))
+    }
+
+    /// Lends out what's known about the branches of runs.
+    pub(super) async fn with_runs<T>(&self, read: impl AsyncFnOnce(&mut RunWatch) -> T) -> T {
+        let mut watch = self.runs.take();
+        let result = read(&mut watch).await;
+        self.runs.replace(watch);
+        result
+    }
+
     /// Returns the task graph. Its tasks are only read again if events have been missed.
     pub(super) async fn graph(&self, store: &Store) -> Result<TaskGraph, CliError> {
         let last = store.state().await?.csn;
@@ -109,6 +142,7 @@ impl Histories {
         let is_in_use = |last_used: &Instant| last_used.elapsed() < IDLE_HISTORY_TTL;
         self.ranges.get_mut().retain(|_, cached| is_in_use(&cached.last_used));
         self.stories.get_mut().retain(|_, (_, last_used)| is_in_use(last_used));
+        self.steps.get_mut().retain(|_, (_, last_used)| is_in_use(last_used));
     }
 }
 

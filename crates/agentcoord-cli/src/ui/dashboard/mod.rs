@@ -13,6 +13,8 @@ mod metrics;
 mod monitor;
 mod range;
 mod renderer;
+mod review;
+mod runs;
 mod server;
 mod timeline;
 mod view;

@@ -5,6 +5,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::{Duration, Instant};
 
+use futures_util::{StreamExt, stream};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior};
 
@@ -50,6 +51,9 @@ pub(super) enum Request {
     /// Record in the audit log that a sign-in code was used twice.
     AuditReplayedCode { reply: oneshot::Sender<()> },
 }
+
+type SubmittedAction = (View, ActionForm, oneshot::Sender<ActionOutcome>);
+type FinishedAction = (ActionOutcome, oneshot::Sender<ActionOutcome>);
 
 /// One version of a view.
 #[derive(Clone, Default)]
@@ -105,16 +109,37 @@ impl<'a> Renderer<'a> {
     }
 
     /// Handles requests, and refreshes the watched views after every change, until the server stops.
-    pub(super) async fn run(mut self, mut requests: mpsc::Receiver<Request>) {
+    pub(super) async fn run(self, requests: mpsc::Receiver<Request>) {
+        let (actions, submitted) = mpsc::unbounded_channel();
+        let (finisher, finished) = mpsc::unbounded_channel();
+        let running = run_actions(self.runner, self.access, submitted, finisher);
+
+        tokio::select! {
+            () = self.render_views(requests, actions, finished) => {}
+            () = running => {}
+        }
+    }
+
+    async fn render_views(
+        mut self,
+        mut requests: mpsc::Receiver<Request>,
+        actions: mpsc::UnboundedSender<SubmittedAction>,
+        mut finished: mpsc::UnboundedReceiver<FinishedAction>,
+    ) {
         let mut stale = new_timer(MAX_REFRESH_INTERVAL);
         let mut clock = new_timer(CLOCK_REFRESH_INTERVAL);
 
         loop {
             tokio::select! {
                 request = requests.recv() => match request {
-                    Some(request) => self.handle_request(request).await,
+                    Some(request) => self.handle_request(request, &actions).await,
                     None => return,
                 },
+                Some((outcome, reply)) = finished.recv() => {
+                    // Refresh first, so that the page shows the change together with the outcome.
+                    self.refresh_watched_views(|_| true).await;
+                    send_reply(reply, outcome);
+                }
                 Ok(()) = self.log.changed() => {
                     self.refresh_watched_views(|_| true).await;
                     clock.reset();
@@ -132,16 +157,11 @@ impl<'a> Renderer<'a> {
         }
     }
 
-    async fn handle_request(&mut self, request: Request) {
+    async fn handle_request(&mut self, request: Request, actions: &mpsc::UnboundedSender<SubmittedAction>) {
         match request {
             Request::Subscribe { view, params, reply } => send_reply(reply, self.subscribe(view, params).await),
-            Request::RunAction { view, form, reply } => {
-                let outcome = run_action(self.runner, self.access, &view, &form).await;
-
-                // Refresh first, so that the page shows the change together with the outcome.
-                self.refresh_watched_views(|_| true).await;
-                send_reply(reply, outcome);
-            }
+            // The receiver lives as long as this loop.
+            Request::RunAction { view, form, reply } => drop(actions.send((view, form, reply))),
             Request::ReadMetrics { reply } => send_reply(reply, read_metrics(self.runner, &mut self.observed).await),
             Request::AuditReplayedCode { reply } => {
                 self.audit_replayed_code().await;
@@ -223,6 +243,23 @@ impl<'a> Renderer<'a> {
         // The sign-in is refused whether or not the entry can be written.
         drop(self.runner.run(&command).await);
     }
+}
+
+/// Runs actions side by side, and apart from the rendering. One that waits for a check can take many minutes.
+async fn run_actions(
+    runner: CommandRunner<'_>,
+    access: Access,
+    mut submitted: mpsc::UnboundedReceiver<SubmittedAction>,
+    finished: mpsc::UnboundedSender<FinishedAction>,
+) {
+    let finished = &finished;
+    let actions = stream::poll_fn(|context| submitted.poll_recv(context));
+    let run = |(view, form, reply): SubmittedAction| async move {
+        let outcome = run_action(runner, access, &view, &form).await;
+        // The receiver only goes away when the server stops.
+        drop(finished.send((outcome, reply)));
+    };
+    actions.for_each_concurrent(None, run).await;
 }
 
 /// Renders the next version of a view. Whatever can't be loaded is taken from the previous version.

@@ -32,7 +32,7 @@ pub(super) enum View {
     Log,
     /// What a landing has changed, given as `BASE..TIP` or as one commit.
     Commits(String),
-    /// The report on the run that has this branch.
+    /// The run that has this branch.
     Run(String),
     /// One row in full.
     Details {
@@ -87,7 +87,7 @@ impl View {
     /// Whether it changes by the second, even without any event.
     pub(super) fn follows_the_clock(&self) -> bool {
         let has_agent_output = matches!(self, Self::Details { show_command, .. } if *show_command == "tasks show");
-        has_agent_output || matches!(self, Self::Timeline | Self::MergeQueue)
+        has_agent_output || matches!(self, Self::Timeline | Self::MergeQueue | Self::Run(_))
     }
 
     /// The menu entry that this view belongs to, such as the list that a row came from.

@@ -70,10 +70,15 @@ fn task_history_is_shown_in_the_terminal_and_the_dashboard() {
 
     let path = find_link(&overview, "/tasks/");
     let page = server.get(path).body;
-    assert_in_order(
-        &page,
-        &[&story[..], &["The agent's log", "&lt;script&gt;", "painted"]].concat(),
-    );
+    let transcript = [
+        "not on main yet",
+        "Transcript",
+        "&lt;script&gt;",
+        "Teal",
+        "painted",
+        "History",
+    ];
+    assert_in_order(&page, &[&transcript[..], &story].concat());
     assert!(!page.contains("<script>alert") && !page.contains('\u{1b}'), "{page}");
     assert!(
         server

@@ -1,8 +1,11 @@
-//! Watching an agent from a terminal.
+//! Watching an agent, and what the dashboard refuses to do with its work.
 
-use std::io::{BufRead, BufReader, Read};
+use std::io::{BufRead, BufReader};
+
+use serde_json::json;
 
 use super::fixture::{project, run};
+use crate::http::Server;
 use crate::land::fixture::Gate;
 
 const AGENT: &str = r#"
@@ -21,17 +24,11 @@ fn live_row_and_tasks_show_say_what_an_agent_is_doing() {
     let gate = Gate::new(&project);
     let path = project.sh("repo", "echo $TOP/bin:$PATH");
     let person = project.person("repo").variable("PATH", &path).variable("TERM", "xterm");
-    let (team, mut screen) =
-        person.start_on_screen(&["team", "PLAN.md", "--yes", "--split", "literal", "--with", "claude"]);
-
-    let mut drawn = Vec::new();
-    while !String::from_utf8_lossy(&drawn).contains("ran make dry") {
-        let mut chunk = [0; 1024];
-        let length = screen.read(&mut chunk).unwrap();
-        drawn.extend(&chunk[..length]);
-    }
-    // Reading ends with an error when the team exits.
-    std::thread::spawn(move || drop(screen.read_to_end(&mut drawn)));
+    let command = ["team", "PLAN.md", "--yes", "--split", "literal", "--with", "claude"];
+    let (mut team, mut screen) = person.on_screen((80, 24), &command);
+    let drawn = screen.shows("\n    ran make dry\n");
+    let row = drawn.lines().rev().skip_while(|line| !line.contains("make dry")).nth(1);
+    assert!(row.is_some_and(|row| row.contains("T1 Paint the shed") && row.contains("claude-1 working")), "{drawn}");
 
     let steps = "  claude-1 starts
     said      The key is API_KEY=***
@@ -60,10 +57,50 @@ fn live_row_and_tasks_show_say_what_an_agent_is_doing() {
     );
     assert!(rest.ends_with("\n  claude --resume T1 --fork-session\n"), "{rest}");
     follower.finish().expect_success();
-    team.finish().expect_success();
+    assert!(!screen.drain().contains("make dry"));
+    assert!(team.child().wait().unwrap().success());
 
     let transcript = person.data(&["tasks", "show", "T1"])["transcript"].take();
     assert_eq!(transcript["session_command"], "claude --resume T1 --fork-session");
     run(&project, 0, "agentcoord tasks show T1 -f -o jsonl")
         .assert_mentions(&[r#""kind":"diff""#, r#""text":"+teal""#]);
+}
+
+#[test]
+fn dashboard_says_where_the_work_is_and_refuses_what_comes_too_late() {
+    let project = project(&["T1 Paint"], "echo teal > paint");
+    run(&project, 0, "team; agentcoord tasks show T1").assert_mentions(&["on team/plan, but not on main yet"]);
+    let server = Server::start(&project.person("repo"), &[]);
+    let refuse = |path: &str, form, reason: &str| {
+        let reply = server.post(path, &form);
+        assert!(reply.status == 409 && reply.body.contains(reason), "{}", reply.body);
+    };
+
+    let thread = project.sh("repo", "agentcoord board -o id");
+    let page = server.get(&format!("/board/{thread}")).body;
+    assert!(
+        page.contains("href=\"/runs/team/plan\"") && !page.contains("<form"),
+        "{page}"
+    );
+
+    let outdated = project.sh("repo", "git rev-parse team/plan~");
+    refuse(
+        "/runs/team/plan",
+        json!({"action": "land", "digest": outdated}),
+        "has changed",
+    );
+    refuse("/runs/team/plan", json!({"action": "tell", "text": " "}), "empty");
+
+    // Each query is a view of its own, which is rendered afresh.
+    let tip = project.sh("repo", "git rev-parse team/plan; git branch -qD team/plan");
+    assert!(
+        server
+            .get("/runs/team/plan?open=1")
+            .body
+            .contains("deleted before it reached main")
+    );
+    project.sh("repo", &format!("git merge -q --squash {tip}; git commit -q --no-edit"));
+    assert!(server.get("/tasks/T1").body.contains("Its work is on main."));
+    refuse("/tasks/T1", json!({"action": "drop"}), "git revert");
+    refuse("/tasks/T1", json!({"action": "tell", "text": "Redo it"}), "add an item");
 }

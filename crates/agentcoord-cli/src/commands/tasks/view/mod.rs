@@ -454,6 +454,9 @@ pub(crate) struct OneTask {
     full: bool,
     #[serde(skip)]
     pub(super) story: Option<StoryView>,
+    /// Which branch has the work of a team's task.
+    #[serde(skip)]
+    pub(super) placement: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) transcript: Option<LatestSteps>,
 }
@@ -464,6 +467,7 @@ impl OneTask {
             task: TaskView::from(detail).with_dependency_results(dependency_results),
             full: true,
             story: None,
+            placement: None,
             transcript: None,
         }
     }
@@ -473,6 +477,7 @@ impl OneTask {
             task: detail.into(),
             full: false,
             story: None,
+            placement: None,
             transcript: None,
         }
     }
@@ -483,6 +488,10 @@ impl Render for OneTask {
         let task = &self.task;
         if self.full {
             print_details(task, false, page);
+            if let Some(placement) = &self.placement {
+                page.gap();
+                page.wrapped(Tone::Plain, "", placement);
+            }
             if let Some(story) = &self.story {
                 story.print(page);
             }

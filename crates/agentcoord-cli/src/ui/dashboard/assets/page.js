@@ -32,13 +32,15 @@ function morph(node, target) {
   morphChildren(node, target);
 }
 
-// The user decides whether a <details> element is open, so that attribute is never touched.
+// The user decides whether a <details> element is open, and a button is disabled while its action runs.
+const OWN_ATTRIBUTES = ['open', 'disabled'];
+
 function morphAttributes(element, target) {
   for (const { name } of [...element.attributes]) {
-    if (name !== 'open' && !target.hasAttribute(name)) element.removeAttribute(name);
+    if (!OWN_ATTRIBUTES.includes(name) && !target.hasAttribute(name)) element.removeAttribute(name);
   }
   for (const { name, value } of target.attributes) {
-    if (name !== 'open') element.setAttribute(name, value);
+    if (!OWN_ATTRIBUTES.includes(name)) element.setAttribute(name, value);
   }
 }
 
@@ -154,7 +156,7 @@ async function postJson(url, body) {
   }
 
   const message = messageBar.firstChild;
-  if (response?.ok) setTimeout(() => message?.remove(), SUCCESS_MESSAGE_MS);
+  if (response?.ok && !message?.classList?.contains('lasting')) setTimeout(() => message?.remove(), SUCCESS_MESSAGE_MS);
   return response?.ok;
 }
 
@@ -177,10 +179,11 @@ async function submitAction(event) {
 
   const form = event.target;
   const button = form.querySelector('button');
-  const { action, digest, title } = form.dataset;
+  const { action, digest, title, busy } = form.dataset;
   const text = form.elements.text?.value;
   const description = form.elements.description?.value;
 
+  if (busy) messageBar.textContent = busy;
   button.disabled = true;
   if (await postJson(form.getAttribute('action'), { action, digest, title, text, description })) form.reset();
   button.disabled = false;

@@ -1,9 +1,10 @@
 //! Renders the forms for the actions on a row, and the messages that say how an action went.
 
-use agentcoord_util::escape::escape_line;
+use agentcoord_util::escape::{escape_block, escape_line};
 use maud::{Markup, html};
 
 use super::prose::render_prose;
+use crate::error::CliError;
 use crate::ui::dashboard::view::{View, details_url};
 use crate::ui::panes::Pane;
 use crate::ui::panes::actions::{Action, ActionKind, Input};
@@ -100,8 +101,12 @@ pub(in crate::ui::dashboard) fn render_success(label: &str, title: &str) -> Mark
     html! { p { strong { (label) ":" } " " (escape_line(title)) } }
 }
 
-pub(in crate::ui::dashboard) fn render_failure(message: &str) -> Markup {
-    html! { p.bad { strong { "Failed:" } " " (render_prose(message)) } }
+pub(in crate::ui::dashboard) fn render_failure(error: &CliError) -> Markup {
+    html! {
+        p.bad { strong { "Failed:" } " " (render_prose(&error.message)) }
+        @if !error.notes.is_empty() { pre { (escape_block(&error.notes.join("\n"))) } }
+        @for next in &error.next { p.faint { (escape_line(&next.purpose)) " " code.inline { (escape_line(&next.command)) } } }
+    }
 }
 
 fn render_text_area(label: &str) -> Markup {

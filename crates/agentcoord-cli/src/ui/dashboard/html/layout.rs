@@ -42,7 +42,8 @@ impl Frame<'_> {
         html! {
             div #page data-title=(self.window_title(&escape_line(heading))) {
                 (self.render_header(&menu_entry))
-                @if let Some(warning) = self.warning { p.trouble role="alert" { (warning) } }
+                // Without the wrapper, a warning would take the place of `main`, and of anything that's typed there.
+                div { @if let Some(warning) = self.warning { p.trouble role="alert" { (warning) } } }
                 main {
                     @if *self.view != menu_entry { a.back href=(menu_entry.url()) { (menu_entry.title()) } }
                     h1 { (self.render_heading(heading)) }

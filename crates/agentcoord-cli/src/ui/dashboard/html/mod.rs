@@ -5,6 +5,7 @@
 
 mod charts;
 pub(super) mod commits;
+pub(super) mod feedback;
 pub(super) mod forms;
 pub(super) mod graph;
 pub(super) mod layout;
@@ -20,3 +21,4 @@ pub(super) mod story;
 mod style;
 pub(super) mod table;
 pub(super) mod timeline;
+pub(super) mod transcript;

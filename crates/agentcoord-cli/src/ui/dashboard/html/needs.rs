@@ -3,13 +3,14 @@
 use agentcoord_util::escape::escape_line;
 use maud::{Markup, html};
 
-use super::prose::render_row_text;
+use super::prose::{render_prose_block, render_row_text};
 use super::style::{label_class, render_agent};
 use crate::output::ago;
 use crate::output::needs::{NeedView, show_command};
 use crate::ui::dashboard::view::{View, ViewParams};
 
-/// Renders needs, with `details` below the expanded one. Clicking a row expands or collapses it.
+/// Renders needs, with `details` below the expanded one. Clicking a row expands or collapses it, except
+/// that a review leads to its run.
 pub(in crate::ui::dashboard) fn render_needs(
     needs: &[&NeedView],
     view: &View,
@@ -24,8 +25,15 @@ pub(in crate::ui::dashboard) fn render_needs(
 
                 // The ID lets `page.js` recognize the row when others are inserted above it.
                 li id={ "need-" (escape_line(&need.id)) } class=(label_class(need.label())) {
-                    a.line href=(view.url_with(&toggled)) aria-expanded=(is_expanded) { (render_summary(need)) }
-                    @if is_expanded { div.opened { (details) } }
+                    @match &need.branch {
+                        Some(branch) => a.line href=(View::Run(branch.clone()).url()) { (render_summary(need)) },
+                        None => a.line href=(view.url_with(&toggled)) aria-expanded=(is_expanded) { (render_summary(need)) },
+                    }
+                    @match &need.question {
+                        _ if is_expanded => div.opened { (details) },
+                        Some((title, text)) if title != text => div.opened { pre.prose.asked { (render_prose_block(text)) } },
+                        _ => {},
+                    }
                 }
             }
         }
@@ -33,10 +41,17 @@ pub(in crate::ui::dashboard) fn render_needs(
 }
 
 fn render_summary(need: &NeedView) -> Markup {
+    let subject: &str = match (&need.branch, &need.question) {
+        (Some(branch), _) => &format!("{branch} is ready for your review"),
+        // Its text is below.
+        (None, Some((title, _))) => title,
+        (None, None) => strip_repeated_prefix(&need.description),
+    };
+
     html! {
         span.kind { (need.label()) }
         span.what {
-            (render_row_text(show_command(need.kind), strip_repeated_prefix(&need.description)))
+            (render_row_text(show_command(need.kind), subject))
             @if let Some(location) = &need.location { small { (escape_line(location)) } }
         }
         span { @if let Some(agent) = &need.agent { (render_agent(agent)) } }

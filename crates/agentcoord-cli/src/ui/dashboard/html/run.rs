@@ -1,62 +1,247 @@
-//! Renders the report on a team's run, and the list of runs on the overview.
+//! Renders the page of a team's run, as a pull request would look, and the list of runs on the overview.
 
-use agentcoord_team::{Changes, Summary, TaskName, TaskState, TaskSummary};
+use std::collections::HashMap;
+
+use agentcoord::task_state::TaskState;
+use agentcoord_team::{Changes, RunProgress, Stage, TaskName, TaskProgress, TaskSummary, Whereabouts};
 use agentcoord_util::escape::{escape_block, escape_line};
 use agentcoord_util::text::shorten_title;
 use maud::{Markup, html};
 
+use super::feedback::{MessageForm, render_drop_form, render_land_form};
 use super::prose::{render_prose, render_prose_block};
-use super::style::tone_class;
+use super::style::{render_agent, tone_class};
+use crate::operations::feedback::find_command_to_continue;
+use crate::output::text::count;
 use crate::output::{Stamp, ago};
-use crate::run_report::{Concern, RunReport, TaskFacts};
+use crate::run_report::{Concern, RunReport};
 use crate::ui::dashboard::view::{View, details_url};
+use crate::ui::panes::actions::Access;
+use crate::ui::runner::CommandLine;
 
-/// How many runs the overview lists.
-const MAX_RUNS: usize = 5;
+pub(in crate::ui::dashboard) struct RunPage<'a> {
+    pub(in crate::ui::dashboard) run: &'a RunProgress,
+    /// The latest action on each task that an agent is working on, by ID.
+    pub(in crate::ui::dashboard) actions: HashMap<&'a str, String>,
+    /// The changes of the whole branch.
+    pub(in crate::ui::dashboard) diff: Markup,
+    pub(in crate::ui::dashboard) access: Access,
+}
 
-/// `diff` shows the whole branch. `is_waiting` is whether it still has to be landed.
-pub(in crate::ui::dashboard) fn render_run(summary: &Summary, is_waiting: bool, diff: &Markup) -> Markup {
-    let report = RunReport(summary);
-    let concerns = report.list_concerns();
+impl RunPage<'_> {
+    /// Every part has an ID, so that a form keeps its text while the run changes around it.
+    pub(in crate::ui::dashboard) fn render(&self) -> Markup {
+        let run = self.run;
+        let report = run.summary.as_ref().map(RunReport);
+        let concerns = report.map(RunReport::list_concerns).unwrap_or_default();
 
-    html! {
-        article.run {
-            p.faint { "Stopped " (ago(Stamp(summary.finished_at))) ". " (report.totals()) }
-            @if let Some((command, base)) = report.land_command().zip(summary.base.as_ref()).filter(|_| is_waiting) {
-                p.land { "None of this is on " (escape_line(base)) " yet. To land it: " code.inline { (escape_line(&command)) } }
+        html! {
+            article.run {
+                p.faint {
+                    (render_badge(run)) " " (count_tasks(run)) "."
+                    @if let Some(report) = report { " Stopped " (ago(Stamp(report.0.finished_at))) ". " (report.totals()) }
+                }
+                section #verdict { (self.render_verdict()) }
+                section #concerns {
+                    @if !concerns.is_empty() {
+                        h2 { "Needs attention " b { (concerns.len()) } }
+                        ul.list.concerns { @for concern in &concerns { (render_concern(concern)) } }
+                    }
+                }
+                section #tasks {
+                    h2 { "Tasks " b { (run.tasks.len()) } }
+                    ul.list.results { @for task in &run.tasks { (self.render_task(task)) } }
+                    @for remark in report.iter().flat_map(|report| report.list_remarks()) { p.faint { (render_prose(&remark)) } }
+                }
+                section #changes {
+                    @if let Some(changes) = &run.changes {
+                        h2 { "Files changed " b { (changes.files.len()) } }
+                        (self.diff)
+                    }
+                }
             }
-            @if !concerns.is_empty() {
-                h2 { "Needs attention " b { (concerns.len()) } }
-                ul.list.concerns { @for concern in &concerns { (render_concern(concern)) } }
-            }
+        }
+    }
 
-            h2 { "Tasks " b { (summary.tasks.len()) } }
-            ul.list.results { @for task in &summary.tasks { (render_task(task)) } }
-            @for remark in report.list_remarks() {
-                p.faint { (render_prose(&remark)) }
+    /// Says where the work is, and offers what can be done with it as a whole.
+    fn render_verdict(&self) -> Markup {
+        let run = self.run;
+        let branch = escape_line(&run.standing.branch);
+        let base = run.standing.base.as_deref().unwrap_or_default();
+        let can_land = run.whereabouts == Whereabouts::Unmerged && run.changes.is_some() && !run.standing.is_running;
+        let land_command = CommandLine::with_values("land", &[&run.standing.branch], Vec::new());
+
+        html! {
+            div {
+                p {
+                    @match run.whereabouts {
+                        Whereabouts::Unmerged => {
+                            strong { "None of this is on " (escape_line(base)) " yet." }
+                            " Finished tasks are on the branch " (branch) "."
+                        }
+                        Whereabouts::Merged => strong { "The finished tasks are on " (escape_line(base)) "." },
+                        Whereabouts::Deleted => strong { (branch) " was deleted before it reached " (escape_line(base)) "." },
+                        Whereabouts::Direct => strong { "Each task lands straight on " (branch) "." },
+                    }
+                    @if can_land && self.access == Access::ReadOnly {
+                        " To land it: " code.inline { (escape_line(&land_command.to_string())) }
+                    }
+                }
+                (render_how_to_continue(run))
             }
-            @if let Some(changes) = &summary.changes {
-                h2 #changes { "Files changed " b { (changes.files.len()) } }
-                (diff)
+            @if self.access == Access::ReadWrite {
+                div.actions {
+                    @if let Some(form) = MessageForm::for_run(run) { (form.render_folded()) }
+                    @if can_land { (render_land_form(run, base)) }
+                }
+            }
+        }
+    }
+
+    fn render_task(&self, task: &TaskProgress) -> Markup {
+        let mut all_reported = self.run.summary.iter().flat_map(|summary| &summary.tasks);
+        let reported = all_reported.find(|one| one.task.id == task.name.id);
+        let (class, state) = describe_stage(self.run, task, reported);
+        let agent = match &task.stage {
+            Stage::Open(Some(queued)) if TaskState::of(queued) == TaskState::Active => queued.name.as_deref(),
+            _ => None,
+        };
+
+        html! {
+            li id={ "task-" (escape_line(&task.name.id)) } {
+                div.result {
+                    (render_task_link(&task.name))
+                    span class={ "state " (class) } { (escape_line(&state)) }
+                    @if task.effort.fixes > 0 { span.faint { "sent back " (count(task.effort.fixes, "time")) } }
+                    @if let Some(dollars) = task.effort.dollars { span.faint { (format!("${dollars:.2}")) } }
+                    @if let Some(changes) = &task.changes { (render_changes_link(changes)) }
+                    @if let Some(changes) = reported.and_then(|one| one.unlanded.as_ref()) {
+                        a.link href=(diff_url(changes)) { "View its work" }
+                    }
+                }
+                div.about {
+                    @if let Some(agent) = agent {
+                        p.doing {
+                            (render_agent(agent)) " "
+                            @if let Some(action) = self.actions.get(task.name.id.as_str()) { span.faint { (escape_line(action)) } }
+                        }
+                    }
+                    // Once the run has stopped, these are among the concerns.
+                    @match &task.stage {
+                        Stage::Asking(question) if reported.is_none() => pre.prose.question { (render_prose_block(question)) },
+                        Stage::Failed(reason) if reported.is_none() => p.bad { (render_prose(reason)) },
+                        _ => {},
+                    }
+                    @if let Some(text) = task.summary.as_ref().filter(|text| !text.is_empty()) {
+                        details.output { summary { "What its agent said" } pre.prose { (render_prose_block(text)) } }
+                    }
+                }
+                @if self.access == Access::ReadWrite {
+                    div.actions {
+                        @if let Some(form) = MessageForm::for_task(self.run, task) { (form.render_folded()) }
+                        (render_drop_form(self.run, task))
+                    }
+                }
             }
         }
     }
 }
 
-pub(in crate::ui::dashboard) fn render_runs(summaries: &[Summary]) -> Markup {
+pub(in crate::ui::dashboard) fn render_runs(runs: &[RunProgress]) -> Markup {
     html! {
-        @if !summaries.is_empty() {
+        @if !runs.is_empty() {
             h2 { "Runs" }
             ul.list.results {
-                @for summary in summaries.iter().take(MAX_RUNS) {
+                @for run in runs {
                     li { div.result {
-                        a.title.link href=(View::Run(summary.target.clone()).url()) { (escape_line(&RunReport(summary).headline())) }
-                        span.faint { (ago(Stamp(summary.finished_at))) }
+                        a.title.link href=(View::Run(run.standing.branch.clone()).url()) { (escape_line(&run.standing.branch)) }
+                        span { (count_tasks(run)) }
+                        (render_badge(run))
+                        @if let Some(summary) = &run.summary { span.faint { (ago(Stamp(summary.finished_at))) } }
                     } }
                 }
             }
         }
     }
+}
+
+/// Renders nothing unless the run has work left that no team is doing.
+pub(super) fn render_how_to_continue(run: &RunProgress) -> Markup {
+    let has_work = run.tasks.iter().any(|task| matches!(task.stage, Stage::Open(_)));
+
+    html! {
+        @if has_work && run.tip.is_some() {
+            @if let Some(command) = find_command_to_continue(&run.standing) {
+                p.warn { "The team isn't running. To continue: " code.inline { (escape_line(command)) } }
+            }
+        }
+    }
+}
+
+pub(super) fn render_changes_link(changes: &Changes) -> Markup {
+    let (added, removed) = changes.count_lines();
+    html! { a.link href=(diff_url(changes)) { code { (changes.to.short()) " +" (added) " -" (removed) } } }
+}
+
+fn render_badge(run: &RunProgress) -> Markup {
+    let base = escape_line(run.standing.base.as_deref().unwrap_or(&run.standing.branch));
+    let (class, text) = match run.whereabouts {
+        _ if run.standing.is_running => ("running", "Running".to_owned()),
+        Whereabouts::Unmerged if run.changes.is_none() => ("waiting", "Stopped".to_owned()),
+        Whereabouts::Unmerged => ("waiting", format!("Not on {base} yet")),
+        Whereabouts::Merged | Whereabouts::Direct => ("merged", format!("On {base}")),
+        Whereabouts::Deleted => ("deleted", "Deleted".to_owned()),
+    };
+    html! { span class={ "badge " (class) } { (text) } }
+}
+
+/// Counts the tasks, as in `2 done, 1 failed, 3 to do`.
+fn count_tasks(run: &RunProgress) -> String {
+    let classify = |task: &TaskProgress| match task.stage {
+        Stage::Landed | Stage::Unchanged => "done",
+        Stage::Failed(_) => "failed",
+        Stage::Asking(_) => "waiting for an answer",
+        Stage::Open(_) => "to do",
+        Stage::Cancelled => "cancelled",
+        Stage::Dropped => "dropped",
+    };
+
+    let mut counts: Vec<(&str, usize)> = vec![("done", 0)];
+    for word in run.tasks.iter().map(classify) {
+        match counts.iter_mut().find(|(known, _)| *known == word) {
+            Some((_, number)) => *number += 1,
+            None => counts.push((word, 1)),
+        }
+    }
+    let counts: Vec<String> = counts.iter().map(|(word, number)| format!("{number} {word}")).collect();
+    counts.join(", ")
+}
+
+/// Returns a CSS class and a few words. For finished work, those name the branch that has it.
+fn describe_stage(run: &RunProgress, task: &TaskProgress, reported: Option<&TaskSummary>) -> (&'static str, String) {
+    let branch = &run.standing.branch;
+    let is_missing = reported.is_some_and(|one| matches!(one.state, agentcoord_team::TaskState::Missing { .. }));
+
+    let (class, words) = match (&task.stage, run.whereabouts) {
+        (Stage::Landed, _) if is_missing => ("bad", "missing from the branch"),
+        (Stage::Landed, Whereabouts::Deleted) => ("faint", "deleted with the branch"),
+        (Stage::Landed, Whereabouts::Merged) => {
+            return ("added", format!("on {}", run.standing.base.as_ref().unwrap_or(branch)));
+        }
+        (Stage::Landed, _) => return ("added", format!("on {branch}")),
+        (Stage::Unchanged, _) => ("added", "no change"),
+        (Stage::Failed(_), _) => ("bad", "failed"),
+        (Stage::Asking(_), _) => ("warn", "waiting for an answer"),
+        (Stage::Cancelled, _) => ("faint", "cancelled"),
+        (Stage::Dropped, _) => ("faint", "dropped"),
+        (Stage::Open(queued), _) => match queued.as_ref().map(|task| TaskState::of(task)) {
+            Some(TaskState::Active) => ("active", "working"),
+            Some(TaskState::Landing) => ("active", "being checked"),
+            Some(TaskState::Blocked) => ("faint", "waiting for other tasks"),
+            _ => ("faint", "waiting for an agent"),
+        },
+    };
+    (class, words.to_owned())
 }
 
 fn render_concern(concern: &Concern<'_>) -> Markup {
@@ -67,35 +252,6 @@ fn render_concern(concern: &Concern<'_>) -> Markup {
             @if !concern.quote.is_empty() { pre tabindex="0" { (escape_block(concern.quote)) } }
             @if let Some(log) = concern.log { p.faint { "Log: " code { (escape_line(&log.to_string_lossy())) } } }
             @if let Some(next) = &concern.next { p.faint { "Next: " (render_prose(next)) } }
-        }
-    }
-}
-
-fn render_task(task: &TaskSummary) -> Markup {
-    let TaskFacts {
-        state,
-        commit,
-        size,
-        cost,
-    } = task.into();
-    let class = match task.state {
-        TaskState::Landed { .. } | TaskState::Unchanged { .. } => "added",
-        TaskState::Failed { .. } => "bad",
-        _ => "warn",
-    };
-
-    html! {
-        li {
-            div.result {
-                (render_task_link(&task.task))
-                span class={ "state " (class) } { (state) }
-                @if !cost.is_empty() { span.faint { (cost) } }
-                @if let Some(changes) = &task.changes { a.link href=(diff_url(changes)) { code { (commit) " " (size) } } }
-                @if let Some(changes) = &task.unlanded { a.link href=(diff_url(changes)) { "View its work" } }
-            }
-            @if let Some(text) = task.summary.as_ref().filter(|text| !text.is_empty()) {
-                details.output { summary { "What its agent said" } pre.prose { (render_prose_block(text)) } }
-            }
         }
     }
 }

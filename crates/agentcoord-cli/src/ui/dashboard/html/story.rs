@@ -1,4 +1,4 @@
-//! Renders the history of a task or an agent, with the output of its checks and its agents.
+//! Renders the history of a task or an agent, with the output of its checks.
 
 use agentcoord::core::task::TaskDetail;
 use agentcoord_history::narration::format_cost;
@@ -38,7 +38,7 @@ pub(in crate::ui::dashboard) fn render_task_story(context: &Context, story: &Sto
                 (render_entry(entry, &html! {
                     @if let Some(name) = entry.log.as_ref().filter(|_| Some(entry.at) >= oldest_with_output) {
                         @match LogFile::find_check_log(context, name) {
-                            Some(log) => (render_log("Output", &log, true)),
+                            Some(log) => (render_log(&log)),
                             None => p.faint { "The output has been pruned, or is on another machine." },
                         }
                     }
@@ -46,9 +46,6 @@ pub(in crate::ui::dashboard) fn render_task_story(context: &Context, story: &Sto
             }
         }
         @if let Some(commit) = commit { p { (render_changes_link(commit)) } }
-        @if let Some(log) = LogFile::find_agent_log(context, &detail.task.key) {
-            section #agent-log { (render_log("The agent's log", &log, false)) }
-        }
     }
 }
 
@@ -100,15 +97,15 @@ fn render_changes_link(commits: &str) -> Markup {
     html! { a.link href=(View::Commits(commits.to_owned()).url()) { "View the changes" } }
 }
 
-fn render_log(label: &str, log: &LogFile, is_open: bool) -> Markup {
+fn render_log(log: &LogFile) -> Markup {
     let (text, is_cut) = match log.read_end(MAX_LOG_BYTES) {
         Ok(end) => end,
-        Err(error) => return html! { p.faint { (label) " can't be read: " (error) } },
+        Err(error) => return html! { p.faint { "The output can't be read: " (error) } },
     };
 
     html! {
-        details.output open[is_open] {
-            summary { (label) }
+        details.output open {
+            summary { "Output" }
             @if is_cut { p.faint { "This is the end of " code { (escape_line(&log.path().to_string_lossy())) } } }
             @if text.trim().is_empty() {
                 p.faint { "There's no output." }

@@ -1,0 +1,46 @@
+//! Says where a task's finished work is: on its run's branch, or on the branch that it's meant for.
+
+use agentcoord::core::task::Task;
+use agentcoord_team::{RunProgress, RunWatch, Stage, Whereabouts, is_part_of_run};
+
+use crate::context::Context;
+use crate::error::CliError;
+use crate::operations::landings::Repository;
+
+/// Reads the run that has a task, and the task's position in it.
+pub(crate) async fn read_run_of(
+    context: &Context,
+    watch: &mut RunWatch,
+    task: &Task,
+) -> Result<Option<(RunProgress, usize)>, CliError> {
+    if !is_part_of_run(task) {
+        return Ok(None);
+    }
+    // The queue may be shared with machines that have no clone.
+    match Repository::open(context) {
+        Ok(repository) => Ok(watch.read_run_of(repository.land_context(context), task).await?),
+        Err(_) => Ok(None),
+    }
+}
+
+/// Returns a sentence about a team's task that has landed.
+pub(crate) async fn read_placement(context: &Context, task: &Task) -> Result<Option<String>, CliError> {
+    if !task.status.is_final() {
+        return Ok(None);
+    }
+    let found = read_run_of(context, &mut RunWatch::default(), task).await?;
+    Ok(found.and_then(|(run, position)| describe_placement(&run, &run.tasks[position].stage)))
+}
+
+pub(crate) fn describe_placement(run: &RunProgress, stage: &Stage) -> Option<String> {
+    let branch = &run.standing.branch;
+    let base = run.standing.base.as_deref().unwrap_or(branch);
+
+    Some(match (stage, run.whereabouts) {
+        (Stage::Dropped, _) => format!("Its work was dropped from {branch}."),
+        (Stage::Landed, Whereabouts::Unmerged) => format!("Its work is on {branch}, but not on {base} yet."),
+        (Stage::Landed, Whereabouts::Merged | Whereabouts::Direct) => format!("Its work is on {base}."),
+        (Stage::Landed, Whereabouts::Deleted) => format!("{branch} was deleted before its work reached {base}."),
+        _ => return None,
+    })
+}

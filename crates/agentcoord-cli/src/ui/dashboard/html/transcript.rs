@@ -1,0 +1,118 @@
+//! Renders what a team adds to a task's page: its run, what its agents have said and done, and a box to write to them.
+
+use agentcoord::core::task::Task;
+use agentcoord_team::{RunProgress, Stage, Step, StepKind, StepReader, TaskProgress};
+use agentcoord_util::escape::{escape_block, escape_line};
+use maud::{Markup, html};
+
+use super::feedback::{MessageForm, render_drop_form};
+use super::output::render_diff;
+use super::prose::{render_prose, render_prose_block};
+use super::run::{render_changes_link, render_how_to_continue};
+use crate::story::{describe_placement, label_step};
+use crate::ui::dashboard::view::View;
+use crate::ui::panes::actions::Access;
+
+/// How many steps a page has at most. They're sent again with every update.
+pub(in crate::ui::dashboard) const MAX_STEPS: usize = 300;
+/// Old steps leave the page this many at a time, because that moves whatever the person has opened.
+const STEPS_PER_CUT: u64 = 100;
+
+pub(in crate::ui::dashboard) fn render_run_link(run: &RunProgress, task: &TaskProgress) -> Markup {
+    let branch = &run.standing.branch;
+
+    html! {
+        p.of-run {
+            "Part of " a.link href=(View::Run(branch.clone()).url()) { (escape_line(branch)) } ". "
+            @if let Some(sentence) = describe_placement(run, &task.stage) { (escape_line(&sentence)) " " }
+            @if let Some(changes) = &task.changes { (render_changes_link(changes)) }
+        }
+    }
+}
+
+/// `place` is the task's run, and what that knows about it.
+pub(in crate::ui::dashboard) fn render_transcript(
+    task: &Task,
+    reader: Option<&StepReader>,
+    place: Option<(&RunProgress, &TaskProgress)>,
+    access: Access,
+) -> Markup {
+    if reader.is_none() && place.is_none() {
+        return Markup::default();
+    }
+    let is_live = reader.is_some() && !task.status.is_final();
+
+    // With IDs, a message that's being typed stays where it is, whatever appears above it.
+    html! {
+        section #transcript {
+            h2 { "Transcript" }
+            @match reader {
+                // The wrapper makes the browser stay at the end.
+                Some(reader) => div.transcript.live[is_live] tabindex="0" { (render_steps(task, reader)) },
+                None => p.faint { "No agent has worked on it on this machine." },
+            }
+        }
+        section #feedback {
+            div {
+                @if let Some((run, own)) = place {
+                    @if let Stage::Asking(question) = &own.stage { pre.prose.question { (render_prose_block(question)) } }
+                    (render_how_to_continue(run))
+                }
+            }
+            @if let (Some((run, own)), Access::ReadWrite) = (place, access) {
+                div.compose { @if let Some(form) = MessageForm::for_task(run, own) { (form.render()) } }
+                div.actions { (render_drop_form(run, own)) }
+            }
+            @if let Some(command) = reader.and_then(|reader| reader.write_session_command(task)) {
+                details.output.session { summary { "Open its agent's session" } pre { (escape_line(&command)) } }
+            }
+        }
+    }
+}
+
+fn render_steps(task: &Task, reader: &StepReader) -> Markup {
+    let oldest = reader.steps().front().map_or(1, |step| step.number);
+    let skipped = (oldest - 1).next_multiple_of(STEPS_PER_CUT);
+    let steps: Vec<&Step> = reader.steps().iter().filter(|step| step.number > skipped).collect();
+    let list_results = |step: &Step| Vec::from_iter(steps.iter().copied().filter(|one| one.cause == Some(step.number)));
+
+    html! {
+        ol {
+            @if skipped > 0 {
+                li.faint { "For the earlier steps, run " code.inline { "agentcoord tasks show " (task.key) " --follow" } }
+            }
+            @for step in steps.iter().filter(|step| step.cause.is_none()) { (render_step(step, &list_results(step))) }
+        }
+    }
+}
+
+fn render_step(step: &Step, results: &[&Step]) -> Markup {
+    let text = &step.text;
+    let has_failed = results.iter().any(|result| result.kind == StepKind::Error);
+    let call = html! {
+        span.verb { (label_step(step.kind)) } " " code { (escape_block(text)) }
+        @if has_failed { " " span.failure { "failed" } }
+    };
+
+    html! {
+        @match step.kind {
+            StepKind::Turn => li.turn { (render_prose(text)) },
+            StepKind::Told => li.told { span.verb { "Message" } div { (render_prose_block(text)) } },
+            StepKind::Said => li.said { (render_prose_block(text)) },
+            StepKind::Error => li.error { (escape_block(text)) },
+            StepKind::Text | StepKind::Output | StepKind::Diff => li.text { (escape_block(text)) },
+            _ if results.is_empty() => li.call { (call) },
+            _ => li.call {
+                details {
+                    summary { (call) }
+                    @for result in results {
+                        @match result.kind {
+                            StepKind::Diff => pre.diff { (render_diff(&result.text)) },
+                            _ => pre { (escape_block(&result.text)) },
+                        }
+                    }
+                }
+            },
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Loads the pages about a team's runs and their tasks.
+
+use std::collections::HashMap;
+
+use agentcoord::core::task::Task;
+use agentcoord::task_state::TaskState;
+use agentcoord_git::Checkout;
+use agentcoord_team::{RunProgress, Stage, StepReader, has_runs};
+use maud::Markup;
+
+use super::commits::load_commits;
+use super::histories::Histories;
+use super::html::layout::Content;
+use super::html::run::{RunPage, render_runs};
+use super::html::transcript::{render_run_link, render_transcript};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::exit::Exit;
+use crate::operations::landings::Repository;
+use crate::story::{read_run_of, summarize_step};
+use crate::ui::panes::actions::Access;
+
+/// How many runs the overview lists.
+const MAX_RUNS: usize = 5;
+
+#[derive(Clone, Copy)]
+pub(super) struct RunLoader<'a> {
+    pub(super) context: &'a Context,
+    pub(super) histories: &'a Histories,
+    pub(super) access: Access,
+}
+
+/// What a team adds to a task's page. Both parts are empty for any other task.
+pub(super) struct TeamParts {
+    pub(super) run_link: Markup,
+    pub(super) transcript: Markup,
+}
+
+impl RunLoader<'_> {
+    pub(super) async fn load_list(self) -> Result<Markup, CliError> {
+        let context = self.context;
+        // Most workspaces have never had a team, and this spares them from running git.
+        let checkout = Checkout::open(&context.settings().root);
+        if !checkout.is_some_and(|checkout| has_runs(&checkout.common_dir)) {
+            return Ok(Markup::default());
+        }
+
+        let repository = Repository::open(context)?;
+        let land = repository.land_context(context);
+        let runs = self
+            .histories
+            .with_runs(async |watch| watch.read_latest_runs(land, MAX_RUNS).await);
+        Ok(render_runs(&runs.await?))
+    }
+
+    async fn read_run(self, branch: &str) -> Result<RunProgress, CliError> {
+        let repository = Repository::open(self.context)?;
+        let land = repository.land_context(self.context);
+        let run = self
+            .histories
+            .with_runs(async |watch| watch.read_run(land, branch).await);
+
+        run.await?.ok_or_else(|| {
+            CliError::new(
+                Exit::NotFound,
+                "NOT_FOUND",
+                format!("this clone has no run for {branch}"),
+            )
+        })
+    }
+
+    pub(super) async fn load_run(self, branch: &str) -> Result<Content, CliError> {
+        let run = self.read_run(branch).await?;
+        let range = run.changes.as_ref().map(|all| format!("{}..{}", all.from, all.to));
+        // Git may have collected the commits since they were squashed.
+        let diff = range.and_then(|range| load_commits(self.context, &range).ok());
+
+        let mut actions = HashMap::new();
+        for task in &run.tasks {
+            if let Stage::Open(Some(task)) = &task.stage
+                && TaskState::of(task) == TaskState::Active
+            {
+                let summarize = |reader: Option<&StepReader>| reader?.find_latest_action().map(summarize_step);
+                let action = self.histories.with_steps(self.context, &task.key, summarize)?;
+                actions.extend(action.map(|action| (task.key.as_str(), action)));
+            }
+        }
+
+        let page = RunPage {
+            run: &run,
+            actions,
+            diff: diff.unwrap_or_default().body,
+            access: self.access,
+        };
+        Ok(Content::without_heading(page.render()))
+    }
+
+    pub(super) async fn load_team_parts(self, task: &Task) -> Result<TeamParts, CliError> {
+        let found = self
+            .histories
+            .with_runs(async |watch| read_run_of(self.context, watch, task).await)
+            .await?;
+        let place = found.as_ref().map(|(run, position)| (run, &run.tasks[*position]));
+
+        let render = |reader: Option<&StepReader>| render_transcript(task, reader, place, self.access);
+        Ok(TeamParts {
+            run_link: place.map(|(run, own)| render_run_link(run, own)).unwrap_or_default(),
+            transcript: self.histories.with_steps(self.context, &task.key, render)?,
+        })
+    }
+}
