@@ -53,7 +53,14 @@ pub(crate) fn meet() -> Result<()> {
         command::root().join("target/debug/agentcoord"),
         place.join("bin/agentcoord"),
     )?;
-    for file in ["contracts.py", "journeys.py", "model.py", "run.py", "steering.py", "team.py"] {
+    for file in [
+        "contracts.py",
+        "journeys.py",
+        "model.py",
+        "run.py",
+        "steering.py",
+        "team.py",
+    ] {
         fs::copy(sources().join(file), place.join(file))?;
     }
     let plugin = command::root().join("packaging/claude-code/.");

@@ -80,7 +80,10 @@ impl ContentLoader<'_> {
             View::Log => Ok(Content::without_heading(log::render_log(self.log, params))),
             View::Commits(range) => load_commits(self.runner.context(), range),
             View::Run(branch) => self.runs().load_run(branch).await,
-            View::Details { show_command: "tasks show", id } => self.load_task_page(id).await,
+            View::Details {
+                show_command: "tasks show",
+                id,
+            } => self.load_task_page(id).await,
             View::Details { show_command, id } => {
                 let mut content = self.load_details(show_command, id, &Markup::default()).await?;
                 if *show_command == "agents show" {
@@ -230,7 +233,10 @@ impl ContentLoader<'_> {
             return Markup::default();
         };
 
-        match self.load_details(show_command(need.kind), &need.id, &Markup::default()).await {
+        match self
+            .load_details(show_command(need.kind), &need.id, &Markup::default())
+            .await
+        {
             Ok(details) => details.body,
             // It may have disappeared since the inbox was read.
             Err(error) => html! { p.bad { (escape_line(&error.message)) } },

@@ -28,7 +28,10 @@ fn live_row_and_tasks_show_say_what_an_agent_is_doing() {
     let (mut team, mut screen) = person.on_screen((80, 24), &command);
     let drawn = screen.shows("\n    ran make dry\n");
     let row = drawn.lines().rev().skip_while(|line| !line.contains("make dry")).nth(1);
-    assert!(row.is_some_and(|row| row.contains("T1 Paint the shed") && row.contains("claude-1 working")), "{drawn}");
+    assert!(
+        row.is_some_and(|row| row.contains("T1 Paint the shed") && row.contains("claude-1 working")),
+        "{drawn}"
+    );
 
     let steps = "  claude-1 starts
     said      The key is API_KEY=***
