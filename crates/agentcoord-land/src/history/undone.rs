@@ -3,10 +3,14 @@
 //! Two commands leave a branch at the target's new commit with its old files: `git reset --soft main`, and
 //! `git switch --create NAME main` if main moves between its two lookups. The next commit then reverts whatever had
 //! landed, tests included, and git reports no conflict.
+//!
+//! The guard first works out whether the branch's files could be stale (the [`Cause`]), then lists the landings that
+//! they would have missed, and finally checks whether the branch undoes one of those. Throughout, the *fork* is the
+//! commit that the branch's own changes start from.
 
 use std::collections::BTreeSet;
 
-use agentcoord_git::{CommitId, Git, ObjectId, RepoPath, TreeId, branch_ref};
+use agentcoord_git::{CommitId, Git, Mode, RepoPath, TreeId, branch_ref};
 
 use super::series::Series;
 use super::squash::list_squashes;
@@ -28,73 +32,127 @@ pub(crate) struct Suspect<'a> {
     pub(crate) is_created_by_us: bool,
 }
 
+/// How a branch may have come to have files that are older than its fork.
+enum Cause {
+    /// Work from before the fork was committed again on top of it, as after `git reset --soft main`.
+    StaleSquash(Squash),
+    /// The branch was created at the fork, perhaps at the very moment when the target moved there.
+    CreationRace,
+    /// The branch was created at another commit. It has moved since, and may have left its files as they were.
+    MovedBase { created_at: CommitId },
+}
+
 impl Suspect<'_> {
     /// Fails if the branch undoes a landing that was made since it began, and doesn't say so.
     pub(crate) fn ensure_nothing_is_undone(&self) -> Result<()> {
         let Self { git, series, .. } = *self;
         let Some(fork) = series.start(git)? else { return Ok(()) };
-        let visited = git.former_commits("HEAD")?;
-        let created_at = git
-            .former_commits(&branch_ref(self.branch))?
-            .pop()
-            .map(|(commit, _)| commit);
-
-        // The files date from the work that was squashed, or else from when the branch was created.
-        let squash = self.find_stale_squash(&visited, &fork)?;
-        let began = match (&squash, &created_at) {
-            (Some(squash), _) => &squash.original,
-            (None, Some(created_at)) => created_at,
-            (None, None) => return Ok(()),
+        let Some(cause) = self.find_cause(&fork)? else {
+            return Ok(());
+        };
+        let Some(landing) = self.find_oldest_undone(&cause, &fork)? else {
+            return Ok(());
         };
 
-        // A branch that's still based where it began can only have stale files if its creation raced with a landing.
-        let may_have_raced = !self.is_created_by_us && *began == fork && has_switched_to(&visited, began);
-        if *began == fork && !may_have_raced {
+        // One announced revert excuses the whole branch, even if it undoes another landing by accident. That's a limit
+        // of this guard: a subject such as `revert: drop the cache` doesn't say which landing it means.
+        if announces_revert(git, series)? {
             return Ok(());
         }
 
-        let since = git.rev_list(&fork, self.own_landings.iter().chain([began]))?;
-        let mut suspects: Vec<&CommitId> = since.iter().rev().map(|commit| &commit.id).collect();
-        if may_have_raced {
-            suspects.push(began);
-        }
-        let moves = list_moves(git, self.target, began)?;
-        let landings = suspects
-            .into_iter()
-            .flat_map(|commit| moves.iter().filter(move |(after, _)| after == commit));
+        Err(LandError::UndoesLanding {
+            commit: git.describe(&landing.after)?,
+            before: landing.before.clone(),
+            paths: landing.list_changed_between(&fork, &series.tip)?,
+        })
+    }
 
+    /// Returns `None` if the reflogs give no reason to think that the branch's files are stale.
+    fn find_cause(&self, fork: &CommitId) -> Result<Option<Cause>> {
+        let visited = self.git.former_commits("HEAD")?;
+        if let Some(squash) = self.find_stale_squash(&visited, fork)? {
+            return Ok(Some(Cause::StaleSquash(squash)));
+        }
+
+        // The last entry of a reflog is the oldest.
+        let Some((created_at, _)) = self.git.former_commits(&branch_ref(self.branch))?.pop() else {
+            return Ok(None);
+        };
+        if created_at != *fork {
+            return Ok(Some(Cause::MovedBase { created_at }));
+        }
+
+        // A branch that's still based where it began can only have stale files if its creation raced with a landing.
+        let may_have_raced = !self.is_created_by_us && has_switched_to(&visited, fork);
+        Ok(may_have_raced.then_some(Cause::CreationRace))
+    }
+
+    /// Finds the oldest landing that the branch undoes, because a repair has to start from there.
+    fn find_oldest_undone(&self, cause: &Cause, fork: &CommitId) -> Result<Option<Landing<'_>>> {
         // Stale files show in the first commit that has the landing. Whoever changes them later has seen the new ones.
-        let first = match &squash {
-            Some(squash) => &squash.commit,
-            None => self.find_first_after(&fork)?,
+        let first = match cause {
+            Cause::StaleSquash(squash) => &squash.commit,
+            Cause::CreationRace | Cause::MovedBase { .. } => self.find_first_after(fork)?,
         };
 
-        // The oldest comes last, and the way to repair the branch starts from there.
-        let mut undone = None;
-        for (after, before) in landings.take(MAX_LANDINGS) {
-            let landing = Landing::read(git, before, after)?;
-            let is_stale = squash.is_some();
-            if !landing.is_undone_between(&fork, &series.tip, is_stale)?
-                || !landing.is_undone_between(&fork, first, is_stale)?
-            {
-                continue;
+        for missed in self.list_missed_moves(cause, fork)? {
+            let landing = Landing::read(self.git, &missed.before, &missed.after)?;
+            if self.undoes_by_accident(&landing, cause, fork, first)? {
+                return Ok(Some(landing));
             }
+        }
+        Ok(None)
+    }
 
-            // After a race, a commit that has nothing else is a deliberate undo.
-            let is_deliberate = may_have_raced && git.tree_of(first)? == git.tree_of(before)?;
-            if !is_deliberate {
-                undone = Some(landing);
+    /// Lists the latest moves of the target that stale files wouldn't reflect, oldest first.
+    fn list_missed_moves(&self, cause: &Cause, fork: &CommitId) -> Result<Vec<Move>> {
+        let began = match cause {
+            Cause::StaleSquash(squash) => &squash.original,
+            Cause::MovedBase { created_at } => created_at,
+            Cause::CreationRace => fork,
+        };
+        let missed_commits: Vec<CommitId> = match cause {
+            // A race only misses the landing that took the target to the fork.
+            Cause::CreationRace => vec![fork.clone()],
+            Cause::StaleSquash(_) | Cause::MovedBase { .. } => {
+                let since = self.git.rev_list(fork, self.own_landings.iter().chain([began]))?;
+                since.into_iter().map(|commit| commit.id).collect()
+            }
+        };
+
+        let moves = list_moves(self.git, self.target, began)?;
+        let mut missed = Vec::new();
+        for commit in &missed_commits {
+            missed.extend(moves.iter().rev().filter(|one| one.after == *commit).cloned());
+        }
+
+        let first_kept = missed.len().saturating_sub(MAX_LANDINGS);
+        Ok(missed.split_off(first_kept))
+    }
+
+    /// Returns whether a landing is undone in `first`, the first commit that should have it, and still is at the tip.
+    fn undoes_by_accident(
+        &self,
+        landing: &Landing<'_>,
+        cause: &Cause,
+        fork: &CommitId,
+        first: &CommitId,
+    ) -> Result<bool> {
+        for commit in [&self.series.tip, first] {
+            let is_undone = match cause {
+                // The files are known to be stale, so a single one is proof enough.
+                Cause::StaleSquash(_) => landing.is_partly_undone_between(fork, commit)?,
+                Cause::CreationRace | Cause::MovedBase { .. } => landing.is_wholly_undone_between(fork, commit)?,
+            };
+            if !is_undone {
+                return Ok(false);
             }
         }
 
-        match undone {
-            Some(landing) if !announces_revert(git, series)? => Err(LandError::UndoesLanding {
-                commit: git.describe(&landing.after)?,
-                before: landing.before.clone(),
-                paths: landing.list_changed_between(&fork, &series.tip)?,
-            }),
-            _ => Ok(()),
-        }
+        // After a race, the undo would be mixed with the agent's own work. If it stands alone, it's deliberate.
+        let is_deliberate =
+            matches!(cause, Cause::CreationRace) && self.git.tree_of(first)? == self.git.tree_of(&landing.before)?;
+        Ok(!is_deliberate)
     }
 
     /// Finds a squash of work that the worktree had before it moved to `fork`.
@@ -107,6 +165,7 @@ impl Suspect<'_> {
         Ok(None)
     }
 
+    /// Finds the branch's first commit that has `fork` in its history.
     fn find_first_after(&self, fork: &CommitId) -> Result<&CommitId> {
         for commit in self.series.ids() {
             if self.git.is_ancestor(fork, commit)? {
@@ -123,20 +182,37 @@ fn has_switched_to(visited: &[(CommitId, TreeId)], commit: &CommitId) -> bool {
     was_there.windows(3).any(|steps| steps == [false, true, false])
 }
 
-/// Lists the target's moves, here and on the remote, each as the commit after it and the one before.
-fn list_moves(git: &Git, target: &Target, start: &CommitId) -> Result<BTreeSet<(CommitId, CommitId)>> {
+/// One step in the target's reflog.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Move {
+    after: CommitId,
+    before: CommitId,
+}
+
+/// Lists the target's moves, here and on the remote.
+fn list_moves(git: &Git, target: &Target, start: &CommitId) -> Result<BTreeSet<Move>> {
     let read = |name: &str| Ok::<_, LandError>(git.former_commits(name)?.into_iter().map(|(commit, _)| commit));
     let mut histories = vec![read(&branch_ref(&target.branch))?.collect::<Vec<_>>()];
 
     let tracking_ref = target.tracking_ref(target.remote().unwrap_or("origin"));
     if git.find_commit(&tracking_ref)?.is_some() {
-        // A clone doesn't log where a remote-tracking branch began.
+        // A clone doesn't log where a remote-tracking branch began, so `start` stands in for that commit.
         histories.push(read(&tracking_ref)?.chain([start.clone()]).collect());
     }
 
-    let steps = histories.iter().flat_map(|history| history.windows(2));
-    let moves = steps.filter(|step| step[0] != step[1]);
-    Ok(moves.map(|step| (step[0].clone(), step[1].clone())).collect())
+    // Each history has its newest commit first.
+    let mut moves = BTreeSet::new();
+    for step in histories.iter().flat_map(|history| history.windows(2)) {
+        if let [after, before] = step
+            && after != before
+        {
+            moves.insert(Move {
+                after: after.clone(),
+                before: before.clone(),
+            });
+        }
+    }
+    Ok(moves)
 }
 
 /// Recognizes what `git revert` writes, and subjects such as `revert: drop the cache`.
@@ -150,7 +226,7 @@ fn announces_revert(git: &Git, series: &Series) -> Result<bool> {
     Ok(false)
 }
 
-/// One move of the target.
+/// One move of the target, with the files that it changed.
 struct Landing<'a> {
     git: &'a Git,
     before: CommitId,
@@ -175,36 +251,43 @@ impl<'a> Landing<'a> {
         Ok(changed)
     }
 
-    /// Returns whether the changes from `old` to `new` undo the landing. If the files are known to be stale, one is
-    /// enough. Otherwise they all have to be undone, one has to be exactly as it was, and none may have been renamed.
-    fn is_undone_between(&self, old: &CommitId, new: &CommitId, is_stale: bool) -> Result<bool> {
+    /// Returns whether the changes from `old` to `new` undo the landing in at least one of its files.
+    fn is_partly_undone_between(&self, old: &CommitId, new: &CommitId) -> Result<bool> {
+        for path in self.list_changed_between(old, new)? {
+            if self.classify_change(&path, old, new)? != FileChange::Unrelated {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns whether the changes from `old` to `new` undo the landing in all of its files. To rule out ordinary
+    /// edits, one file has to be exactly as it was, and none may have been renamed.
+    fn is_wholly_undone_between(&self, old: &CommitId, new: &CommitId) -> Result<bool> {
         let changed = self.list_changed_between(old, new)?;
-        if !is_stale && changed.len() < self.paths.len() {
+        if changed.len() < self.paths.len() {
             return Ok(false);
         }
 
-        let mut restored = 0;
-        let mut flipped = 0;
+        let mut is_any_restored = false;
         for path in &changed {
-            let find = |commit| self.git.find_object(commit, path);
-            let versions = Versions {
-                before_landing: find(&self.before)?,
-                after_landing: find(&self.after)?,
-                old: find(old)?,
-                new: find(new)?,
-            };
-
-            if versions.new == versions.before_landing {
-                restored += 1;
-            } else if self.are_lines_undone(&versions) {
-                flipped += 1;
+            match self.classify_change(path, old, new)? {
+                FileChange::Restored => is_any_restored = true,
+                FileChange::MostlyUndone => {}
+                FileChange::Unrelated => return Ok(false),
             }
         }
+        Ok(is_any_restored && !self.is_renamed_between(old, new)?)
+    }
 
-        if is_stale {
-            return Ok(restored + flipped > 0);
+    fn classify_change(&self, path: &RepoPath, old: &CommitId, new: &CommitId) -> Result<FileChange> {
+        if self.git.find_object(new, path)? == self.git.find_object(&self.before, path)? {
+            Ok(FileChange::Restored)
+        } else if self.are_lines_undone(path, old, new)? {
+            Ok(FileChange::MostlyUndone)
+        } else {
+            Ok(FileChange::Unrelated)
         }
-        Ok(restored > 0 && restored + flipped == changed.len() && !self.is_renamed_between(old, new)?)
     }
 
     /// Returns whether one of the landing's files lives on under a new name.
@@ -223,11 +306,11 @@ impl<'a> Landing<'a> {
 
     /// Returns whether the branch has flipped most of the lines that the landing added to a file or removed from it.
     /// The branch may have changes of its own there, as in a changelog, and a few of its lines may be the same.
-    fn are_lines_undone(&self, versions: &Versions) -> bool {
-        let before = self.read_lines(versions.before_landing.as_ref());
-        let after = self.read_lines(versions.after_landing.as_ref());
-        let old = self.read_lines(versions.old.as_ref());
-        let new = self.read_lines(versions.new.as_ref());
+    fn are_lines_undone(&self, path: &RepoPath, old: &CommitId, new: &CommitId) -> Result<bool> {
+        let before = self.read_lines(&self.before, path)?;
+        let after = self.read_lines(&self.after, path)?;
+        let old = self.read_lines(old, path)?;
+        let new = self.read_lines(new, path)?;
 
         let added = &after - &before;
         let removed = &before - &after;
@@ -237,20 +320,28 @@ impl<'a> Landing<'a> {
             .filter(|line| !old.contains(*line) && new.contains(*line));
 
         let flipped = removed_again.count() + added_again.count();
-        flipped * 2 > added.len() + removed.len()
+        Ok(flipped * 2 > added.len() + removed.len())
     }
 
-    fn read_lines(&self, file: Option<&ObjectId>) -> BTreeSet<Vec<u8>> {
-        // A directory or a submodule has no lines.
-        let content = file.and_then(|id| self.git.read_blob(id).ok()).unwrap_or_default();
-        content.split(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect()
+    /// Reads the lines of a file. A missing file, a directory and a submodule all count as an empty file.
+    fn read_lines(&self, commit: &CommitId, path: &RepoPath) -> Result<BTreeSet<Vec<u8>>> {
+        // For a directory, this lists the files inside it, which have other paths.
+        let entries = self.git.list_files(commit, std::slice::from_ref(path))?;
+        let content = match entries.iter().find(|entry| entry.path == *path) {
+            Some(entry) if entry.mode != Mode::Submodule => self.git.read_blob(&entry.id)?,
+            _ => Vec::new(),
+        };
+        Ok(content.split(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect())
     }
 }
 
-/// One file on either side of a landing, and on either side of the changes that may undo it.
-struct Versions {
-    before_landing: Option<ObjectId>,
-    after_landing: Option<ObjectId>,
-    old: Option<ObjectId>,
-    new: Option<ObjectId>,
+/// What a branch has done to one of the files that a landing changed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FileChange {
+    /// The file is exactly as it was before the landing.
+    Restored,
+    /// Most of the lines that the landing added or removed have been changed back.
+    MostlyUndone,
+    /// The branch has changed the file in some other way.
+    Unrelated,
 }
