@@ -123,10 +123,16 @@ impl Custody<'_> {
         let mut heartbeat = JoinSet::new();
         heartbeat.spawn(keep_alive(client.connection().clone(), claim.clone()));
 
-        let outcome = client.wait_task(&claim.key).await;
-        if !outcome.is_ok_and(|outcome| matches!(outcome.kind, OutcomeKind::Cancelled { .. })) {
-            std::future::pending::<()>().await;
+        match client.wait_task(&claim.key).await {
+            Ok(outcome) if matches!(outcome.kind, OutcomeKind::Cancelled { .. }) => return,
+            Ok(_) => {}
+            // Watching only serves to stop the check early. A cancelled task still can't land, because `is_cancelled`
+            // is asked again just before the target moves.
+            Err(error) => tracing::info!("no longer watching whether {} is cancelled: {error}", claim.key),
         }
+
+        // The heartbeat has to continue for as long as the landing does.
+        std::future::pending::<()>().await;
     }
 
     /// Returns whether the task has been cancelled.
@@ -157,6 +163,8 @@ impl Custody<'_> {
             _ => return Err(LandError::NotClaimed(Box::new(task))),
         };
 
+        // Only a team's submissions have a summary. The team also reads `onto`, the commit that the work landed on top
+        // of, which tells it where the task's own commits begin.
         let mut result = json!({"commit": commit});
         if let Some(summary) = &self.submission.options.summary {
             result["summary"] = summary.as_str().into();
@@ -173,40 +181,53 @@ impl Custody<'_> {
         let Some(task) = self.find_held(claim).await? else {
             return Ok(None);
         };
-        let connection = self.context.connection().await?;
-        let holder = Actor::Session(claim.holder.clone());
-        let key = claim.key.clone();
-        let token = claim.token;
         let label = claim.label();
         let reason = excerpt(&describe_outcome(self.submission));
-        let agent = self.submission.agent.as_deref().unwrap_or_default();
 
-        // A task worker would count the attempt as failed.
+        // A task worker counts any task that comes back as a failed attempt, even if the branch wasn't to blame.
         let is_blameless = self.submission.is_blameless();
-        let may_return = !(is_blameless && claim.is_from_worker);
-        if may_return && self.return_to_agent(claim, &task, &reason).await? {
+        let would_lose_attempt = is_blameless && claim.is_from_worker;
+        if would_lose_attempt {
+            self.snooze(claim, reason).await?;
+        } else if self.return_to_agent(claim, &task, &reason).await? {
             return Ok(Some(format!("task {label} is yours again")));
+        } else if is_blameless || matches!(self.submission.state, State::Replaced { .. }) {
+            // The agent has left, but nothing says that its work was bad.
+            self.snooze(claim, reason).await?;
+        } else {
+            self.fail_attempt(claim, reason).await?;
         }
 
-        // The attempt fails with a reason, so that whoever gets the task next learns of the branch.
-        if is_blameless || matches!(self.submission.state, State::Replaced { .. }) {
-            let snooze = SnoozeTask {
-                key,
-                token,
-                delay: BROKEN_TARGET_DELAY,
-                reason: Some(reason),
-            };
-            connection.run(&holder, snooze).await?;
-        } else {
-            let audit = audit::Entry::dead_letter(agent, &key, &claim.title, &reason).encode()?;
-            connection
-                .run(&holder, FailTask::new(key, token, reason, true, audit))
-                .await?;
-        }
         Ok(Some(format!(
             "task {label} was given up; claim it before you fix the branch: `agentcoord tasks claim {}`",
             claim.key
         )))
+    }
+
+    /// Puts the task back in its queue for later, without using up an attempt.
+    async fn snooze(self, claim: &Claim, reason: String) -> Result<()> {
+        let request = SnoozeTask {
+            key: claim.key.clone(),
+            token: claim.token,
+            delay: BROKEN_TARGET_DELAY,
+            reason: Some(reason),
+        };
+
+        let holder = Actor::Session(claim.holder.clone());
+        self.context.connection().await?.run(&holder, request).await?;
+        Ok(())
+    }
+
+    /// Fails the task's current attempt. The reason tells whoever gets the task next about the branch.
+    async fn fail_attempt(self, claim: &Claim, reason: String) -> Result<()> {
+        let agent = self.submission.agent.as_deref().unwrap_or_default();
+        let audit = audit::Entry::dead_letter(agent, &claim.key, &claim.title, &reason).encode()?;
+        let should_retry = true;
+        let request = FailTask::new(claim.key.clone(), claim.token, reason, should_retry, audit);
+
+        let holder = Actor::Session(claim.holder.clone());
+        self.context.connection().await?.run(&holder, request).await?;
+        Ok(())
     }
 
     /// Ends the holder's session, unless it still has the task. Another agent would then redo it.
@@ -224,7 +245,7 @@ impl Custody<'_> {
         }
     }
 
-    /// Returns false if the agent has left.
+    /// Delegates the claim back to the agent. Returns false if the agent has left.
     async fn return_to_agent(self, claim: &Claim, task: &Task, reason: &str) -> Result<bool> {
         let connection = self.context.connection().await?;
         let agent = self.submission.agent.as_deref().unwrap_or_default();

@@ -42,7 +42,8 @@ pub(super) struct Checker<'a> {
 }
 
 impl Checker<'_> {
-    /// Checks the last of a batch, which contains the others. A failure is stored in its submission.
+    /// Checks the last of a batch, which contains the others. If it fails, this stores the failure in
+    /// that submission, and returns `None`.
     pub(super) async fn check(&self, batch: &[Stacked]) -> Result<Option<Pass>> {
         let top = &batch[batch.len() - 1];
         let subject = Subject {
@@ -121,6 +122,7 @@ impl Checker<'_> {
         Ok(())
     }
 
+    /// Runs the check in a build slot. Meanwhile, the queue shows the batch as being checked.
     async fn run_in_slot(&self, subject: &Subject<'_>) -> Result<Result<Pass, FailedCheck>> {
         let by = || self.own.id.clone();
         let apply = |event: Event| {
@@ -141,6 +143,8 @@ impl Checker<'_> {
             slot.release().await;
             result
         };
+
+        // The batch goes back to waiting however the check ends, even with an error.
         let result = run.await;
         apply(Event::Requeue { by: by() })?;
         result
@@ -168,6 +172,7 @@ impl Checker<'_> {
         }
     }
 
+    /// Runs the check in a scratch worktree. The outer error means that there is no verdict.
     async fn run(&self, subject: &Subject<'_>, slot: &Slot) -> Result<Result<Pass, FailedCheck>> {
         let Subject {
             commit,

@@ -26,13 +26,13 @@ pub(crate) async fn recover_delivery(environment: Environment<'_>, own: &Submiss
 
     if own.find_landing(&checkout.git)?.is_some() {
         let state = &own.target.state(&checkout.git)?;
-        Deliverer {
+        let deliverer = Deliverer {
             environment,
             own,
             state,
-        }
-        .tidy_up(true)
-        .await?;
+        };
+        let has_landed = true;
+        deliverer.tidy_up(has_landed).await?;
     }
     conclude_delivery(environment.context, own, by)
 }
@@ -77,6 +77,8 @@ impl Deliverer<'_> {
 
         let mut notes = pass.notes;
         let moved = self.move_target(stack, &commits, &mut notes).await;
+
+        // Each submission is concluded even if the move failed, because a push can report an error and still succeed.
         let bases = std::iter::once(&self.state.base).chain(&commits);
         for (Stacked { submission, .. }, base) in stack.iter().zip(bases) {
             if matches!(moved, Ok(true)) {
@@ -204,14 +206,9 @@ impl Deliverer<'_> {
             Delivery::Push(remote) => {
                 let from = self.state.remote.as_ref().unwrap_or(&self.state.base);
                 let worktree = stack[0].submission.open_worktree(checkout);
-                push(
-                    &worktree.git,
-                    &self.own.target,
-                    remote,
-                    [from, top],
-                    self.environment.interrupt,
-                )?
-                .then(|| top.clone())
+                let interrupt = self.environment.interrupt;
+                let is_pushed = push(&worktree.git, &self.own.target, remote, [from, top], interrupt)?;
+                is_pushed.then(|| top.clone())
             }
             Delivery::PullRequest(remote) => self.merge_pull_request(&stack[0], top, remote, notes).await?,
         };
@@ -221,6 +218,7 @@ impl Deliverer<'_> {
         Ok(true)
     }
 
+    /// Lands one submission through a pull request. Returns the commit that it was merged as, if it was merged.
     async fn merge_pull_request(
         &self,
         one: &Stacked,
@@ -275,6 +273,7 @@ impl Deliverer<'_> {
         Ok(Some(merged))
     }
 
+    /// Fast-forwards the local target. Returns false if someone else moved it first.
     async fn advance_local(&self, to: &CommitId, reason: &str, notes: &mut Vec<String>) -> Result<bool> {
         let LandContext { checkout, queue, .. } = self.environment.context;
         let branch = &self.own.target.branch;
@@ -290,6 +289,9 @@ impl Deliverer<'_> {
             interrupt: self.environment.interrupt,
         };
         let shared = SharedCheckout::find(self.environment.context, self.own).await?;
+
+        // This is called for a checkout of the target that can't follow, and would be left with a detached HEAD. That's
+        // an error for the submission's home and for a shared checkout. Anywhere else, people are told about it.
         let moved = fast_forward.run(|detached| {
             if let Some(home) = &self.own.options.home {
                 self.own.ensure_home_can_follow(checkout, [&self.state.local, to])?;
@@ -320,11 +322,10 @@ impl Deliverer<'_> {
 
         let mut messages = Vec::new();
         for notice in queue.read()?.notices.iter().filter(|notice| notice.target == *branch) {
-            if !checkout
-                .checkouts_of(branch)?
-                .iter()
-                .any(|holder| holder.root == notice.root)
-            {
+            // A notice is stored ahead of time, so its checkout may be on the target after all.
+            let holders = checkout.checkouts_of(branch)?;
+            let is_detached = !holders.iter().any(|holder| holder.root == notice.root);
+            if is_detached {
                 let title = format!("A checkout was left behind when {branch} moved");
                 if let Err(error) = client.post_thread(title, &notice.message).to(PEOPLE).await {
                     messages.push(format!(

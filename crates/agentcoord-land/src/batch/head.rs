@@ -1,5 +1,6 @@
 //! The loop that the holder of the queue's lock runs until its own submission has landed or can't.
 
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use agentcoord::FileLock;
@@ -20,6 +21,7 @@ const MAX_ROUNDS: usize = 20;
 /// There's no event when a person finishes a merge or closes an editor.
 const BUSY_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
+/// The worker at the head of the queue. `own` is the submission that it was started for.
 pub(crate) struct Head<'a> {
     pub(crate) environment: Environment<'a>,
     pub(crate) lock: &'a FileLock,
@@ -41,16 +43,18 @@ impl Head<'_> {
             }
 
             match self.run_round(&mut may_batch).await {
-                Ok(None) => {}
+                Ok(ControlFlow::Continue(())) => {}
+                Ok(ControlFlow::Break(event)) => return Ok(Some(event)),
                 Err(error) if is_busy(&error) => self.wait_while_busy().await?,
-                ended => return ended,
+                Err(error) => return Err(error),
             }
         }
         Err(LandError::TargetKeepsMoving(self.own.target.branch.clone()))
     }
 
-    /// Checks or delivers one stack. Returns the event that ends the submission, or `None` if another round is needed.
-    async fn run_round(&self, may_batch: &mut bool) -> Result<Option<Event>> {
+    /// Checks or delivers one stack. Breaks with the event that ends the submission, or continues if the queue has to
+    /// be read again. It continues after a delivery too, which stores the outcome there.
+    async fn run_round(&self, may_batch: &mut bool) -> Result<ControlFlow<Event>> {
         let Self { environment, lock, own } = *self;
         let LandContext { checkout, queue, .. } = environment.context;
         let git = &checkout.git;
@@ -65,8 +69,8 @@ impl Head<'_> {
         };
 
         deliverer.tidy_up(landing.is_some()).await?;
-        if landing.is_some() {
-            return Ok(landing);
+        if let Some(event) = landing {
+            return Ok(ControlFlow::Break(event));
         }
         ensure_not_busy(checkout, &own.target.branch)?;
 
@@ -77,7 +81,7 @@ impl Head<'_> {
         };
         let stack = match build_stack(environment.context, own, companions, &state.base)? {
             Ok(stack) => stack,
-            Err(event) => return Ok(Some(event)),
+            Err(event) => return Ok(ControlFlow::Break(event)),
         };
 
         own.ensure_home_can_follow(checkout, [&state.local, &stack[0].replayed.commit])?;
@@ -105,22 +109,19 @@ impl Head<'_> {
                 let mut failure = failure.clone();
                 failure.commit = Some(stack[0].replayed.commit.clone());
                 if let Some(of_target) = checker.check_target(&stack[0]).await? {
-                    failure.is_target_broken = true;
-                    failure.involves_setup |= of_target.involves_setup;
-                    failure.notes.retain(|note| !of_target.notes.contains(note));
-                    failure.notes.splice(..0, of_target.notes);
+                    add_target_failure(&mut failure, of_target);
                 }
-                return Ok(Some(Event::Fail(LandingFailure::CheckFailed(failure))));
+                return Ok(ControlFlow::Break(Event::Fail(LandingFailure::CheckFailed(failure))));
             }
         };
 
         match result {
-            Ok(()) => Ok(None),
+            Ok(()) => Ok(ControlFlow::Continue(())),
             // It may be another branch's error, such as a commit that the server rejects. Continuing alone finds out.
             Err(error) if top > 0 && !error.is_cancellation() && !is_busy(&error) => {
                 tracing::info!("continuing without the other branches: {error}");
                 *may_batch = false;
-                Ok(None)
+                Ok(ControlFlow::Continue(()))
             }
             Err(error) => Err(error),
         }
@@ -170,6 +171,16 @@ fn choose_next_step<'a>(stack: &[Stacked], known: &'a Contents) -> NextStep<'a> 
 fn find_failure<'a>(known: &'a Contents, stacked: &Stacked) -> Option<&'a FailedCheck> {
     let stored = known.find(&stacked.submission.id)?;
     stored.failures.iter().find(|failure| failure.key == stacked.key)
+}
+
+/// Adds to a branch's failure that the target fails the check by itself too.
+fn add_target_failure(failure: &mut FailedCheck, of_target: FailedCheck) {
+    failure.is_target_broken = true;
+    failure.involves_setup |= of_target.involves_setup;
+
+    // The target's notes come first, and aren't repeated.
+    failure.notes.retain(|note| !of_target.notes.contains(note));
+    failure.notes.splice(..0, of_target.notes);
 }
 
 async fn check_and_deliver(checker: &Checker<'_>, deliverer: &Deliverer<'_>, batch: &[Stacked]) -> Result<()> {

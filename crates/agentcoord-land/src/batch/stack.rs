@@ -34,7 +34,7 @@ pub(super) fn find_companions(context: LandContext<'_>, own: &Submission) -> Res
         }
     }
     // A resolved conflict goes first, so that the target doesn't move under it again.
-    companions.sort_by_key(|other| other.conflicts == 0);
+    companions.sort_by_key(|other| std::cmp::Reverse(other.conflicts > 0));
     Ok(companions)
 }
 
@@ -138,7 +138,8 @@ pub(crate) fn replay_on(
     }
 }
 
-/// Chooses the position to check next, given the lowest one that's known to fail.
+/// Chooses the position to check next, given the lowest one that's known to fail. That's the top of the stack
+/// at first, and after a failure the middle of the positions below it.
 pub(super) fn next_to_check(height: usize, first_failed: Option<usize>) -> usize {
     match first_failed {
         None => height - 1,

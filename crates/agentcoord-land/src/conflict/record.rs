@@ -13,7 +13,7 @@ use crate::submission::Options;
 
 /// Git deletes this file along with the rest of its state, so it can't outlive our rebase and mark someone else's.
 const REBASE_MARKER: &str = "rebase-merge/agentcoord";
-/// Where 45eb191e kept the commit that it was rebasing onto.
+/// Where an earlier version of agentcoord kept the commit that it was rebasing onto.
 const LEGACY_FILE: &str = "agentcoord/conflict";
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -67,7 +67,7 @@ pub(crate) fn begin(
     let (command, other_side) = match series.first_linear_commit() {
         Some(first) => {
             record.commits = series.ids().cloned().collect();
-            let (picks, upstream) = if series.find_cherry_picked(&git)?.is_empty() {
+            let (cherry_pick_option, upstream) = if series.find_cherry_picked(&git)?.is_empty() {
                 ("--reapply-cherry-picks", &first.parents[0])
             } else {
                 // Git only looks for cherry-picks in the history of what it takes for the upstream.
@@ -75,7 +75,7 @@ pub(crate) fn begin(
             };
             let rebase = git
                 .command(REBASE)
-                .args([picks, "--onto"])
+                .args([cherry_pick_option, "--onto"])
                 .args([&series.onto, upstream]);
             (rebase, series.onto.clone())
         }
@@ -86,6 +86,7 @@ pub(crate) fn begin(
         }
     };
 
+    // If we're killed right after starting git, this lets the next `land` recognize the operation as ours.
     record.starting = Some([series.tip.clone(), other_side]);
     record.save(checkout)?;
 
@@ -150,14 +151,17 @@ pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<
             continue;
         }
 
-        // `rebase --continue` would pass the message through the editor, which treats `#42` as a comment.
+        // We make the commit ourselves, because `rebase --continue` would pass its message through the editor, which
+        // treats `#42` as a comment.
         let has_changes = has_staged_changes(&git)?;
         match picked {
             Some(picked) if has_changes => drop(commit.arg("--reuse-message").arg(picked).run()?),
-            // `git reset` and `git stash` remove this file. Resolving every file in the target's favor doesn't.
+            // Nothing is staged, and nothing has been committed. Either the agent resolved every file in the target's
+            // favor, or it threw the changes away with `git reset` or `git stash`. Only those remove MERGE_MSG.
             Some(_) if is_at_stop && !checkout.git_dir.join("MERGE_MSG").exists() => {
                 return Err(LandError::ConflictWasReset);
             }
+            // There's nothing left for us to commit.
             _ => {}
         }
         let continued = git.command(["rebase", "--continue"]).run();
@@ -208,7 +212,7 @@ fn stop_at_conflicts(checkout: &Checkout, record: &mut Record, result: agentcoor
     }
 
     for file in unmerged {
-        // In a merge, the target is "theirs".
+        // Auto-merging expects the target to be "ours", as it is in a rebase. In a merge, it's "theirs".
         let file = match record.merge_head {
             Some(_) => UnmergedFile {
                 ours: file.theirs,

@@ -61,6 +61,8 @@ pub(super) struct Stop {
 struct StoppedFile {
     path: RepoPath,
     kind: ConflictKind,
+    /// A hash of the file as git left it, which shows whether the agent has edited it. With `None`, any content
+    /// counts as an edit.
     fingerprint: Option<String>,
     /// The marker lines that git wrote, without lines of the file itself that merely look like markers.
     markers: BTreeSet<String>,
@@ -79,6 +81,7 @@ impl Stop {
         })
     }
 
+    /// Returns whether this stop already knows all of these files.
     pub(super) fn covers(&self, unmerged: &[UnmergedFile]) -> bool {
         unmerged
             .iter()
@@ -94,7 +97,7 @@ impl Stop {
         let mut unresolved = Vec::new();
         for file in &self.files {
             let fingerprint = fingerprint(checkout, &file.path);
-            // A missing file is no decision; `git rm` is.
+            // A file that's merely missing doesn't count as resolved. To delete it, the agent has to run `git rm`.
             let is_edited = fingerprint.is_some() && fingerprint != file.fingerprint;
             let is_unmerged = unmerged.contains(&file.path);
 
@@ -266,7 +269,8 @@ fn read_if_edited(checkout: &Checkout, file: &UnmergedFile) -> Result<Option<Vec
     }
 }
 
-/// Leaves out the line of equals signs, which can just as well underline a heading.
+/// Lists the lines that look like conflict markers, such as `<<<<<<< HEAD`. It leaves out the line of equals signs,
+/// which can just as well underline a heading.
 fn marker_lines(content: &[u8], size: usize) -> BTreeSet<String> {
     let is_marker = |line: &&str| {
         let run = line.split(' ').next().unwrap_or_default();

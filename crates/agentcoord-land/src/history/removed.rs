@@ -20,7 +20,7 @@ pub(crate) struct RemovedCommits<'a> {
     git: &'a Git,
     target: &'a Target,
     base: &'a CommitId,
-    /// Each with its origin.
+    /// The origin of each removed commit: its author, date and subject, separated by tabs.
     origins: BTreeMap<CommitId, String>,
 }
 
@@ -32,8 +32,10 @@ impl<'a> RemovedCommits<'a> {
         let walk = git.command(["rev-list", "--walk-reflogs", "--ignore-missing", &local]);
         let former_tips = walk.args(&tracking).arg("--").text()?;
 
-        // The target may have moved on since `base` was read.
-        let range = format!("^{base}\n^{}\n{former_tips}", git.resolve(&tracking.unwrap_or(local))?);
+        // The removed commits are those that a former tip has, but the target doesn't. It may have moved on since
+        // `base` was read, so its current tip is excluded too. With a remote, that's the remote's tip.
+        let current_tip = git.resolve(&tracking.unwrap_or(local))?;
+        let range = format!("^{base}\n^{current_tip}\n{former_tips}");
         Ok(Self {
             origins: list_origins(git, &[], range)?.into_iter().collect(),
             git,
@@ -86,10 +88,12 @@ impl<'a> RemovedCommits<'a> {
             return Ok(());
         }
 
+        // List the branch's commits that haven't landed, and whose patches the target doesn't have.
         let mut range = format!("{}...{}\n", self.base, series.tip);
         range.extend(series.landed_ids().map(|commit| format!("^{commit}\n")));
         let unlanded = list_origins(self.git, &["--cherry-pick", "--right-only"], range)?;
 
+        // The branch may have a rebased copy of a removed commit, or the commit that once landed as a removed one.
         let is_removed = |(commit, origin): &&(CommitId, String)| {
             self.origins.values().any(|known| known == origin)
                 || records

@@ -145,7 +145,8 @@ impl Series {
             .arg(format!("{}...{}", self.onto, self.tip))
             .memoized()
             .text()?;
-        // Git marks a commit with `=` if the other side has one with the same patch.
+        // Git marks a commit with `=` if the other side has one with the same patch. Each such line is split into the
+        // commit's id and its origin, which is its author, date and subject.
         let equivalent: Vec<(&str, &str)> = listing
             .lines()
             .filter_map(|line| line.strip_prefix('=')?.split_once(' '))
@@ -166,6 +167,7 @@ impl Series {
         Ok(picked)
     }
 
+    /// Returns a commit that has the files of `onto`, and has `extra` in its history too.
     fn with_parents(&self, git: &Git, extra: &[&CommitId]) -> Result<CommitId> {
         if extra.is_empty() {
             return Ok(self.onto.clone());

@@ -7,6 +7,9 @@ use crate::error::Squash;
 
 /// Pairs the commits of `series` with earlier ones that have the same files. `visited` says where HEAD has been, newest
 /// first.
+///
+/// For example, `git reset --soft main && git commit` makes a commit with the same tree as the one that HEAD was at
+/// before the reset. That one is its original.
 pub(super) fn list_squashes(series: &Series, visited: &[(CommitId, TreeId)]) -> Vec<Squash> {
     if !series.is_linear() {
         return Vec::new();

@@ -12,7 +12,8 @@ const NEIGHBOURS: usize = 2;
 /// In prose, a number only identifies an entry if it's among the first words, as in `ADR 7`.
 const LEADING_WORDS: usize = 2;
 
-/// A number or an assigned word, and what comes before it on its line.
+/// A number or an assigned word, and what comes before it on its line. In `NotFound = 404,` the value is `404`,
+/// the prefix is `NotFound = `, and the shape has only the `=`.
 struct Claim<'a> {
     value: &'a str,
     prefix: &'a str,
@@ -30,12 +31,13 @@ pub(super) fn clash(main: &Addition<'_, '_>, branch: &Addition<'_, '_>, is_prose
         .map(|claim| ((claim.shape, claim.value), claim.prefix))
         .collect();
     list_claims(branch, is_prose).any(|claim| {
-        let Some(prefix) = taken.get(&(claim.shape.clone(), claim.value)) else {
+        let Some(main_prefix) = taken.get(&(claim.shape.clone(), claim.value)) else {
             return false;
         };
         // If both sides set the same field, such as `version: `, only that field's other values count.
-        let is_peer =
-            |other: &&Claim<'_>| other.shape == claim.shape && (*prefix != claim.prefix || other.prefix == *prefix);
+        let is_peer = |other: &&Claim<'_>| {
+            other.shape == claim.shape && (*main_prefix != claim.prefix || other.prefix == *main_prefix)
+        };
         let peers: Vec<_> = existing.iter().filter(is_peer).take(NEIGHBOURS).collect();
 
         // If existing lines share a value, or already have this one, then values don't identify anything here.
@@ -53,6 +55,7 @@ fn list_claims<'a>(addition: &Addition<'_, 'a>, is_prose: bool) -> impl Iterator
         .flat_map(move |line| find_claims(line, is_prose))
 }
 
+/// Lists the numbers on a line and, outside prose, the words that it assigns.
 fn find_claims(line: &str, is_prose: bool) -> Vec<Claim<'_>> {
     let mut claims = Vec::new();
     let mut start = 0;

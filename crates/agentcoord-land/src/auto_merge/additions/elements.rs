@@ -8,13 +8,16 @@ use super::names::{list_bound_names, name_go_import};
 use super::order::{self, ListStyle, Usual};
 use super::scan::{Scan, is_string, outer_tokens, skip_attributes, skip_brackets, unquote};
 
+/// What the brackets around an addition hold.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Container {
+    /// Anything in square brackets. Its elements may repeat.
     List,
     /// A map, set, struct or enum. Its keys are unique.
     Map,
     /// An enum in which a member without a value is numbered by its position.
     NumberedEnum,
+    /// The names in `use a::{...}`, `import {...}` or `from a import (...)`.
     Imports,
     /// Go's `import (...)`, which has no commas.
     GoImports,
@@ -27,20 +30,7 @@ pub(super) fn join<'a>(
     usual: Usual<'_>,
 ) -> Option<Vec<&'a str>> {
     let opener = scans[0].lines[sides[0].start].opener?;
-    let header = scans[0].tokens[..opener]
-        .rsplit(|token| matches!(*token, ";" | "{" | "}" | "="))
-        .next()?;
-    let container = match (language, &scans[0].tokens[..=opener]) {
-        (Language::Shell, _) => return None,
-        (Language::Go, [.., "import", "("]) => Container::GoImports,
-        (Language::Python, [.., "import", "("]) | (_, [.., "import" | "export" | "::", "{"]) => Container::Imports,
-        (Language::C | Language::CSharp | Language::JavaScript, [.., "{"]) if header.contains(&"enum") => {
-            Container::NumberedEnum
-        }
-        (_, [.., "{"]) => Container::Map,
-        (_, [.., "["]) => Container::List,
-        _ => return None,
-    };
+    let container = identify_container(language, &scans[0].tokens[..=opener])?;
 
     // The order of names doesn't matter. In any other list it may, so those keep their positions.
     let lists_names = matches!(container, Container::Imports | Container::GoImports)
@@ -56,6 +46,30 @@ pub(super) fn join<'a>(
     order::join([main, branch], style, usual)
 }
 
+/// Recognizes a container from the file's tokens up to and including its opening bracket.
+fn identify_container(language: Language, tokens: &[&str]) -> Option<Container> {
+    // The header is the part of the statement before the bracket, such as `export enum Color`.
+    let (_, before_bracket) = tokens.split_last()?;
+    let header = before_bracket
+        .rsplit(|token| matches!(*token, ";" | "{" | "}" | "="))
+        .next()?;
+
+    match (language, tokens) {
+        (Language::Shell, _) => None,
+        (Language::Go, [.., "import", "("]) => Some(Container::GoImports),
+        (Language::Python, [.., "import", "("]) | (_, [.., "import" | "export" | "::", "{"]) => {
+            Some(Container::Imports)
+        }
+        (Language::C | Language::CSharp | Language::JavaScript, [.., "{"]) if header.contains(&"enum") => {
+            Some(Container::NumberedEnum)
+        }
+        (_, [.., "{"]) => Some(Container::Map),
+        (_, [.., "["]) => Some(Container::List),
+        _ => None,
+    }
+}
+
+/// Splits an addition into elements. Returns `None` unless they're all whole, and safe to move.
 fn split<'s, 'a>(
     language: Language,
     container: Container,
@@ -63,6 +77,8 @@ fn split<'s, 'a>(
     scan: &Scan<'a>,
 ) -> Option<Addition<'s, 'a>> {
     let opener = scan.lines[side.start].opener?;
+
+    // A line is between elements if it comes right after the opening bracket or after one of its commas.
     let is_between_elements = |at: usize| {
         let line = scan.lines[at];
         let is_separated =
@@ -141,6 +157,7 @@ fn name_elements(language: Language, container: Container, tokens: &[&str]) -> V
     names
 }
 
+/// Returns the names that no other element may have, or `None` if the element can't be moved safely.
 fn name_element(language: Language, container: Container, tokens: &[&str]) -> Option<Vec<String>> {
     match (container, tokens) {
         (Container::Imports, _) => return Some(list_bound_names(tokens)),
@@ -160,12 +177,13 @@ fn name_element(language: Language, container: Container, tokens: &[&str]) -> Op
 
     let separator = outer_tokens(tokens).find(|(_, token)| matches!(*token, ":" | "=" | "=>" | "(" | "{"));
     let names = match separator {
-        // Two members of an enum shouldn't share a value either.
+        // `Red = 1` takes both its name and its value, because two members of an enum shouldn't share either.
         Some((at @ 1.., "="))
             if matches!(tokens[at + 1..], [value] if value.parse::<i64>().is_ok()) && language != Language::Toml =>
         {
             vec![tokens[at - 1].to_owned(), tokens[at..].concat()]
         }
+        // `key: value` is known by its key, and `Variant(u8)` by its name. A key can be computed, as in `[KEY]: value`.
         Some((at @ 1.., token)) if container == Container::Map || !matches!(token, "(" | "{") => {
             let is_computed = tokens[at - 1] == "]";
             vec![if is_computed {

@@ -3,6 +3,9 @@
 //! Each format splits the two additions into named entries, or gives up if they aren't whole entries. [`order`] then
 //! checks that their names and numbers differ, and puts one side after the other. Whatever isn't recognized stays a
 //! conflict.
+//!
+//! Wherever a function takes a pair of sides, main's comes first and the branch's second. Unless a function says
+//! otherwise, returning `None` means giving up, which leaves the conflict to the agent.
 
 mod claims;
 mod code;
@@ -73,6 +76,7 @@ pub(crate) fn keep_both(
         let kept = lines.iter().filter(|line| !is_blank(line));
         added.extend(kept.map(|line| line.trim_end_matches(['\r', '\n']).to_owned()));
 
+        // The hunk has moved up past `rotation` common lines. They're taken back here, and copied again below it.
         merged.truncate(merged.len() - rotation);
         merged.extend(lines);
         copied = hunk.position - rotation;
@@ -122,7 +126,8 @@ fn join_sides<'a>(kind: FileKind, sides: [Side<'_, 'a>; 2], usual: Usual<'_>) ->
                 scan::scan_file(language, sides[0].lines)?,
                 scan::scan_file(language, sides[1].lines)?,
             ];
-            if scans[0].lines[sides[0].start].opener.is_some() {
+            let is_inside_brackets = scans[0].lines[sides[0].start].opener.is_some();
+            if is_inside_brackets {
                 elements::join(language, sides, &scans, usual)
             } else if language == Language::Toml {
                 toml::join(sides, &scans, usual)

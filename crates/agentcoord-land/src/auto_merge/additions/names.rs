@@ -62,6 +62,7 @@ pub(super) fn list_bound_names(tokens: &[&str]) -> Vec<String> {
         }
         match *token {
             "self" => names.push(parent.to_owned()),
+            // These bind no name, so the end of their path stands in for one: `a::b::*`, or `io::Write as _`.
             "*" | "_" => names.push(tokens[at.saturating_sub(4)..=at].concat()),
             name if is_word(name) => names.push(name.to_owned()),
             _ => {}
@@ -70,6 +71,7 @@ pub(super) fn list_bound_names(tokens: &[&str]) -> Vec<String> {
     names
 }
 
+/// Names one module of an `import` statement. `a.b` also binds `a`, which it may share with `a.c`.
 fn name_python_module(tokens: &[&str]) -> Vec<String> {
     match tokens {
         [] => Vec::new(),
@@ -105,11 +107,13 @@ pub(super) fn name_definition(language: Language, tokens: &[&str]) -> Option<Vec
         (Language::Python, [name, "=" | ":", ..]) if is_literal(read_value(tokens)?) => (*name).to_owned(),
         (Language::Ruby, [.., last]) if *last != "end" => return None,
         (Language::Rust, ["impl", ..] | ["unsafe", "impl", ..]) => return name_rust_impl(tokens),
+        // The method `func (s *Server) Run()` is named `Server.Run`.
         (Language::Go, ["func", "(", ..]) => {
             let rest = skip_brackets(&tokens[1..]);
             let receiver = outer_tokens(&tokens[2..tokens.len() - rest.len()]).filter(|(_, token)| is_word(token));
             format!("{}.{}", receiver.last()?.1, rest.first()?)
         }
+        // A test such as `it("works", ...)` or `it.skip("works", ...)` is known by its title.
         (Language::JavaScript, ["test" | "it" | "describe", rest @ ..]) => match rest {
             ["(", title, ",", ..] | [".", _, "(", title, ",", ..] if is_string(title) => {
                 format!("test {}", unquote(title))
@@ -152,6 +156,7 @@ fn name_by_keyword(language: Language, tokens: &[&str]) -> Option<Vec<String>> {
                 after
             }
             [word, after @ ..] if is_in(modifiers, word) || (keyword.is_some() && matches!(*word, "*" | "!")) => after,
+            // Type parameters can come before the name, as in Kotlin's `fun <T> first(`.
             ["<", ..] if keyword.is_some() => &rest[rest.iter().position(|token| *token == ">")? + 1..],
             _ => break,
         };
@@ -251,6 +256,7 @@ fn name_sql_object(tokens: &[&str]) -> Option<String> {
         return None;
     };
 
+    // A few words may come before the kind of object, as in `CREATE OR REPLACE TEMPORARY VIEW`.
     let object = rest
         .iter()
         .take(4)
@@ -260,6 +266,7 @@ fn name_sql_object(tokens: &[&str]) -> Option<String> {
     read_path(rest.strip_prefix(&["if", "not", "exists"]).unwrap_or(rest))
 }
 
+/// Returns the targets of a rule such as `a b: c`, or `None` for an assignment such as `A = b` or `A := b`.
 fn name_make_targets(tokens: &[&str]) -> Option<Vec<String>> {
     let (targets, rest) = tokens.split_at(tokens.iter().position(|token| matches!(*token, ":" | "::" | "="))?);
     match (targets, rest) {

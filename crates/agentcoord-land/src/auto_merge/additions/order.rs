@@ -43,6 +43,8 @@ struct Placed<'p, 's, 'a> {
 /// All items go above all blocks.
 pub(super) fn join<'a>(additions: [Addition<'_, 'a>; 2], style: ListStyle, usual: Usual<'_>) -> Option<Vec<&'a str>> {
     let [main, mut branch] = additions;
+
+    // Where positions matter, equal items are only duplicates if both sides added exactly the same list.
     let is_identical = main
         .items
         .iter()
@@ -59,6 +61,7 @@ pub(super) fn join<'a>(additions: [Addition<'_, 'a>; 2], style: ListStyle, usual
     let mut placed = order_items(&main, &branch, &neighbours, style, usual);
     let item_count = placed.len();
 
+    // Looking up the usual placement runs git, so it's only done if both sides have blocks.
     let is_contested = !main.blocks.is_empty() && !branch.blocks.is_empty();
     let placement = if is_contested { usual() } else { None };
     for addition in arrange(&main, &branch, placement.unwrap_or(Placement::End)) {
@@ -70,15 +73,14 @@ pub(super) fn join<'a>(additions: [Addition<'_, 'a>; 2], style: ListStyle, usual
         if let Some(&previous) = placed[..index].last() {
             let is_block = index >= item_count;
             let gap = if were_adjacent(previous, current) {
+                // Entries that were already next to each other keep their spacing.
                 current.addition.added_blanks_above(current.entry.start).to_vec()
             } else if is_block {
                 choose_block_gap(previous, current, style)
-            } else if !style.is_prose {
-                choose_item_gap(previous, current)
-            } else if neighbours.is_spaced {
-                make_blank_line(current.entry)
+            } else if style.is_prose {
+                neighbours.choose_prose_gap(current.entry)
             } else {
-                Vec::new()
+                choose_item_gap(previous, current)
             };
             lines.extend(gap);
         }
@@ -168,6 +170,8 @@ fn choose_block_gap<'a>(above: Placed<'_, '_, 'a>, below: Placed<'_, '_, 'a>, st
     }
 }
 
+/// Keeps the blank lines between two items of code, unless both sides set theirs apart in the same way. Then items of
+/// one line, such as imports, form a single group.
 fn choose_item_gap<'a>(above: Placed<'_, '_, 'a>, below: Placed<'_, '_, 'a>) -> Vec<&'a str> {
     let additions = [above.addition, below.addition];
     let both_start_a_group = additions.iter().all(|addition| !addition.leading_blanks().is_empty())
@@ -214,6 +218,15 @@ struct Neighbours {
 }
 
 impl Neighbours {
+    /// Returns the blank lines above an item in prose, which are the same as in the rest of its list.
+    fn choose_prose_gap(&self, item: &Entry<'_>) -> Vec<&'static str> {
+        if self.is_spaced {
+            make_blank_line(item)
+        } else {
+            Vec::new()
+        }
+    }
+
     fn find(addition: &Addition<'_, '_>, style: ListStyle) -> Self {
         let Side { lines, start, end } = addition.side;
         let indent = addition

@@ -32,6 +32,7 @@ pub(super) fn join<'a>(markup: Markup, sides: [Side<'_, 'a>; 2], usual: Usual<'_
     join_texts(texts, usual)
 }
 
+/// Joins two additions, each of which may continue the current section and then add sections of its own.
 fn join_texts<'a>(texts: [Text<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec<&'a str>> {
     // The deeper section goes first, or it would become part of the other one.
     let placement = match texts.map(|text| text.list_headings().next().map(|(_, heading)| heading)) {
@@ -179,8 +180,10 @@ impl<'s, 'a> Text<'s, 'a> {
         addition.finish(&HashSet::new())
     }
 
+    /// Makes a block of each added section, whose heading must be at `level`. Deeper headings stay inside it.
     fn push_sections(self, level: usize, addition: &mut Addition<'s, 'a>) -> Option<()> {
-        // Otherwise the text below would belong to whichever section comes last. Link definitions belong to none.
+        // The addition has to be followed by another section or the end of the file. Otherwise the existing text below
+        // it would become part of whichever side comes last. Link definitions belong to no section.
         let is_link = |line: &str| outline::parse_label(line).is_some() && !line.trim_start().starts_with('|');
         let lines = self.side.lines;
         let next = (self.side.end..lines.len()).find(|at| !is_blank(lines[*at]) && !is_link(lines[*at]));
@@ -209,6 +212,7 @@ impl<'s, 'a> Text<'s, 'a> {
         Some(())
     }
 
+    /// Makes an item of each added list item or table row. Fails if any added text belongs to none of them.
     fn push_items(self, addition: &mut Addition<'s, 'a>) -> Option<()> {
         let (first, first_line) = self.side.added_lines().next()?;
         let (indent, is_row) = describe_item(first_line)?;
@@ -250,6 +254,7 @@ impl<'s, 'a> Text<'s, 'a> {
         })
     }
 
+    /// Returns whether a line is in a code block that has no fences, such as one that follows `::` in reStructuredText.
     fn is_indented_code(self, at: usize) -> bool {
         let indent = measure_indent(self.side.lines[at]);
         let mut above = self.side.lines[..at].iter().rev();

@@ -2,6 +2,16 @@
 
 use super::language::{Language, Quote};
 
+/// The tokens after which a `/` starts a regular expression, as in `split(/,/)`. After any other, it's a division.
+const TOKENS_BEFORE_REGEX: [&str; 13] = ["return", "(", ",", "=", "=>", ">", ":", "[", "!", "&", "|", "?", "~"];
+const REGEX: Quote = Quote {
+    open: "/",
+    close: "/",
+    has_escapes: true,
+    spans_lines: false,
+};
+
+/// The tokens of a file. For example, `use a::b; // why` has the tokens `use`, `a`, `::`, `b` and `;`.
 pub(super) struct Scan<'a> {
     /// Words, strings and punctuation. Comments are left out, and a long string is cut after its first line.
     pub(super) tokens: Vec<&'a str>,
@@ -44,6 +54,7 @@ pub(super) fn scan_file<'a>(language: Language, lines: &[&'a str]) -> Option<Sca
     let mut starts = Vec::with_capacity(lines.len() + 1);
     let mut follows_backslash = false;
 
+    // The extra empty line records the state at the end of the file.
     for line in lines.iter().map(|line| line.trim_end()).chain([""]) {
         let is_continued = follows_backslash || scanner.quote.is_some() || scanner.heredoc.is_some();
         starts.push(LineStart {
@@ -64,16 +75,20 @@ pub(super) fn scan_file<'a>(language: Language, lines: &[&'a str]) -> Option<Sca
 struct Scanner<'a> {
     language: Language,
     tokens: Vec<&'a str>,
+    /// The indexes in `tokens` of the brackets that are open, outermost first.
     openers: Vec<usize>,
+    /// The string or block comment that continues on the next line.
     quote: Option<Quote>,
     /// The word that ends the current here-document.
     heredoc: Option<&'a str>,
 }
 
 impl<'a> Scanner<'a> {
+    /// Adds the tokens of one line. Returns `None` if its brackets don't match.
     fn read_line(&mut self, line: &'a str) -> Option<()> {
         let mut rest = line;
         if let Some(word) = self.heredoc {
+            // A here-document ends at a line with only its word, and perhaps punctuation, as in PHP's `EOT);`.
             let closing = line.trim_start().strip_prefix(word);
             let Some(after) = closing.filter(|after| after.chars().all(|letter| ";,)".contains(letter))) else {
                 return Some(());
@@ -103,7 +118,8 @@ impl<'a> Scanner<'a> {
                 continue;
             }
 
-            let after = self.skip_token(rest, rest.len() == line.len())?;
+            let starts_line = rest.len() == line.len();
+            let after = self.skip_token(rest, starts_line)?;
             self.push_token(&rest[..rest.len() - after.len()])?;
             rest = after;
         }
@@ -111,6 +127,7 @@ impl<'a> Scanner<'a> {
 
     /// Returns what follows the first token of `text`.
     fn skip_token(&mut self, text: &'a str, starts_line: bool) -> Option<&'a str> {
+        // Make's only kind of string is `define ... endef`, which has to start a line.
         let may_be_string = starts_line || self.language != Language::Make;
         if let Some(quote) = self
             .language
@@ -130,6 +147,7 @@ impl<'a> Scanner<'a> {
 
         let after_word = text.trim_start_matches(|letter| self.language.is_word_char(letter));
         let word = &text[..text.len() - after_word.len()];
+        // In a raw byte string such as `br#"a"#`, taking the `b` by itself leaves an ordinary raw string.
         if self.language == Language::Rust && word == "br" && after_word.starts_with(['"', '#']) {
             return text.get(1..);
         }
@@ -142,47 +160,49 @@ impl<'a> Scanner<'a> {
             .or_else(|| skip_char(text))
     }
 
-    /// Skips the literals that have no fixed delimiters: characters, regular expressions and here-documents.
+    /// Skips the literals that have no fixed delimiters: characters, regular expressions and here-documents. Returns
+    /// `None` if `text` doesn't start with one.
     fn skip_special_literal(&mut self, text: &'a str) -> Option<&'a str> {
         match (self.language, text.chars().next()?) {
-            // A lifetime has no closing quote.
-            (Language::Rust, '\'') => skip_char(text[1..].strip_prefix('\\').unwrap_or(&text[1..]))?.strip_prefix('\''),
+            // A character such as `'a'` or `'\n'`. A lifetime such as `'a` has no closing quote.
+            (Language::Rust, '\'') => {
+                let inside = &text[1..];
+                let character = inside.strip_prefix('\\').unwrap_or(inside);
+                skip_char(character)?.strip_prefix('\'')
+            }
+            // An escaped character, such as `\"`.
             (Language::Shell, '\\') => skip_char(&text[1..]),
-            (Language::JavaScript | Language::Ruby, '/') => {
-                let expects_value = self
-                    .tokens
-                    .last()
-                    .is_none_or(|last| *last == "return" || "(,=>:[!&|?~".contains(last));
-                let slash = Quote {
-                    open: "/",
-                    close: "/",
-                    has_escapes: true,
-                    spans_lines: false,
-                };
-                if expects_value {
-                    find_close(slash, &text[1..])
-                } else {
-                    None
-                }
-            }
+            (Language::JavaScript | Language::Ruby, '/') if self.may_start_regex() => find_close(REGEX, &text[1..]),
+            // A here-string, as in `cat <<< "$text"`, has no lines of its own.
             (Language::Shell, '<') if text.starts_with("<<<") => Some(&text[3..]),
-            (Language::Shell | Language::Ruby | Language::Php, '<') => {
-                let operator = if self.language == Language::Php { "<<<" } else { "<<" };
-                let mut label = text.strip_prefix(operator)?.trim_start_matches(['-', '~']);
-                if self.language == Language::Shell {
-                    label = label.trim_start();
-                }
-                label = label.trim_start_matches(['"', '\'', '\\']);
-
-                let after = label.trim_start_matches(|letter: char| letter.is_alphanumeric() || letter == '_');
-                if !label.starts_with(|letter: char| letter.is_alphabetic() || letter == '_') {
-                    return None;
-                }
-                self.heredoc = Some(&label[..label.len() - after.len()]);
-                Some(after.trim_start_matches(['"', '\'']))
-            }
+            (Language::Shell | Language::Ruby | Language::Php, '<') => self.start_heredoc(text),
             _ => None,
         }
+    }
+
+    fn may_start_regex(&self) -> bool {
+        match self.tokens.last() {
+            Some(last) => TOKENS_BEFORE_REGEX.contains(last),
+            None => true,
+        }
+    }
+
+    /// Reads the start of a here-document, such as a shell's `<<-'EOF'`, Ruby's `<<~SQL` or PHP's `<<<EOT`, and returns
+    /// the rest of the line. Returns `None` for anything else, such as the shift in `1 << 2`.
+    fn start_heredoc(&mut self, text: &'a str) -> Option<&'a str> {
+        let operator = if self.language == Language::Php { "<<<" } else { "<<" };
+        let mut label = text.strip_prefix(operator)?.trim_start_matches(['-', '~']);
+        if self.language == Language::Shell {
+            label = label.trim_start();
+        }
+        label = label.trim_start_matches(['"', '\'', '\\']);
+        if !label.starts_with(|letter: char| letter.is_alphabetic() || letter == '_') {
+            return None;
+        }
+
+        let after = label.trim_start_matches(|letter: char| letter.is_alphanumeric() || letter == '_');
+        self.heredoc = Some(&label[..label.len() - after.len()]);
+        Some(after.trim_start_matches(['"', '\'']))
     }
 
     /// Returns what follows the closing delimiter. If there is none, the next line starts inside the quote.
@@ -231,7 +251,8 @@ fn skip_char(text: &str) -> Option<&str> {
     text.get(text.chars().next()?.len_utf8()..)
 }
 
-/// Returns the tokens that aren't inside brackets, with their indexes. The outermost brackets are included.
+/// Returns the tokens that aren't inside brackets, with their indexes. The outermost brackets are included, so
+/// `f(a, [b]);` yields `f`, `(`, `)` and `;`.
 pub(super) fn outer_tokens<'a>(tokens: &[&'a str]) -> impl Iterator<Item = (usize, &'a str)> {
     let mut depth = 0_usize;
     tokens.iter().copied().enumerate().filter(move |(_, token)| {
@@ -253,7 +274,8 @@ pub(super) fn skip_brackets<'t, 'a>(tokens: &'t [&'a str]) -> &'t [&'a str] {
         .map_or(&[], |(close, _)| &tokens[close + 1..])
 }
 
-/// Returns what follows any leading attributes, decorators and annotations.
+/// Returns what follows any leading attributes, decorators and annotations, such as `#[test]`, `[Obsolete]` or
+/// `@app.get("/")`.
 pub(super) fn skip_attributes<'t, 'a>(language: Language, mut tokens: &'t [&'a str]) -> &'t [&'a str] {
     loop {
         tokens = match tokens {
