@@ -62,7 +62,8 @@ pub fn detect_commands(root: &Path, own_check: Option<&str>) -> Detected {
     Detected { check, setup }
 }
 
-/// Returns whether every step of a command is one that's detected for some project, whatever its options for extras.
+/// Returns whether every step of a command is one that detection could propose. Options that add a Python extra or
+/// group don't count, so `uv sync --locked --extra test` is usual too.
 pub fn is_usual_command(command: &str) -> bool {
     let tools = || LANGUAGES.iter().flat_map(|language| language.tools);
     let checks = tools().flat_map(|tool| tool.checks).map(|(_, check)| *check);
@@ -112,18 +113,10 @@ fn find_parts(root: &Project) -> Vec<Part> {
 
 /// Starts with `make test`, which is the project's own choice, and adds the languages that it doesn't seem to test.
 fn list_checks(parts: &[Part], makefile: &Makefile) -> Vec<String> {
-    let in_environment = |command: &str| {
-        let top = parts.iter().filter(|part| part.project.dir.is_empty());
-        let used = top.filter(|part| makefile.mentions(part.language.programs));
-        used.map(|part| part.tool.activation)
-            .chain([command])
-            .collect::<String>()
-    };
-
     let mut checks = Vec::new();
     let has_test_target = makefile.has_target("test");
     if has_test_target {
-        checks.push(in_environment(make::TEST));
+        checks.push(with_activation(make::TEST, parts, makefile));
     }
     for part in parts {
         if has_test_target && makefile.runs_tests_with(part.language.programs) {
@@ -134,11 +127,23 @@ fn list_checks(parts: &[Part], makefile: &Makefile) -> Vec<String> {
 
     // This target often only runs linters, so it's the last resort.
     if checks.is_empty() && makefile.has_target("check") {
-        checks.push(in_environment(make::CHECK));
+        checks.push(with_activation(make::CHECK, parts, makefile));
     }
     checks
 }
 
+/// Prefixes a `make` command so that the programs it calls find what the setup has installed, as in `uv run make test`.
+fn with_activation(command: &str, parts: &[Part], makefile: &Makefile) -> String {
+    let mut activated = String::new();
+    for part in parts {
+        if part.project.dir.is_empty() && makefile.mentions(part.language.programs) {
+            activated.push_str(part.tool.activation);
+        }
+    }
+    activated + command
+}
+
+/// Joins steps into one shell command for this platform. Returns `None` if there are no steps.
 fn join(steps: Vec<String>) -> Option<String> {
     if steps.is_empty() {
         return None;
@@ -167,12 +172,14 @@ impl Part {
         })
     }
 
+    /// Returns whether the setup command should install this part's dependencies.
     fn needs_setup(&self, makefile: &Makefile, own_check: Option<&str>) -> bool {
         if self.tool.setup.is_empty() {
             return false;
         }
 
-        // Nothing would use the new virtual environment, and the check would lose the one that it has now.
+        // Don't create a virtual environment that the project's own check wouldn't use. With a setup command, the check
+        // would also lose the copy of the environment that it uses now.
         if let Some(check) = own_check
             && self.tool.setup.contains(PIP_ENVIRONMENT)
             && !check.contains(PIP_ENVIRONMENT)

@@ -11,7 +11,9 @@ pub(super) struct Project {
     /// Its name, which is empty for the repository's root.
     pub(super) dir: &'static str,
     path: PathBuf,
+    /// The paths of its files, whether or not they're tracked.
     files: BTreeSet<String>,
+    /// The paths of the files that git tracks.
     tracked: BTreeSet<String>,
 }
 
@@ -21,7 +23,7 @@ impl Project {
             let paths = Git::at(root).command(["ls-files", "-z"]).args(options).list_paths();
             Some(paths.ok()?.iter().map(ToString::to_string).collect())
         };
-        // Outside git, the top directory has to do.
+        // Git fails outside a repository. Nothing is tracked there, and we only look at the top directory.
         let list_top = || {
             let entries = std::fs::read_dir(root).into_iter().flatten().flatten();
             entries

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::project::Project;
 
+// These are JSON pointers to tables in `pyproject.toml`. Each entry there is a named set of dependencies.
 const EXTRAS: &str = "/project/optional-dependencies";
 const GROUPS: &str = "/dependency-groups";
 
@@ -83,7 +84,7 @@ pub(super) fn write_poetry_options(project: &Project) -> String {
     tables.map(write).concat()
 }
 
-/// Returns the steps that fill a new virtual environment.
+/// Returns the steps that fill a new virtual environment, such as ` && .venv/bin/pip install -e '.[test]' pytest`.
 pub(super) fn write_pip_steps(project: &Project) -> String {
     const INSTALL: &str = " && .venv/bin/pip install";
 
@@ -110,17 +111,20 @@ pub(super) fn write_pip_steps(project: &Project) -> String {
     }
     arguments.extend(packages.iter().map(|package| format!(" {}", shell_quote(package))));
 
-    match group {
+    if group.is_some() {
         // The pip that comes with Python may be too old for groups.
-        Some(_) => format!(" && .venv/bin/python -m pip install --upgrade pip{INSTALL}{arguments}"),
-        None if arguments.is_empty() => arguments,
-        None => format!("{INSTALL}{arguments}"),
+        format!(" && .venv/bin/python -m pip install --upgrade pip{INSTALL}{arguments}")
+    } else if arguments.is_empty() {
+        String::new()
+    } else {
+        format!("{INSTALL}{arguments}")
     }
 }
 
 /// Lists the requirements files, if they're all that pip reads.
 pub(super) fn list_pip_inputs(project: &Project) -> Option<Vec<String>> {
     let requirements = list_requirements(project);
+    // Lines such as `-r base.txt`, `.` and `libs/shared` make pip read other files.
     let refers_to_files = |name: &&str| {
         let text = project.read(name);
         let mut lines = text.lines().map(str::trim);
@@ -141,8 +145,11 @@ pub(super) fn list_known_requirements() -> impl Iterator<Item = &'static str> {
         .chain(DEV_REQUIREMENTS)
 }
 
+/// Lists the requirements files to install: at most one for the project itself, and one for its tests.
 fn list_requirements(project: &Project) -> Vec<&'static str> {
     let find = |names: &[&'static str]| names.iter().copied().find(|name| project.has(name));
+
+    // If tox lists the tests' packages itself, rather than with `-r FILE`, we can do without the development tools.
     let in_tox = list_tox_dependencies(project);
     let is_tox_enough = !list_tox_packages(project).is_empty() && !in_tox.iter().any(|line| line.starts_with("-r"));
 
@@ -158,6 +165,7 @@ fn is_package(project: &Project) -> bool {
     project.has("setup.py") || manifest.get("project").is_some() || manifest.get("build-system").is_some()
 }
 
+/// Chooses the extra or group for the tests: one with a usual name, or else the first that contains pytest.
 fn choose_test_set(project: &Project, table: &str) -> Option<String> {
     let manifest = read_manifest(project);
     let sets = manifest.pointer(table)?;
@@ -189,7 +197,13 @@ fn list_tox_packages(project: &Project) -> Vec<String> {
     list_tox_dependencies(project).into_iter().filter(is_package).collect()
 }
 
-/// Lists the lines of `deps` in tox's test environment, without spaces.
+/// Lists the lines of `deps` in tox's test environment, without spaces. This gives `pytest>=8` and `-rtests.txt`:
+///
+/// ```ini
+/// [testenv]
+/// deps = pytest >= 8
+///     -r tests.txt
+/// ```
 fn list_tox_dependencies(project: &Project) -> Vec<String> {
     let text = project.read("tox.ini");
     let lines = text.lines().skip_while(|line| line.trim_end() != "[testenv]").skip(1);
@@ -205,6 +219,7 @@ fn list_tox_dependencies(project: &Project) -> Vec<String> {
         .collect()
 }
 
+/// Lists the extras or groups in a table of `pyproject.toml` that contain pytest or one of its plugins.
 fn list_sets_with_pytest(project: &Project, table: &str) -> Vec<String> {
     let manifest = read_manifest(project);
     let sets = manifest.pointer(table).and_then(Value::as_object).into_iter().flatten();
@@ -218,6 +233,7 @@ fn list_sets_with_pytest(project: &Project, table: &str) -> Vec<String> {
         .collect()
 }
 
+/// Repeats an option for each value, with a leading space: ` --extra a --extra b`.
 fn write_options(option: &str, values: impl IntoIterator<Item: AsRef<str>>) -> String {
     let values = values.into_iter().map(|value| shell_quote(value.as_ref()));
     values.fold(String::new(), |text, value| format!("{text} {option} {value}"))

@@ -4,8 +4,9 @@ use super::javascript::{has_build_script, has_test_script, has_tested_packages, 
 use super::project::Project;
 use super::python::{self, has_commands, suits_pytest, suits_unittest, uses_django, uses_pytest};
 
+/// A programming language, and the tools that its projects may use.
 pub(super) struct Language {
-    /// The first one that shows a sign is used.
+    /// Its tools, in order of preference. We use the first one that the project shows a sign of.
     pub(super) tools: &'static [Tool],
     /// The words by which a Makefile or a command calls it.
     pub(super) programs: &'static [&'static str],
@@ -32,7 +33,7 @@ pub(super) struct Tool {
     pub(super) list_inputs: fn(&Project, &Language) -> Option<Vec<String>>,
     /// Goes before another command, so that it finds what the setup has installed.
     pub(super) activation: &'static str,
-    /// The first one whose condition holds is used.
+    /// The commands that could run the tests. We use the first one whose condition holds.
     pub(super) checks: &'static [(Condition, &'static str)],
 }
 
@@ -46,6 +47,7 @@ pub(super) enum Sign {
     Text(&'static str),
 }
 
+/// The defaults for the fields that a language leaves out.
 const LANGUAGE: Language = Language {
     tools: &[],
     programs: &[],
@@ -54,6 +56,7 @@ const LANGUAGE: Language = Language {
     signs_of_sources: &[],
 };
 
+/// The defaults for the fields that a tool leaves out.
 const TOOL: Tool = Tool {
     signs: &[],
     setup: "",

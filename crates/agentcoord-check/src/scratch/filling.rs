@@ -1,6 +1,7 @@
 //! Fills a scratch worktree: the tree first, and then the ignored files or the installation that it needs.
 
 use std::io::ErrorKind;
+use std::path::Path;
 use std::time::Duration;
 
 use agentcoord::state_file::DurableFile;
@@ -24,6 +25,9 @@ const MIN_KEPT_FILE_BYTES: u64 = 1 << 20;
 /// A setup that takes this long is worth skipping.
 const SLOW_SETUP: Duration = Duration::from_secs(5);
 
+/// The path of a copy, and a text that identifies its original. That text is only ever compared.
+type CopySource = (RepoPath, String);
+
 /// What the last run put into a scratch worktree.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Inventory {
@@ -31,9 +35,11 @@ struct Inventory {
     filters: String,
     /// A hash of the source files among the copies.
     copied_code: String,
+    /// The submodules that were checked out.
     submodules: Vec<RepoPath>,
-    /// The directory that each copy came from.
-    sources: Vec<(RepoPath, String)>,
+    /// Where each of the larger copies came from.
+    sources: Vec<CopySource>,
+    /// What the setup command has installed.
     installation: Option<Installation>,
 }
 
@@ -42,6 +48,7 @@ struct Inventory {
 pub(super) struct Filling {
     pub(super) settings: ScratchSettings,
     inventory: Inventory,
+    /// The tree's submodules, whether or not they're checked out.
     pub(super) gitlinks: Vec<RepoPath>,
     pub(super) imports: Imports,
     pub(super) needs_setup: bool,
@@ -52,6 +59,7 @@ pub(super) struct Filling {
 }
 
 impl Filling {
+    /// Fills a worktree, reusing as much as possible of what the previous run has left there.
     pub(super) fn new(
         checkout: &Checkout,
         worktree: &ScratchWorktree,
@@ -65,6 +73,7 @@ impl Filling {
         let tracked = TrackedFiles::new(checkout, worktree, purpose, settings, entries);
         let relocator = Relocator::new(checkout, &worktree.root);
 
+        // Write the tracked files.
         let filters = tracked.hash_filters();
         if filters != previous.filters {
             tracked.forget_index()?;
@@ -73,6 +82,7 @@ impl Filling {
         tracked.write(contents, interrupt)?;
         let (submodules, mut notes) = tracked.write_submodules(contents, relocator.roots(), interrupt)?;
 
+        // Decide what else the worktree needs. The previous installation is dropped unless it's still current.
         let setup_inputs = contents.setup.and_then(|setup| hash_inputs(setup, &tracked.entries));
         let installation = previous
             .installation
@@ -90,15 +100,14 @@ impl Filling {
             imports.ensure_relocatable(checkout, &classifier)?;
         }
 
-        // What setup installed survives cleaning, and so do the copies that will be brought up to date.
-        let was_provided = |entry: &IgnoredEntry| previous.sources.iter().any(|(path, _)| *path == entry.path);
-        let mut kept = imports.paths_where(|entry| is_worth_keeping(entry) && was_provided(entry));
-        kept.extend(installation.iter().flat_map(|installation| installation.paths.clone()));
-        // Copies look old, so a build cache wouldn't notice that one of them has changed.
+        // Delete everything else. Copies look old, so a build cache wouldn't notice that one of them has changed, and
+        // has to be deleted too in that case.
+        let kept = list_kept_paths(&imports, &previous.sources, installation.as_ref());
         let copied_code = imports.hash_copied_code();
         let keeps_caches = copied_code == previous.copied_code;
         tracked.clean(&submodules, &kept, keeps_caches, interrupt)?;
 
+        // Bring in the ignored files.
         let sources = provide(&imports, &relocator, &previous.sources, &mut notes, interrupt)?;
         notes.extend(imports.notes(&checkout.root));
         let needs_setup = classifier.has_setup && installation.is_none();
@@ -131,6 +140,7 @@ impl Filling {
     pub(super) fn record_setup(&mut self, worktree: &ScratchWorktree, duration: Duration) -> Result<()> {
         let root = &worktree.root;
         let Some(inputs) = self.setup_inputs.clone() else {
+            // Without a list of inputs, there's no telling when the installation could be reused.
             if duration >= SLOW_SETUP {
                 self.notes.push(format!(
                     "`setup` took {}s, and runs before every check. To skip it until a file that it depends on \
@@ -141,16 +151,8 @@ impl Filling {
             return Ok(());
         };
 
-        let mut paths = Vec::new();
-        for repository in std::iter::once(&RepoPath::default()).chain(&self.inventory.submodules) {
-            let untracked = Git::at(repository.under(root)).command(["ls-files", "--others", "--directory", "-z"]);
-            paths.extend(
-                untracked
-                    .list_paths()?
-                    .iter()
-                    .map(|path| repository.join(path.as_bytes())),
-            );
-        }
+        // Setup has installed whatever is untracked, apart from build caches and the files that we've provided.
+        let mut paths = list_untracked(root, &self.inventory.submodules)?;
         let provided = self.imports.provided_paths();
         paths.retain(|path| !ignored::is_cache(&self.settings, path) && !provided.contains(path));
 
@@ -163,14 +165,42 @@ fn inventory_file(worktree: &ScratchWorktree) -> DurableFile<Inventory> {
     DurableFile::new(worktree.git_dir.join("inventory.json"))
 }
 
+/// Lists the untracked files and directories of the worktree at `root`, including those in its `submodules`.
+fn list_untracked(root: &Path, submodules: &[RepoPath]) -> Result<Vec<RepoPath>> {
+    let mut paths = Vec::new();
+
+    for repository in std::iter::once(&RepoPath::default()).chain(submodules) {
+        let listing = Git::at(repository.under(root)).command(["ls-files", "--others", "--directory", "-z"]);
+        let untracked = listing.list_paths()?;
+        paths.extend(untracked.iter().map(|path| repository.join(path.as_bytes())));
+    }
+    Ok(paths)
+}
+
+/// Lists the untracked paths that survive cleaning: the earlier copies that will be brought up to date, and what the
+/// setup command has installed.
+fn list_kept_paths(
+    imports: &Imports,
+    previous_sources: &[CopySource],
+    installation: Option<&Installation>,
+) -> Vec<RepoPath> {
+    let was_provided = |entry: &IgnoredEntry| previous_sources.iter().any(|(path, _)| *path == entry.path);
+    let mut kept = imports.paths_where(|entry| is_worth_keeping(entry) && was_provided(entry));
+
+    if let Some(installation) = installation {
+        kept.extend_from_slice(&installation.paths);
+    }
+    kept
+}
+
 /// Copies or links the ignored files, and returns the source of each one that's worth keeping for the next run.
 fn provide(
     imports: &Imports,
     relocator: &Relocator,
-    previous_sources: &[(RepoPath, String)],
+    previous_sources: &[CopySource],
     notes: &mut Vec<String>,
     interrupt: &Interrupt,
-) -> Result<Vec<(RepoPath, String)>> {
+) -> Result<Vec<CopySource>> {
     let mut sources = Vec::new();
 
     for entry in &imports.entries {
@@ -194,7 +224,7 @@ fn provide(
         match mirror.update() {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::Interrupted => return Err(CheckError::Cancelled),
-            // Such as files that a container has written as another user.
+            // A container may have written some files as another user. The check probably doesn't need them.
             Err(error) if error.kind() == ErrorKind::PermissionDenied && !entry.is_dependency() => {
                 notes.push(format!("the check ran without all of {}: {error}", entry.path));
             }
@@ -207,6 +237,7 @@ fn provide(
     Ok(sources)
 }
 
+/// Chooses the environment variables that lead a command to the scratch worktree's code instead of a checkout's.
 fn redirect_variables(classifier: &Classifier<'_>, tracked: &TrackedFiles<'_>, imports: &Imports) -> Overrides {
     let variables = &classifier.settings.variables;
     let relocator = classifier.relocator;
@@ -227,6 +258,7 @@ fn redirect_variables(classifier: &Classifier<'_>, tracked: &TrackedFiles<'_>, i
     choose_overrides(variables, relocator, &python_paths, classifier.has_setup)
 }
 
+/// Returns whether updating an entry's copy is likely to be faster than making a new one.
 fn is_worth_keeping(entry: &IgnoredEntry) -> bool {
     let is_large = |found: std::fs::Metadata| found.is_dir() || found.len() >= MIN_KEPT_FILE_BYTES;
     entry.treatment != Treatment::Skip && entry.source.metadata().is_ok_and(is_large)

@@ -1,9 +1,12 @@
 //! Chooses the ignored files that a scratch worktree gets from the repository's checkouts, and describes them.
+//!
+//! A tree alone is rarely enough to run a check, which may also need `node_modules`, `.env` or generated code. We call
+//! these files imports. A manifest is a file that lists dependencies, such as `package.json` or a lockfile.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use agentcoord_git::{Checkout, RepoPath, TreeId};
+use agentcoord_git::{Checkout, CommitId, RepoPath, TreeId};
 use agentcoord_util::digest::short_digest;
 use agentcoord_util::text::summarize_paths;
 
@@ -19,6 +22,7 @@ use crate::manifest::{advise_setup, describe_uninstalled, list_changed_manifests
 /// The ignored files for one run.
 #[derive(Debug)]
 pub(super) struct Imports {
+    /// The files and directories, including those that are skipped and only mentioned in notes.
     pub(super) entries: Vec<IgnoredEntry>,
     /// The manifests that the copied dependencies may not have been installed for.
     pub(super) unmatched_manifests: Vec<RepoPath>,
@@ -43,37 +47,56 @@ impl Imports {
         }
         remove_covered(&mut entries, tracked);
 
+        let mut imports = Self {
+            entries,
+            unmatched_manifests: Vec::new(),
+            uninstalled_manifests: Vec::new(),
+            lacks_dependencies: false,
+        };
+
+        // Copied dependencies only matter if the project has some, and no setup command to install them.
         let manifests = tracked.list_manifests();
-        let needs_dependencies = !classifier.has_setup && !manifests.is_empty();
-        let mut unmatched_manifests = Vec::new();
-        let mut uninstalled_manifests = Vec::new();
-
-        // A landing's tree includes other branches' work, so its manifests may not be the ones in the agent's checkout.
-        if needs_dependencies && let Some(base) = tracked.landing_base() {
-            let (own, others): (Vec<_>, Vec<_>) = entries.into_iter().partition(IgnoredEntry::is_dependency);
-
-            if let Some(matching) = find_matching_dependencies(classifier, &own, &manifests) {
-                entries = matching;
-            } else {
-                // The check may well pass with outdated dependencies, so it runs, and a note says what it has used.
-                unmatched_manifests = find_unmatched_manifests(&own, &manifests, classifier.relocator);
-                uninstalled_manifests = list_changed_manifests(&checkout.git, base, tree)?;
-                entries = own;
-            }
-
-            entries.extend(others);
-            remove_covered(&mut entries, tracked);
+        if classifier.has_setup || manifests.is_empty() {
+            return Ok(imports);
         }
 
-        Ok(Self {
-            lacks_dependencies: needs_dependencies && !entries.iter().any(IgnoredEntry::is_dependency),
-            entries,
-            unmatched_manifests,
-            uninstalled_manifests,
-        })
+        if let Some(base) = tracked.landing_base() {
+            imports.choose_dependencies_for_landing(checkout, classifier, &manifests, base, tree)?;
+            remove_covered(&mut imports.entries, tracked);
+        }
+        imports.lacks_dependencies = !imports.entries.iter().any(IgnoredEntry::is_dependency);
+        Ok(imports)
     }
 
-    /// Fails if a copy of the dependencies would be no good for a check.
+    /// Replaces the agent's dependencies with another checkout's, if only those match the `manifests` of `tree`.
+    ///
+    /// A landing's tree includes other branches' work, so its manifests may not be the ones in the agent's checkout.
+    fn choose_dependencies_for_landing(
+        &mut self,
+        checkout: &Checkout,
+        classifier: &Classifier<'_>,
+        manifests: &[RepoPath],
+        base: &CommitId,
+        tree: &TreeId,
+    ) -> Result<()> {
+        let entries = std::mem::take(&mut self.entries);
+        let (own_dependencies, other_files): (Vec<_>, Vec<_>) =
+            entries.into_iter().partition(IgnoredEntry::is_dependency);
+
+        if let Some(matching) = find_matching_dependencies(classifier, &own_dependencies, manifests) {
+            self.entries = matching;
+        } else {
+            // The check may well pass with outdated dependencies, so it runs, and a note says what it has used.
+            self.unmatched_manifests = find_unmatched_manifests(&own_dependencies, manifests, classifier.relocator);
+            self.uninstalled_manifests = list_changed_manifests(&checkout.git, base, tree)?;
+            self.entries = own_dependencies;
+        }
+
+        self.entries.extend(other_files);
+        Ok(())
+    }
+
+    /// Fails if a copy of the dependencies would be broken, or would run a checkout's code instead of the tree's.
     pub(super) fn ensure_relocatable(&self, checkout: &Checkout, classifier: &Classifier<'_>) -> Result<()> {
         for entry in self.entries.iter().filter(|entry| entry.is_dependency()) {
             if let Some(reason) = why_not_relocatable(entry, classifier.relocator) {
@@ -106,6 +129,8 @@ impl Imports {
         notes
     }
 
+    /// Warns that the copied dependencies may be outdated. If the branch itself has changed a manifest, only that is
+    /// mentioned.
     fn describe_dependencies(&self, root: &Path) -> Option<String> {
         if !self.uninstalled_manifests.is_empty() {
             return Some(describe_uninstalled(root, &self.uninstalled_manifests));
@@ -146,7 +171,8 @@ impl Imports {
         wanted.map(|entry| entry.path.clone()).collect()
     }
 
-    /// Hashes the source files among the copies.
+    /// Hashes the source files among the copies, such as generated code. Build caches are only kept while this stays
+    /// the same.
     pub(super) fn hash_copied_code(&self) -> String {
         // Hidden directories hold the state of editors and other tools, which differs between checkouts.
         let is_visible_copy =
@@ -174,13 +200,7 @@ fn list_candidates(
         }
     }
 
-    // The agent may be using another checkout's dependencies: Node looks in the directories above, and a virtual
-    // environment can be activated from anywhere.
-    let around = relocator.roots().iter().filter(|root| checkout.root.starts_with(root));
-    let mut lenders = BTreeSet::from_iter(relocator.checkouts_in_variables(&classifier.settings.variables));
-    lenders.extend(around.cloned());
-    lenders.remove(&checkout.root);
-    for root in lenders {
+    for root in list_lending_checkouts(checkout, classifier) {
         entries.extend(classifier.list_dependencies(&root)?);
     }
 
@@ -192,6 +212,21 @@ fn list_candidates(
         entries.extend(list_included(&main, &relocator.scratch)?);
     }
     Ok(entries)
+}
+
+/// Lists the roots of the other checkouts whose dependencies the agent may be using.
+fn list_lending_checkouts(checkout: &Checkout, classifier: &Classifier<'_>) -> BTreeSet<PathBuf> {
+    let relocator = classifier.relocator;
+
+    // A virtual environment can be activated from anywhere.
+    let mut roots = BTreeSet::from_iter(relocator.checkouts_in_variables(&classifier.settings.variables));
+
+    // Node looks for `node_modules` in the directories above, and one checkout can be inside another.
+    let enclosing = relocator.roots().iter().filter(|root| checkout.root.starts_with(root));
+    roots.extend(enclosing.cloned());
+
+    roots.remove(&checkout.root);
+    roots
 }
 
 /// Keeps the first entry for each path, unless it's in the tree or in a directory that's already provided.
@@ -206,6 +241,7 @@ fn remove_covered(entries: &mut Vec<IgnoredEntry>, tracked: &TrackedFiles<'_>) {
         if entry.treatment == Treatment::Skip {
             return true;
         }
+        // This is false if an earlier entry provides the same path.
         provided.insert(entry.path.clone())
     });
 }

@@ -22,7 +22,8 @@ pub(super) fn list_included(checkout: &Checkout, scratch: &Path) -> Result<Vec<I
         .git
         .command(["ls-files", "--others", "--ignored", "-z", "--exclude-from"]);
     let named = listing.arg(&file).list_paths()?;
-    // Git has just read the file, so this only fails if it isn't UTF-8. It then reaches into no dependencies.
+    // Git has just read the file, so this only fails if it isn't UTF-8. We then assume that none of its patterns are
+    // meant for files inside dependencies.
     let patterns = std::fs::read_to_string(&file).unwrap_or_default();
     let ignored: BTreeSet<RepoPath> = checkout.git.ignored_paths()?.into_iter().collect();
 

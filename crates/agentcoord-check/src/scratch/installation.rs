@@ -33,8 +33,11 @@ pub(super) fn hash_inputs(setup: &Setup, files: &[TreeEntry]) -> Option<String> 
 /// What a setup command has installed in a scratch worktree.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Installation {
+    /// The result of [`hash_inputs`] at the time.
     inputs: String,
+    /// The files and directories that it has created.
     pub(super) paths: Vec<RepoPath>,
+    /// A hash of the names, sizes and modification times of the files there.
     contents: String,
 }
 

@@ -20,6 +20,7 @@ const BACKDATING: Duration = Duration::from_secs(20 * 365 * 24 * 3_600);
 /// Larger files aren't searched for paths.
 const MAX_RELOCATED_BYTES: u64 = 1 << 20;
 
+/// Updates the scratch worktree's copy of one entry.
 pub(super) struct Mirror<'a> {
     pub(super) entry: &'a IgnoredEntry,
     pub(super) relocator: &'a Relocator,
@@ -32,6 +33,7 @@ impl Mirror<'_> {
     pub(super) fn update(&self) -> io::Result<()> {
         let scratch = &self.relocator.scratch;
         if !create_parents(scratch, &self.entry.path)? {
+            // The tree has a file or a link where the entry's directory would be.
             return Ok(());
         }
 
@@ -42,20 +44,23 @@ impl Mirror<'_> {
         };
         let copy = self.entry.path.under(scratch);
 
-        // A link to a tracked file has to lead to the version that's being checked.
-        let is_link_to_sources = self.entry.treatment == Treatment::Copy
-            && self.entry.source.is_symlink()
-            && self
-                .relocator
-                .relocate_path(&source)
-                .is_some_and(|inside| inside != copy && inside.exists());
-        if is_link_to_sources {
+        if self.is_link_to_sources(&source, &copy) {
             self.copy_link(&self.entry.source, &copy)
         } else if self.entry.treatment == Treatment::Link && !source.is_dir() {
             self.link(&source, &copy)
         } else {
             self.copy(&source, &copy)
         }
+    }
+
+    /// Returns whether the entry is a link whose `target` has a counterpart in the scratch worktree, as a tracked file
+    /// does. Its `copy` then has to be a link too, which leads to the version that's being checked.
+    fn is_link_to_sources(&self, target: &Path, copy: &Path) -> bool {
+        if self.entry.treatment != Treatment::Copy || !self.entry.source.is_symlink() {
+            return false;
+        }
+        let counterpart = self.relocator.relocate_path(target);
+        counterpart.is_some_and(|inside| inside.as_path() != copy && inside.exists())
     }
 
     fn copy(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -102,13 +107,14 @@ impl Mirror<'_> {
                 self.copy(&original, &to.join(&name))
             };
             match result {
-                // The agent is still working there.
+                // The agent is still working in its checkout, and has just deleted this file.
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
                 done => done?,
             }
             names.insert(name);
         }
 
+        // Remove whatever the original no longer has.
         for child in fs::read_dir(to)? {
             let name = child?.file_name();
             // Compiling a whole environment again is slow, and Python notices when a source file has been replaced.
@@ -144,7 +150,7 @@ impl Mirror<'_> {
             && copy.permissions() == original.permissions()
             && copy.modified().is_ok_and(|time| time == modified);
 
-        // Installers set modification times as they like, but can't set the time of a file's last change.
+        // Installers set modification times as they like, so we also compare the ctime, which they can't set.
         self.has_same_source && looks_same && files::changed(&copy) > files::changed(original)
     }
 
@@ -201,7 +207,8 @@ impl Mirror<'_> {
         let target = from.read_link()?;
         let resolve = |link: &Path| normalize(&link.parent().unwrap_or(link).join(&target));
 
-        // Any other link has to lead to the scratch worktree instead of a checkout, or else to where the original does.
+        // A relative link that stays inside the scratch worktree is copied as it is. A link into a checkout is
+        // redirected to the scratch worktree, and any other leads to the same place as the original.
         let stays_inside = target.is_relative() && resolve(to).starts_with(&self.relocator.scratch);
         let target = if stays_inside {
             target.clone()

@@ -1,4 +1,8 @@
 //! Finds the ways in which a Python environment can lead back to a checkout.
+//!
+//! There are two. An editable install (`pip install -e .`) imports straight from the checkout. A regular install
+//! (`pip install .`) leaves a snapshot of the checkout's code in the environment. Either way, a check would test that
+//! code instead of the scratch worktree's.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -48,25 +52,7 @@ pub(super) fn shadow_installs<'a>(
     provided: impl Iterator<Item = &'a Path>,
     relocator: &Relocator,
 ) -> Vec<PathBuf> {
-    let mut prefixes = [
-        search_path(variables, "VIRTUAL_ENV"),
-        search_path(variables, "CONDA_PREFIX"),
-    ]
-    .concat();
-    prefixes.extend(
-        search_path(variables, "PATH")
-            .iter()
-            .filter_map(|bin| bin.parent().map(Path::to_owned)),
-    );
-    prefixes.extend(provided.flat_map(find_environments));
-
-    let managed = list_managed_versions(variables);
-    let mut packages = if managed.is_empty() {
-        ask_interpreter(&relocator.scratch)
-    } else {
-        list_user_sites(variables)
-    };
-    packages.extend(prefixes.iter().chain(&managed).flat_map(|prefix| site_packages(prefix)));
+    let packages = list_package_dirs(variables, provided, &relocator.scratch);
 
     let import_root = |project: PathBuf| {
         if project.join("src").is_dir() {
@@ -82,6 +68,32 @@ pub(super) fn shadow_installs<'a>(
     paths
 }
 
+/// Lists the `site-packages` directories of every environment that a check might use.
+fn list_package_dirs<'a>(
+    variables: &BTreeMap<OsString, OsString>,
+    provided: impl Iterator<Item = &'a Path>,
+    project: &Path,
+) -> Vec<PathBuf> {
+    // A prefix is the root of an environment, which contains `bin` and `lib`.
+    let mut prefixes = search_path(variables, "VIRTUAL_ENV");
+    prefixes.extend(search_path(variables, "CONDA_PREFIX"));
+    for bin in search_path(variables, "PATH") {
+        prefixes.extend(bin.parent().map(Path::to_owned));
+    }
+    prefixes.extend(provided.flat_map(find_environments));
+
+    // A version manager's shim is too slow to ask, so we look in every place that it could name instead.
+    let managed = list_managed_versions(variables);
+    let mut packages = if managed.is_empty() {
+        ask_interpreter(project)
+    } else {
+        list_user_sites(variables)
+    };
+    packages.extend(prefixes.iter().chain(&managed).flat_map(|prefix| site_packages(prefix)));
+    packages
+}
+
+/// Finds the virtual environments and Conda environments at or just below a directory.
 fn find_environments(dir: &Path) -> Vec<PathBuf> {
     let is_environment = |dir: &Path| is_virtual_env(dir) || dir.join("conda-meta").is_dir();
     if is_environment(dir) {
@@ -174,13 +186,14 @@ fn editable_paths(packages: &[PathBuf], relocator: &Relocator) -> Vec<PathBuf> {
         let text = || std::fs::read_to_string(&file).unwrap_or_default();
 
         if name.ends_with(".pth") {
+            // Each line names a directory to import from.
             paths.extend(
                 text()
                     .lines()
                     .filter_map(|line| relocator.relocate_path(Path::new(line.trim()))),
             );
         } else if name.contains("editable") && name.ends_with(".py") {
-            // An import hook, which maps each package to its directory in a string literal.
+            // This is an import hook, with a line such as `MAPPING = {'app': '/checkout/src/app'}`.
             let text = text();
             let mapping = text.lines().filter(|line| !line.starts_with("NAMESPACES"));
             let packages = mapping.flat_map(|line| line.split(['\'', '"'])).map(Path::new);
@@ -190,6 +203,8 @@ fn editable_paths(packages: &[PathBuf], relocator: &Relocator) -> Vec<PathBuf> {
     paths
 }
 
+/// Lists an environment's package directories, such as `lib/python3.13/site-packages`, or `Lib/site-packages` on
+/// Windows.
 fn site_packages(prefix: &Path) -> Vec<PathBuf> {
     let is_python = |dir: &PathBuf| {
         dir.file_name()

@@ -20,6 +20,7 @@ pub(super) struct Superproject {
     pub(super) clones: Vec<PathBuf>,
     /// What relative submodule URLs start from.
     pub(super) url: String,
+    /// The tree or commit that it has checked out.
     pub(super) tree: String,
     /// The commit that's being landed on. Submodules that differ from it must have been pushed.
     pub(super) base: Option<String>,
@@ -48,6 +49,16 @@ struct Declaration {
     is_url_trusted: bool,
 }
 
+impl Superproject {
+    /// Returns whether the branch that's being landed adds a submodule, or moves it to another commit.
+    fn is_changed_by_landing(&self, gitlink: &TreeEntry) -> Result<bool> {
+        let Some(base) = &self.base else {
+            return Ok(false);
+        };
+        Ok(self.git.find_object(base, &gitlink.path)?.as_ref() != Some(&gitlink.id))
+    }
+}
+
 impl Submodules<'_> {
     /// Checks out the submodules among `files`, and theirs in turn.
     pub(super) fn check_out_all(&mut self, parent: &Superproject, files: &[TreeEntry]) -> Result<()> {
@@ -59,7 +70,12 @@ impl Submodules<'_> {
                 continue;
             }
 
-            let is_checked_out = self.is_wanted(&path) && self.check_out(parent, gitlink, &path)?;
+            if !self.is_wanted(&path) {
+                empty_directory(&dir)?;
+                continue;
+            }
+
+            let is_checked_out = self.check_out(parent, gitlink, &path)?;
             if !is_checked_out {
                 empty_directory(&dir)?;
             }
@@ -77,7 +93,7 @@ impl Submodules<'_> {
         }
     }
 
-    /// Returns false if the submodule has to stay empty.
+    /// Checks out one submodule, and then its own. Returns false if it has to stay empty.
     fn check_out(&mut self, parent: &Superproject, gitlink: &TreeEntry, path: &RepoPath) -> Result<bool> {
         let dir = path.under(self.scratch);
         let git = (self.git_at)(&dir)
@@ -87,10 +103,7 @@ impl Submodules<'_> {
 
         let declaration = find_declaration(parent, &gitlink.path)?;
         let clones = self.find_clones(parent, path, declaration.as_ref());
-        let is_new = match &parent.base {
-            Some(base) => parent.git.find_object(base, &gitlink.path)?.as_ref() != Some(&gitlink.id),
-            None => false,
-        };
+        let is_new = parent.is_changed_by_landing(gitlink)?;
 
         if !dir.join(".git").exists() {
             init_repository(&git, commit)?;
@@ -99,13 +112,16 @@ impl Submodules<'_> {
         // A commit that only exists here would break every other clone, so a new one has to come from the remote.
         let must_be_published = is_new && declaration.is_some();
         let may_borrow = !must_be_published || clones.iter().any(|clone| is_published(clone, commit));
-        // If borrowing fails, the commit can still be downloaded.
-        let is_borrowed = may_borrow && borrow_objects(&dir, &clones).is_ok() && git.find_commit(commit)?.is_some();
-
-        if is_borrowed {
-            copy_tags(&git, &clones);
-        } else if !self.try_download(&git, path, declaration.as_ref(), commit, is_new)? {
-            return Ok(false);
+        let is_borrowed = if may_borrow {
+            try_borrow(&git, &dir, &clones, commit)?
+        } else {
+            false
+        };
+        if !is_borrowed {
+            let is_downloaded = self.try_download(&git, path, declaration.as_ref(), commit, is_new)?;
+            if !is_downloaded {
+                return Ok(false);
+            }
         }
 
         git.command(["read-tree", "--reset", "-u", "--no-recurse-submodules", commit])
@@ -114,14 +130,8 @@ impl Submodules<'_> {
         git.command(["update-ref", "--no-deref", "HEAD", commit]).run()?;
         self.checked_out.push(path.clone());
 
-        // An agent needs the remote to upgrade the submodule.
-        if let Some(declaration) = &declaration
-            && git.config("remote.origin.url")?.is_none()
-        {
-            git.command(["remote", "add", "--", "origin", &declaration.url]).run()?;
-            // `git submodule update --remote` reads this ref, which only a clone would create.
-            let head = "+HEAD:refs/remotes/origin/HEAD";
-            git.command(["config", "--add", "remote.origin.fetch", head]).run()?;
+        if let Some(declaration) = &declaration {
+            ensure_origin(&git, &declaration.url)?;
         }
 
         let files = git.list_tree(commit)?;
@@ -171,6 +181,8 @@ impl Submodules<'_> {
         }
     }
 
+    /// Lists the git directories of a submodule's local clones. They're either inside a checkout, or under `modules` in
+    /// the git directory of one of the superproject's clones.
     fn find_clones(&self, parent: &Superproject, path: &RepoPath, declaration: Option<&Declaration>) -> Vec<PathBuf> {
         let mut clones: Vec<PathBuf> = self.roots.iter().map(|root| path.under(root).join(".git")).collect();
         if let Some(declaration) = declaration {
@@ -223,17 +235,39 @@ fn init_repository(git: &Git, commit: &str) -> Result<()> {
     Ok(())
 }
 
-fn find_declaration(parent: &Superproject, path: &RepoPath) -> Result<Option<Declaration>> {
+/// Gives a submodule its remote, which an agent needs in order to upgrade it.
+fn ensure_origin(git: &Git, url: &str) -> Result<()> {
+    if git.config("remote.origin.url")?.is_some() {
+        return Ok(());
+    }
+
+    git.command(["remote", "add", "--", "origin", url]).run()?;
+    // `git submodule update --remote` reads this ref, which only a clone would create.
+    let head = "+HEAD:refs/remotes/origin/HEAD";
+    git.command(["config", "--add", "remote.origin.fetch", head]).run()?;
+    Ok(())
+}
+
+/// Lists the settings in a repository's `.gitmodules`. Each is a key and a value with a line break between them, such
+/// as `"submodule.lib.path\nvendor/lib"`.
+fn read_gitmodules(parent: &Superproject) -> Result<Vec<String>> {
     let Some(blob) = parent.git.find_object(&parent.tree, &RepoPath::new(".gitmodules"))? else {
-        return Ok(None);
+        return Ok(Vec::new());
     };
     let listing = parent
         .git
         .command(["config", "-z", "--list", "--blob", blob.as_str()])
         .run()?;
+
     let settings: Vec<String> = split_nul(&listing)
         .map(|record| String::from_utf8_lossy(record).into_owned())
         .collect();
+    Ok(settings)
+}
+
+/// Looks up the submodule at `path`. Returns `None` if it can't or mustn't be fetched from anywhere.
+fn find_declaration(parent: &Superproject, path: &RepoPath) -> Result<Option<Declaration>> {
+    let settings = read_gitmodules(parent)?;
 
     let path_setting = format!(".path\n{path}");
     let name = settings
@@ -279,6 +313,7 @@ fn resolve_url(base: &str, url: &str) -> String {
     let mut base = format!("{}/", base.trim_end_matches('/'));
     let mut rest = url.trim_start_matches("./");
     while let Some(below) = rest.strip_prefix("../") {
+        // Drop the trailing separator, and then the last component. In `git@example.com:acme`, a colon precedes it.
         base.pop();
         base.truncate(base.rfind(['/', ':']).map_or(0, |separator| separator + 1));
         rest = below;
@@ -296,6 +331,20 @@ fn is_published(clone: &Path, commit: &str) -> bool {
         .command(["for-each-ref", "--count=1", "--contains", commit, "refs/remotes"])
         .run();
     containing.is_ok_and(|refs| !refs.is_empty())
+}
+
+/// Gives the repository in `dir` the objects and tags of the local clones. Returns false if it still lacks `commit`.
+fn try_borrow(git: &Git, dir: &Path, clones: &[PathBuf], commit: &str) -> Result<bool> {
+    // If borrowing fails, the commit can still be downloaded.
+    if borrow_objects(dir, clones).is_err() {
+        return Ok(false);
+    }
+    if git.find_commit(commit)?.is_none() {
+        return Ok(false);
+    }
+
+    copy_tags(git, clones);
+    Ok(true)
 }
 
 fn borrow_objects(dir: &Path, clones: &[PathBuf]) -> std::io::Result<()> {

@@ -16,7 +16,8 @@ use crate::error::{CheckError, Result};
 use crate::manifest::Ecosystem;
 
 /// The settings that each worktree has for itself, such as which part of the repository it contains.
-const WORKTREE_SETTINGS: [&str; 2] = ["config.worktree", "info/sparse-checkout"];
+const WORKTREE_SETTINGS: [&str; 2] = [WORKTREE_CONFIG, "info/sparse-checkout"];
+const WORKTREE_CONFIG: &str = "config.worktree";
 
 /// Settings under which git notices every change that a check has made to a file.
 const EXACT: [&str; 6] = [
@@ -59,7 +60,7 @@ impl<'a> TrackedFiles<'a> {
 
     /// Returns whether the tree has something at or below a path.
     pub(super) fn occupies(&self, path: &RepoPath) -> bool {
-        // Names such as `a.txt` sort between `a` and `a/b`.
+        // Looking at the next name isn't enough, because names such as `a.txt` sort between `a` and `a/b`.
         let mut similar = self
             .modes
             .range(path..)
@@ -124,6 +125,7 @@ impl<'a> TrackedFiles<'a> {
         Ok(())
     }
 
+    /// Points HEAD at `contents.head`, and makes the index and the tracked files match `contents.tree`.
     pub(super) fn write(&self, contents: Contents<'_>, interrupt: &Interrupt) -> Result<()> {
         let mut git = self
             .git_at(&self.worktree.root)
@@ -154,7 +156,7 @@ impl<'a> TrackedFiles<'a> {
         interrupt: &Interrupt,
     ) -> Result<(Vec<RepoPath>, Vec<String>)> {
         if !self.modes.values().any(|mode| *mode == Mode::Submodule) {
-            return Ok(Default::default());
+            return Ok((Vec::new(), Vec::new()));
         }
 
         let Checkout {
@@ -196,26 +198,14 @@ impl<'a> TrackedFiles<'a> {
         keeps_caches: bool,
         interrupt: &Interrupt,
     ) -> Result<()> {
-        // A source directory can have the name of a cache, such as `src/target`.
-        let directories: BTreeSet<RepoPath> = self.modes.keys().filter_map(|path| path.parents().last()).collect();
-        let lookalikes: BTreeSet<RepoPath> = directories
-            .iter()
-            .flat_map(|dir| dir.parents().chain([dir.clone()]))
-            .filter(|dir| DEFAULT_CACHES.contains(&dir.file_name().as_str()))
-            .collect();
+        let lookalikes = self.list_cache_lookalikes();
 
         for repository in std::iter::once(&RepoPath::default()).chain(submodules) {
-            // The last pattern that matches wins.
-            let mut patterns: Vec<OsString> = Vec::new();
-            if keeps_caches {
-                patterns.extend(DEFAULT_CACHES.map(OsString::from));
-                for dir in lookalikes.iter().filter_map(|dir| dir.strip_prefix(repository)) {
-                    let mut exception = OsString::from("!");
-                    exception.push(dir.ignore_pattern());
-                    patterns.push(exception);
-                }
-                patterns.extend(self.settings.cache.iter().map(OsString::from));
-            }
+            let patterns = if keeps_caches {
+                self.list_cache_patterns(repository, &lookalikes)
+            } else {
+                Vec::new()
+            };
             let kept: Vec<RepoPath> = kept.iter().filter_map(|path| path.strip_prefix(repository)).collect();
 
             let dir = repository.under(&self.worktree.root);
@@ -223,6 +213,29 @@ impl<'a> TrackedFiles<'a> {
             git.clean(&patterns, &kept, interrupt)?;
         }
         Ok(())
+    }
+
+    /// Lists the tracked directories that have the name of a build cache, such as `src/target`.
+    fn list_cache_lookalikes(&self) -> BTreeSet<RepoPath> {
+        let directories: BTreeSet<RepoPath> = self.modes.keys().filter_map(|path| path.parents().last()).collect();
+        directories
+            .iter()
+            .flat_map(|dir| dir.parents().chain([dir.clone()]))
+            .filter(|dir| DEFAULT_CACHES.contains(&dir.file_name().as_str()))
+            .collect()
+    }
+
+    /// Lists the ignore patterns for a repository's build caches. The last pattern that matches wins, so the
+    /// `lookalikes` are excepted from the default caches, but not from the user's own.
+    fn list_cache_patterns(&self, repository: &RepoPath, lookalikes: &BTreeSet<RepoPath>) -> Vec<OsString> {
+        let mut patterns = Vec::from(DEFAULT_CACHES.map(OsString::from));
+        for dir in lookalikes.iter().filter_map(|dir| dir.strip_prefix(repository)) {
+            let mut exception = OsString::from("!");
+            exception.push(dir.ignore_pattern());
+            patterns.push(exception);
+        }
+        patterns.extend(self.settings.cache.iter().map(OsString::from));
+        patterns
     }
 
     fn git_at(&self, dir: &Path) -> Git {
@@ -263,8 +276,8 @@ impl<'a> TrackedFiles<'a> {
             }
         }
 
-        // In a submodule, this setting points at the original checkout. Git exits with 5 if it isn't there.
-        let settings = self.worktree.git_dir.join(WORKTREE_SETTINGS[0]);
+        // In a submodule, `core.worktree` points at the original checkout. Git exits with 5 if it isn't set.
+        let settings = self.worktree.git_dir.join(WORKTREE_CONFIG);
         if settings.exists() {
             let unset = self.checkout.git.command(["config", "--file"]).arg(settings);
             unset

@@ -35,9 +35,11 @@ impl PreparedWorktree {
             Purpose::Try | Purpose::Work => (&checkout.git_dir, "try", "check"),
             Purpose::Hooks => (&checkout.git_dir, "hooks", "second"),
         };
+        // Earlier releases kept their worktrees under other names.
         ScratchWorktree::retire_pool(&parent.join("agentcoord").join(former_name));
         let pool = parent.join("agentcoord/scratch").join(name);
 
+        // A reused worktree that can't be filled is discarded, and we try the next. A failure in a new one is final.
         loop {
             let worktree = ScratchWorktree::acquire(checkout, &pool, &settings.homes)?;
             let is_reused = worktree.git_dir.join("index").exists();
@@ -50,6 +52,7 @@ impl PreparedWorktree {
                         filling,
                     });
                 }
+                // These are problems with the project, so the worktree is fine, and another one wouldn't help.
                 Err(error @ (CheckError::NeedsSetup { .. } | CheckError::UnpublishedSubmodule { .. })) => {
                     worktree.release();
                     return Err(error);

@@ -25,8 +25,9 @@ pub(crate) struct Step {
     /// Who made it, if a hook saw that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) author: Option<Author>,
-    /// What it left.
+    /// The state that it left the file in.
     pub(crate) state: FileState,
+    /// What it did to the file's entry in the index, if that's all it changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) staging: Option<Staging>,
 }
@@ -37,7 +38,7 @@ pub(crate) struct Step {
 pub(crate) enum Staging {
     /// The file stays, but git is to stop tracking it.
     Untracked,
-    /// Something else, such as its mode.
+    /// Its entry has changed in some other way, such as its mode.
     Updated,
 }
 
@@ -66,7 +67,7 @@ pub(crate) type Histories = BTreeMap<RepoPath, History>;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
     pub(super) steps: Vec<Step>,
-    /// How many of them have been committed or undone.
+    /// How many of the first steps are settled, which means that they've been committed or undone.
     pub(super) settled: usize,
 }
 
@@ -124,14 +125,17 @@ impl History {
     ) -> Result<Option<usize>> {
         let count_to = |content: &[u8]| self.count_steps_to(&FileState::of_blob(entry.mode, content), reads_modes);
         let count = count_to(blob);
+        // Git never converts a link, and a single step isn't worth starting another process for.
         if count.is_some() || entry.mode == Mode::Symlink || self.steps.len() <= 1 {
             return Ok(count);
         }
 
-        // Git may convert a file on its way out of a commit, or its line endings on the way in.
+        // The file on disk may differ from its blob because git applies filters when it checks a file out.
         if let Some(count) = count_to(&git.read_as_checked_out(entry)?) {
             return Ok(Some(count));
         }
+
+        // Or it may have CRLF line endings, which git changed to LF when the file was committed.
         let lines: Vec<&[u8]> = blob.split(|byte| *byte == b'\n').collect();
         Ok(count_to(&lines.join(&b"\r\n"[..])))
     }
@@ -143,7 +147,7 @@ impl History {
     }
 }
 
-/// Works out which steps are settled.
+/// Works out which steps are settled: in each history, those up to the last one that left the file as it is in `HEAD`.
 pub(super) fn compare_with_head(git: &Git, histories: &mut Histories) -> Result<()> {
     let paths: Vec<RepoPath> = histories.keys().cloned().collect();
     let mut entries = match git.find_head()? {
@@ -163,6 +167,7 @@ pub(super) fn compare_with_head(git: &Git, histories: &mut Histories) -> Result<
 
     for (path, history) in histories {
         let count = match committed.get(path) {
+            // `HEAD` doesn't have the file.
             None => history.count_steps_to(&FileState::Missing, reads_modes),
             Some((entry, Some(blob))) => history.count_steps_to_blob(git, entry, blob, reads_modes)?,
             // It's too large to compare, or a submodule.

@@ -22,20 +22,25 @@ const MAX_CALL_TIME_MS: u64 = 3_600_000;
 /// A journal is worth compacting once it's this large.
 const LARGE_BYTES: u64 = 64 << 10;
 
+/// One line of a journal.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Entry {
+    /// A file was found or left in some state.
     Step(RepoPath, Step),
+    /// A tool is about to run.
     Began(OpenCall),
-    /// The agent's name, and the call's ID.
+    /// A call is over. The fields are the agent's name and the call's ID.
     Ended(String, String),
 }
 
-/// A tool that's been allowed to change some files and directories, and hasn't finished.
+/// A tool that's been allowed to change some files and directories, and hasn't finished. Most of the fields come
+/// from its [`ToolCall`](super::ToolCall).
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct OpenCall {
     pub(super) id: String,
     pub(super) author: Author,
+    /// When it began, in milliseconds since the epoch.
     pub(super) at: u64,
     pub(super) paths: BTreeSet<RepoPath>,
     pub(super) is_edit: bool,
@@ -53,6 +58,7 @@ pub(super) struct OpenCall {
 pub(super) struct Contents {
     pub(super) histories: Histories,
     pub(super) calls: Vec<OpenCall>,
+    /// The bytes that this was parsed from, which show where any later additions start.
     text: Vec<u8>,
 }
 
@@ -68,6 +74,7 @@ impl Contents {
                 }
                 self.histories.entry(path).or_default().push(step);
             }
+            // A call that began this long ago is treated as if it had ended.
             Entry::Began(call) if now_millis().saturating_sub(call.at) > MAX_CALL_TIME_MS => {}
             Entry::Began(call) => self.calls.push(call),
             Entry::Ended(agent, id) => self.calls.retain(|call| call.author.name != agent || call.id != id),
@@ -133,12 +140,13 @@ impl Journal {
             .map_err(GitError::io("write", &self.file))
     }
 
-    /// Returns whether a hook has ever recorded anything here. Those of older releases only took locks.
+    /// Returns whether a hook has ever recorded anything here. The hooks of older releases only took locks.
     pub(crate) fn exists(&self) -> bool {
         self.file.exists()
     }
 
-    /// Reads the histories of the `changed` files up to now, with the effects of the open calls that `is_own` accepts.
+    /// Reads the histories of the `changed` files, and brings them up to date with the disk. Calls that are still
+    /// running count too, if `is_own` accepts their author.
     pub(crate) fn read_histories(
         &self,
         changed: &BTreeSet<&RepoPath>,
@@ -146,7 +154,8 @@ impl Journal {
     ) -> Result<Histories> {
         let mut contents = self.read()?;
 
-        // A command can change files and then commit them.
+        // One command can change files and then commit them, so we may be running inside the call that made the
+        // changes.
         for call in contents.calls.clone().iter().filter(|call| is_own(&call.author)) {
             for (path, step) in self.observe(call, &contents.histories)? {
                 contents.apply(Entry::Step(path, step));
@@ -214,11 +223,12 @@ impl Journal {
         FileState::read(&self.root, path)
     }
 
-    /// Replaces the part that was read, and keeps what has been added since. Someone else may have been quicker.
+    /// Replaces the `old` start of the journal with `entries`, and keeps whatever has been appended since it was read.
     fn replace(&self, old: &[u8], entries: &[Entry]) -> io::Result<()> {
         let _lock = self.lock()?;
         let text = std::fs::read(&self.file)?;
         let Some(added) = text.strip_prefix(old) else {
+            // Another process has already compacted the journal.
             return Ok(());
         };
 
@@ -230,6 +240,7 @@ impl Journal {
     fn lock(&self) -> io::Result<LockFile> {
         let path = self.file.with_extension("lock");
         let open = || LockFile::open(|| File::options().append(true).read(true).create(true).open(&path));
+        // The directory doesn't exist yet the first time. Any other error comes up again on the second attempt.
         let file = open().or_else(|_| {
             files::create_private_directories(path.parent().unwrap_or(&path))?;
             open()
@@ -240,7 +251,8 @@ impl Journal {
     }
 }
 
-/// Starts with a line break, in case the last writer was killed in the middle of a line.
+/// Writes one line for each entry. The text starts with a line break, in case the last writer was killed in the
+/// middle of a line.
 fn encode(entries: &[Entry]) -> io::Result<Vec<u8>> {
     let mut text = vec![b'\n'];
     for entry in entries {

@@ -37,6 +37,43 @@ pub enum Ending<'a> {
     Abandoned(&'a str),
 }
 
+/// What a call has done to one file.
+#[derive(Clone, Copy, Debug)]
+enum Effect {
+    /// It has taken the file out of the index but left it on disk, as `git rm --cached FILE` does.
+    Untracked,
+    /// It has only changed the file's entry in the index, as `git update-index --chmod=+x FILE` does.
+    Staged,
+    /// It has removed the file and then made a new one, as `git rm FILE && echo new > FILE` does.
+    Recreated,
+    /// It has created, edited or deleted the file on disk, as an edit or `rm FILE` does.
+    Changed,
+    /// The file is still as the journal last saw it.
+    Unchanged,
+}
+
+/// What `git status` says about the index entries of a call's files.
+struct IndexStatus<'a> {
+    staged: BTreeSet<&'a RepoPath>,
+    removed: BTreeSet<&'a RepoPath>,
+    untracked: BTreeSet<&'a RepoPath>,
+}
+
+impl<'a> IndexStatus<'a> {
+    fn new(status: &'a [StatusEntry]) -> Self {
+        let list = |is_wanted: fn(&StatusEntry) -> bool| -> BTreeSet<&'a RepoPath> {
+            let wanted = status.iter().filter(|entry| is_wanted(entry));
+            wanted.map(|entry| &entry.path).collect()
+        };
+
+        Self {
+            staged: list(StatusEntry::is_staged),
+            removed: list(StatusEntry::is_removal_staged),
+            untracked: list(StatusEntry::is_untracked),
+        }
+    }
+}
+
 impl Journal {
     /// Records that a tool is about to run. This only starts git if it may change a whole directory.
     pub fn begin(&self, call: ToolCall<'_>) -> Result<()> {
@@ -49,35 +86,25 @@ impl Journal {
             found.insert(&entry.path, entry.is_ignored().then_some(Staging::Untracked));
         }
 
+        // These steps have no author, because they only record what was there before the call.
         let steps = found.into_iter().map(|(path, staging)| {
             let step = Step::new(None, self.read_state(path));
             Entry::Step(path.clone(), Step { staging, ..step })
         });
-        self.append(steps.chain([Entry::Began(self.open(call))]).collect())
+        self.append(steps.chain([Entry::Began(self.to_open_call(call))]).collect())
     }
 
     /// Records what tools have changed, and returns those files.
     pub fn finish(&self, ending: Ending<'_>) -> Result<BTreeSet<RepoPath>> {
         let contents = self.read()?;
-        let mut calls = contents.calls;
-        match ending {
-            Ending::Abandoned(agent) => calls.retain(|call| call.author.name == agent),
-            Ending::Returned(returned) => {
-                calls.retain(|call| call.author.name == returned.author.name && call.id == returned.id);
-                // Some coding agents only report an edit afterward.
-                if calls.is_empty() && returned.is_edit && !returned.paths.is_empty() {
-                    calls.push(self.open(returned));
-                }
-            }
-        }
+        let calls = self.select_ended_calls(contents.calls, ending);
 
         let mut entries = Vec::new();
         let mut changed = BTreeSet::new();
         for call in calls {
             for (path, step) in self.observe(&call, &contents.histories)? {
-                // Someone else may have made this change, so a step without an author records the doubt.
                 if matches!(ending, Ending::Abandoned(_)) {
-                    entries.push(Entry::Step(path.clone(), Step::new(None, step.state.clone())));
+                    entries.push(Entry::Step(path.clone(), mark_as_uncertain(&step)));
                 }
                 changed.insert(path.clone());
                 entries.push(Entry::Step(path, step));
@@ -88,6 +115,21 @@ impl Journal {
         Ok(changed)
     }
 
+    /// Picks the calls that are over from among the open ones.
+    fn select_ended_calls(&self, mut calls: Vec<OpenCall>, ending: Ending<'_>) -> Vec<OpenCall> {
+        match ending {
+            Ending::Abandoned(agent) => calls.retain(|call| call.author.name == agent),
+            Ending::Returned(returned) => {
+                calls.retain(|call| call.author.name == returned.author.name && call.id == returned.id);
+                // Some coding agents only report an edit afterward, so the journal has no record of its beginning.
+                if calls.is_empty() && returned.is_edit && !returned.paths.is_empty() {
+                    calls.push(self.to_open_call(returned));
+                }
+            }
+        }
+        calls
+    }
+
     /// Records that a file has changed during a command of the agent that holds it. The command probably did that, as
     /// a formatter would, but someone else may have.
     pub fn adopt(&self, author: &Author, paths: &BTreeSet<RepoPath>) -> Result<()> {
@@ -96,13 +138,14 @@ impl Journal {
 
         for path in paths {
             let state = self.read_state(path);
-            if histories
+            let has_changed = histories
                 .get(path)
-                .is_some_and(|history| history.state() != Some(&state))
-            {
-                // The step without an author records the doubt.
-                steps.push((path.clone(), Step::new(None, state.clone())));
-                steps.push((path.clone(), Step::new(Some(author), state)));
+                .is_some_and(|history| history.state() != Some(&state));
+
+            if has_changed {
+                let step = Step::new(Some(author), state);
+                steps.push((path.clone(), mark_as_uncertain(&step)));
+                steps.push((path.clone(), step));
             }
         }
         self.add_steps(steps)
@@ -111,42 +154,29 @@ impl Journal {
     /// Lists the steps that a call has taken so far.
     pub(super) fn observe(&self, call: &OpenCall, histories: &Histories) -> Result<Vec<(RepoPath, Step)>> {
         let status = self.list_changes(&[], &self.list_paths_to_ask_about(call, histories))?;
-        let list = |is_wanted: fn(&StatusEntry) -> bool| -> BTreeSet<&RepoPath> {
-            let wanted = status.iter().filter(|entry| is_wanted(entry));
-            wanted.map(|entry| &entry.path).collect()
-        };
-        let staged = list(StatusEntry::is_staged);
-        let removed = list(StatusEntry::is_removal_staged);
-        let untracked = list(StatusEntry::is_untracked);
-
-        let mut paths: BTreeSet<&RepoPath> = call.paths.iter().collect();
-        paths.extend(status.iter().map(|entry| &entry.path));
-        let known = histories.keys();
-        paths.extend(known.filter(|path| path.parents().any(|dir| call.paths.contains(&dir))));
+        let index = IndexStatus::new(&status);
 
         let mut steps = Vec::new();
-        for path in paths.into_iter().filter(|path| !call.overtaken.contains(path)) {
+        for path in list_candidate_paths(call, &status, histories) {
             let mut step = Step::new(Some(&call.author), self.read_state(path));
-            let exists = step.state != FileState::Missing;
-            let is_index_only = exists && is_among(path, &call.index_only);
 
-            if is_index_only && (removed.contains(path) || untracked.contains(path)) {
-                step.staging = Some(Staging::Untracked);
-            } else if is_index_only && staged.contains(path) {
-                step.staging = Some(Staging::Updated);
-            } else if exists && removed.contains(path) && is_among(path, &call.removed_by_git) {
-                // The command has removed the file, and then made a new one.
-                steps.push((path.clone(), Step::new(Some(&call.author), FileState::Missing)));
-            } else if last_state(histories, path) == Some(&step.state) {
-                continue;
+            match classify_effect(call, path, &step.state, &index, histories) {
+                Effect::Untracked => step.staging = Some(Staging::Untracked),
+                Effect::Staged => step.staging = Some(Staging::Updated),
+                // This takes two steps: the removal, and then the new file.
+                Effect::Recreated => steps.push((path.clone(), Step::new(Some(&call.author), FileState::Missing))),
+                Effect::Changed => {}
+                Effect::Unchanged => continue,
             }
             steps.push((path.clone(), step));
         }
 
-        Ok([self.list_moved_steps(&steps, histories)?, steps].concat())
+        // A history is in chronological order, and the steps that a moved file brings along happened before this call.
+        let inherited = self.list_moved_steps(&steps, histories)?;
+        Ok([inherited, steps].concat())
     }
 
-    /// Lists the paths whose changes only git can tell. Asking it takes a process, which an ordinary edit shouldn't cost.
+    /// Lists the paths to run `git status` on. Starting git is slow, so an ordinary edit does without it.
     fn list_paths_to_ask_about(&self, call: &OpenCall, histories: &Histories) -> Vec<RepoPath> {
         let uses_index = !call.index_only.is_empty() || !call.removed_by_git.is_empty();
         if uses_index {
@@ -187,7 +217,8 @@ impl Journal {
             let Some(destination) = destination_of(source) else {
                 continue;
             };
-            // The destination is missing from `HEAD`, so such a step would pass for a commit.
+            // Leave out the steps in which the file was missing. `HEAD` doesn't have the destination either, so such a
+            // step would match it, and everything before that step would seem to have been committed.
             let steps = source
                 .uncommitted()
                 .iter()
@@ -197,7 +228,8 @@ impl Journal {
         Ok(moved)
     }
 
-    fn open(&self, call: ToolCall<'_>) -> OpenCall {
+    /// Converts a call into the form that the journal stores, dropping any index paths in other checkouts.
+    fn to_open_call(&self, call: ToolCall<'_>) -> OpenCall {
         let locate = |paths: &[PathBuf]| {
             let located = paths.iter().filter_map(|path| Self::locate(path));
             located
@@ -230,6 +262,59 @@ impl Journal {
             .symlink_metadata()
             .is_ok_and(|found| found.is_dir())
     }
+}
+
+/// Lists the files that a call may have changed.
+fn list_candidate_paths<'a>(
+    call: &'a OpenCall,
+    status: &'a [StatusEntry],
+    histories: &'a Histories,
+) -> BTreeSet<&'a RepoPath> {
+    let mut paths: BTreeSet<&RepoPath> = call.paths.iter().collect();
+
+    // A directory stands for the files in it: those that git reports now, and those that the journal already knows.
+    paths.extend(status.iter().map(|entry| &entry.path));
+    let known = histories.keys();
+    paths.extend(known.filter(|path| path.parents().any(|dir| call.paths.contains(&dir))));
+
+    // A change that another agent's tool has been credited with isn't this call's.
+    paths.retain(|path| !call.overtaken.contains(*path));
+    paths
+}
+
+/// Works out what a call has done to the file at `path`, which is now in the given `state`.
+fn classify_effect(
+    call: &OpenCall,
+    path: &RepoPath,
+    state: &FileState,
+    index: &IndexStatus<'_>,
+    histories: &Histories,
+) -> Effect {
+    let exists = *state != FileState::Missing;
+
+    if exists && is_among(path, &call.index_only) {
+        if index.removed.contains(path) || index.untracked.contains(path) {
+            return Effect::Untracked;
+        }
+        if index.staged.contains(path) {
+            return Effect::Staged;
+        }
+    }
+    if exists && is_among(path, &call.removed_by_git) && index.removed.contains(path) {
+        return Effect::Recreated;
+    }
+
+    if last_state(histories, path) == Some(state) {
+        Effect::Unchanged
+    } else {
+        Effect::Changed
+    }
+}
+
+/// Returns the step to record just before one whose author is only a guess. It makes the same change without an
+/// author, so the history shows that someone else may have had a part in it.
+fn mark_as_uncertain(step: &Step) -> Step {
+    Step::new(None, step.state.clone())
 }
 
 fn last_state<'a>(histories: &'a Histories, path: &RepoPath) -> Option<&'a FileState> {

@@ -38,8 +38,10 @@ pub async fn create_commit(
     }
 }
 
-/// AgentCoord's own hook doesn't change any files, and in a repository's first commit there's nothing for a hook to
-/// restore.
+/// Returns whether a git hook could harm other agents' files, or the commit differs from what's on disk.
+///
+/// AgentCoord's own hook doesn't count, because it changes no files. A repository's first commit is always made in the
+/// checkout, because there's nothing yet for a hook to restore.
 fn needs_scratch_worktree(request: &CommitRequest<'_>) -> Result<bool> {
     let checkout = request.selection.checkout();
     let has_other_hooks = checkout.has_commit_hooks(|script| !(request.is_own_hook)(script))?;
@@ -76,6 +78,7 @@ async fn commit_in_checkout(
         return Ok(Outcome::Failed(exit));
     }
 
+    // A commit with modes that aren't on disk is made from a temporary index, so the real one has to catch up.
     if !request.selection.changes().modes.is_empty() {
         git.reset_index("HEAD", request.selection.files())?;
     }

@@ -39,6 +39,7 @@ pub(super) async fn commit_in_scratch_worktree(
     outcome
 }
 
+/// Runs `git commit` in the worktree, and then updates the checkout with whatever the hooks have changed.
 async fn stage_and_commit(
     request: &CommitRequest<'_>,
     baseline: &Baseline<'_>,
@@ -64,9 +65,11 @@ async fn stage_and_commit(
     };
     let outcome = match (new_commits.first(), new_commits.last()) {
         (Some(first), Some(last)) => accept_commits(request, baseline, first, last).map(Outcome::Committed),
+        // Git refuses to update a branch that has moved while the hooks were running.
         _ if exit == GitExit::FATAL && git.resolve(branch_ref)? != baseline.tip => Err(CommitError::BranchMoved),
         _ => Ok(Outcome::Failed(exit)),
     };
+
     let committed = match &outcome {
         Ok(Outcome::Committed(commit)) => commit.files.as_slice(),
         _ => &[],

@@ -110,7 +110,10 @@ impl<'a> AgentLocks<'a> {
         let Some((_, its_lane)) = lock.owner.split_once(&format!("{session}/")) else {
             return false;
         };
-        !its_lane.starts_with(lane.as_str()) && !lane.as_str().starts_with(its_lane)
+
+        // Lanes nest like paths, so one that's a prefix of another is its ancestor.
+        let is_related = its_lane.starts_with(lane.as_str()) || lane.as_str().starts_with(its_lane);
+        !is_related
     }
 }
 

@@ -22,8 +22,9 @@ pub(super) struct Holder {
 /// The holders of the locks in one checkout, apart from the caller. For a person, they also exclude the agents that
 /// have finished their turn.
 pub(super) struct Holders {
+    /// The agents that are unrelated to the caller.
     others: BTreeMap<LockPath, Holder>,
-    /// An agent may commit for its subagents, and a subagent for its agent.
+    /// The agents below the caller, such as its subagents. It may commit their files.
     relatives: BTreeMap<LockPath, Holder>,
     spelling: Spelling,
 }
@@ -57,6 +58,7 @@ impl Holders {
                     // The caller's own locks and its ancestors' never stand in its way.
                     Some(own) if own.starts_with(&lock.owner) => continue,
                     Some(own) if is_in_owner_chain(&lock, own) => &mut relatives,
+                    // A person may commit the work of an agent that has finished its turn.
                     _ if finished_turns.includes(&lock) => continue,
                     _ => &mut others,
                 };

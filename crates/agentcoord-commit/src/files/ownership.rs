@@ -9,6 +9,7 @@ use crate::changes::{Author, History, Step};
 /// How a changed file relates to the agent that's committing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Ownership {
+    /// It belongs to the agent.
     Own,
     /// The agent has changed it, but this other agent has changed or locked it since.
     Contested(String),
@@ -65,22 +66,8 @@ impl Committer {
     /// Decides whose a file is, from its uncommitted `steps` and its locks.
     pub(super) fn determine_ownership(&self, steps: &[&Step], locks: Locks<'_>) -> Ownership {
         // What counts is the last change by the agent or a subagent, and whatever has happened since.
-        let (author, later) = match steps.iter().rposition(|step| self.has_made(step)) {
-            Some(index) => (steps[index].author.as_ref(), &steps[index + 1..]),
-            None => (None, steps),
-        };
-        let later_author = later.iter().rev().find_map(|step| step.author.as_ref());
-        let rival = later_author.map(|author| author.name.as_str()).or(locks.other);
-
-        // No hook has seen the agent change the file, so only a lock can make it the agent's.
-        let Some(author) = author else {
-            return if locks.is_explicit {
-                Ownership::Own
-            } else if rival.is_some() || locks.relative.is_some() {
-                Ownership::Foreign
-            } else {
-                Ownership::Unclaimed
-            };
+        let Some((author, later)) = self.find_last_change(steps) else {
+            return determine_ownership_from_locks(steps, locks);
         };
 
         // A subagent that still holds the file hasn't finished with it.
@@ -94,16 +81,23 @@ impl Committer {
             };
         }
 
-        if let Some(rival) = rival {
+        if let Some(rival) = find_rival(later, locks) {
             return Ownership::Contested(rival.to_owned());
         }
 
-        // Whoever changed it while nobody had locked it was entitled to.
+        // Any later steps have no author. If the file isn't locked, a person was free to make them, so the agent can no
+        // longer claim it.
         let is_locked = locks.is_explicit || locks.is_automatic || is_held_by_author;
         if !later.is_empty() && !is_locked {
             return Ownership::Unclaimed;
         }
         Ownership::Own
+    }
+
+    /// Finds the last step that the agent or a subagent has made. Returns its author, and the steps that follow it.
+    fn find_last_change<'a>(&self, steps: &'a [&'a Step]) -> Option<(&'a Author, &'a [&'a Step])> {
+        let index = steps.iter().rposition(|step| self.has_made(step))?;
+        Some((steps[index].author.as_ref()?, &steps[index + 1..]))
     }
 
     /// Lists who else has a part in a file's changes. `None` stands for a person or a command.
@@ -131,7 +125,29 @@ impl Committer {
     }
 }
 
-/// Lists the steps that a commit of a file would include. Those in the index have ended once it matches `HEAD`.
+/// Decides whose a file is when no hook has seen the agent change it. Only an explicit lock can then make it the
+/// agent's.
+fn determine_ownership_from_locks(steps: &[&Step], locks: Locks<'_>) -> Ownership {
+    if locks.is_explicit {
+        Ownership::Own
+    } else if find_rival(steps, locks).is_some() || locks.relative.is_some() {
+        Ownership::Foreign
+    } else {
+        Ownership::Unclaimed
+    }
+}
+
+/// Names another agent with a claim to a file: the last author among `steps`, none of which are the committer's, or
+/// else the agent that has locked the file.
+fn find_rival<'a>(steps: &[&'a Step], locks: Locks<'a>) -> Option<&'a str> {
+    match steps.iter().rev().find_map(|step| step.author.as_ref()) {
+        Some(author) => Some(author.name.as_str()),
+        None => locks.other,
+    }
+}
+
+/// Lists the steps that a commit of a file would include. A step that only changed the index no longer counts once the
+/// file has nothing staged.
 pub(super) fn list_open_steps(history: &History, is_staged: bool) -> Vec<&Step> {
     let is_open = |step: &&Step| step.staging.is_none() || is_staged;
     history.uncommitted().iter().filter(is_open).collect()

@@ -31,11 +31,70 @@ pub struct Selection {
     changes: TreeChanges,
     left_out: Vec<RepoPath>,
     contributors: Vec<(RepoPath, Option<String>)>,
-    /// When they were selected, and what each was like then.
+    /// When the files were selected, in milliseconds since the epoch.
     at: u64,
+    /// The state of each file at that time.
     states: BTreeMap<RepoPath, FileState>,
     /// The files that the agent hasn't locked, so that others may start on them.
     unlocked: Vec<RepoPath>,
+}
+
+/// What a [`Choice`] says about one file.
+#[derive(Clone, Copy)]
+enum Wanted {
+    /// It's named, so it's taken no matter who changed it.
+    Always,
+    /// It isn't mentioned, so it's taken if it belongs to the agent.
+    IfOwn,
+    /// It's excluded, or only other files are wanted.
+    Never,
+}
+
+/// The changed files, divided according to a [`Choice`].
+struct Partition<'a> {
+    taken: Vec<(&'a RepoPath, &'a ChangedFile)>,
+    /// The files that aren't taken, but that the agent should hear about.
+    left_out: Vec<RepoPath>,
+}
+
+impl Choice {
+    fn list_named_paths(&self) -> Vec<RepoPath> {
+        [&self.only[..], &self.include].concat()
+    }
+
+    /// Decides which files to take. Fails if another agent has started on one that would be taken by default.
+    fn partition<'a>(&self, checkout: &Checkout, survey: &'a Survey) -> Result<Partition<'a>> {
+        let named = find_matches(checkout, &self.list_named_paths(), survey.files.keys())?;
+        let excluded = find_matches(checkout, &self.exclude, survey.files.keys())?;
+
+        let mut taken = Vec::new();
+        let mut left_out = Vec::new();
+        let mut contested = Vec::new();
+        for (path, file) in &survey.files {
+            let wanted = if excluded.contains(path) {
+                Wanted::Never
+            } else if named.contains(path) {
+                Wanted::Always
+            } else if self.only.is_empty() {
+                Wanted::IfOwn
+            } else {
+                Wanted::Never
+            };
+
+            match (wanted, &file.ownership) {
+                (Wanted::Always, _) | (Wanted::IfOwn, Ownership::Own) => taken.push((path, file)),
+                (Wanted::IfOwn, Ownership::Contested(rival)) => contested.push((path.clone(), rival.clone())),
+                // Another agent's work isn't worth mentioning, unless this agent may have changed the file unseen.
+                (_, Ownership::Foreign) if !file.has_unknown_change => {}
+                _ => left_out.push(path.clone()),
+            }
+        }
+
+        if !contested.is_empty() {
+            return Err(CommitError::Contested(contested));
+        }
+        Ok(Partition { taken, left_out })
+    }
 }
 
 impl Selection {
@@ -48,34 +107,10 @@ impl Selection {
     ) -> Result<Self> {
         let at = now_millis();
         let survey = Survey::take(&checkout, invocation, owner).await?;
-        let named_paths = [&choice.only[..], &choice.include].concat();
-        let named = find_matches(&checkout, &named_paths, survey.files.keys())?;
-        let excluded = find_matches(&checkout, &choice.exclude, survey.files.keys())?;
 
-        let mut taken: Vec<(&RepoPath, &ChangedFile)> = Vec::new();
-        let mut left_out = Vec::new();
-        let mut contested = Vec::new();
-        for (path, file) in &survey.files {
-            let is_excluded = excluded.contains(path);
-            if named.contains(path) && !is_excluded {
-                taken.push((path, file));
-                continue;
-            }
-
-            let is_candidate = choice.only.is_empty() && !is_excluded;
-            match &file.ownership {
-                Ownership::Own if is_candidate => taken.push((path, file)),
-                Ownership::Contested(rival) if is_candidate => contested.push((path.clone(), rival.clone())),
-                // Another agent's work isn't worth mentioning, unless this agent may have changed the file unseen.
-                Ownership::Foreign if !file.has_unknown_change => {}
-                _ => left_out.push(path.clone()),
-            }
-        }
-        if !contested.is_empty() {
-            return Err(CommitError::Contested(contested));
-        }
+        let Partition { taken, left_out } = choice.partition(&checkout, &survey)?;
         if taken.is_empty() {
-            let reason = explain_lack(&checkout, named_paths, &survey.locked)?;
+            let reason = explain_no_changes(&checkout, choice.list_named_paths(), &survey.locked)?;
             return Err(CommitError::NoChanges { reason, left_out });
         }
 
@@ -150,7 +185,8 @@ impl Selection {
         let journal = Journal::of(&self.checkout.root);
         let mut unfinished = BTreeSet::from_iter(journal.list_expected_changes(self.at)?);
 
-        // A hook that has formatted a file has committed that too.
+        // A git hook may have changed a file too, by formatting it. That change is in the commit, so we ask git which
+        // of the files still differ from it.
         let touched: Vec<RepoPath> = self
             .files()
             .iter()
@@ -161,6 +197,7 @@ impl Selection {
             unfinished.extend(self.checkout.git.uncommitted_files(&touched)?);
         }
 
+        // Remember which files the commit has untracked, so that the next one doesn't add them back.
         let untracked = self.list_untracked().into_iter().map(|path| {
             let step = Step {
                 staging: Some(Staging::Untracked),
@@ -168,7 +205,7 @@ impl Selection {
             };
             (path, step)
         });
-        // The commit stands, and the next one tidies up too.
+        // The commit has been made, so a failure here is only logged. The next commit will tidy up the journal.
         if let Err(error) = journal.add_steps(untracked).and_then(|()| journal.tidy_up(true)) {
             tracing::info!("could not update the record of changes: {error}");
         }
@@ -194,10 +231,10 @@ impl Selection {
 }
 
 /// Works out why there are no changes in the `named` paths, or if there are none, in the agent's own.
-fn explain_lack(checkout: &Checkout, named: Vec<RepoPath>, locked: &[RepoPath]) -> Result<NoChanges> {
+fn explain_no_changes(checkout: &Checkout, named: Vec<RepoPath>, locked: &[RepoPath]) -> Result<NoChanges> {
     let hidden = checkout.hidden_paths(if named.is_empty() { locked } else { &named })?;
 
-    // Deleting a tracked file counts as a change, so git doesn't know these either.
+    // These paths aren't tracked either, or their deletion would have counted as a change.
     let is_missing = |path: &&RepoPath| path.under(&checkout.root).symlink_metadata().is_err();
     let missing: Vec<RepoPath> = named.iter().filter(is_missing).cloned().collect();
 

@@ -22,7 +22,7 @@ pub(super) struct ChangedFile {
     pub(super) contributors: BTreeSet<Option<String>>,
     /// Whether anyone could have made its latest change, because no hook saw that and nobody holds it.
     pub(super) has_unknown_change: bool,
-    /// Whether a commit removes it, which doesn't mean that it's missing.
+    /// Whether a commit would remove it from git. It may still be on disk, as it is after `git rm --cached`.
     pub(super) is_removed: bool,
     pub(super) is_staged: bool,
     /// Whether the agent has a lock on it.
@@ -36,7 +36,8 @@ pub(super) struct Survey {
     pub(super) locked: Vec<RepoPath>,
 }
 
-/// What `git status` says about a file. It has two lines for one that's on disk, but has been taken out of the index.
+/// What `git status` says about a file. This may combine two lines: after `git rm --cached`, a file is listed both as
+/// a staged removal and as untracked.
 #[derive(Clone, Copy, Default)]
 struct Status {
     is_staged: bool,
@@ -54,30 +55,27 @@ struct LockedPaths {
 }
 
 impl Survey {
+    /// Surveys a checkout for the agent `owner`, or for a person if there's none.
     pub(super) async fn take(checkout: &Checkout, invocation: &Invocation, owner: Option<&LockOwner>) -> Result<Self> {
         let mapper = PathMapper::new(&invocation.settings().root, &checkout.root);
         let committer = Committer::new(invocation, owner);
 
-        // Hooks record a tool before it changes anything, so reading the journal second explains every change we saw.
+        // The order matters. Hooks record a tool before it changes anything, so if we read the journal after asking
+        // git, it covers every change that git has reported.
         let statuses = read_statuses(checkout)?;
         let journal = Journal::of(&checkout.root);
         let histories = journal.read_histories(&statuses.keys().collect(), |author| committer.is(author))?;
 
         let holders = Holders::list(invocation, owner).await?;
-        let LockedPaths { explicit, automatic } = list_locked_paths(invocation, owner, &mapper).await?;
-        let mut locked: Vec<RepoPath> = explicit.into_iter().collect();
-        let mut claimed = find_matches(checkout, &locked, statuses.keys())?;
-        // The hooks of older releases kept no journal, so their locks are all that shows the agent's work.
-        if !journal.exists() {
-            claimed.extend(automatic.iter().cloned());
-        }
+        let locked = list_locked_paths(invocation, owner, &mapper).await?;
+        let claimed = locked.find_claimed_files(checkout, &journal, &statuses)?;
 
         let mut files = BTreeMap::new();
         for (path, status) in statuses {
             let name = mapper.to_workspace_path(&path);
             let locks = Locks {
                 is_explicit: claimed.contains(&path),
-                is_automatic: automatic.contains(&path),
+                is_automatic: locked.automatic.contains(&path),
                 other: holders.find_other(&name).map(|holder| holder.name.as_str()),
                 relative: holders.find_relative(&name).map(|holder| holder.name.as_str()),
             };
@@ -85,8 +83,29 @@ impl Survey {
             files.insert(path, file);
         }
 
-        locked.extend(automatic);
-        Ok(Self { files, locked })
+        Ok(Self {
+            files,
+            locked: locked.explicit.into_iter().chain(locked.automatic).collect(),
+        })
+    }
+}
+
+impl LockedPaths {
+    /// Finds the files that count as the agent's because of a lock alone, even if no hook has seen it change them.
+    fn find_claimed_files(
+        &self,
+        checkout: &Checkout,
+        journal: &Journal,
+        changed: &BTreeMap<RepoPath, Status>,
+    ) -> Result<BTreeSet<RepoPath>> {
+        let explicit: Vec<RepoPath> = self.explicit.iter().cloned().collect();
+        let mut claimed = find_matches(checkout, &explicit, changed.keys())?;
+
+        // The hooks of older releases kept no journal, so their locks are the only evidence of the agent's work.
+        if !journal.exists() {
+            claimed.extend(self.automatic.iter().cloned());
+        }
+        Ok(claimed)
     }
 }
 
@@ -98,8 +117,10 @@ impl ChangedFile {
             None => Vec::new(),
         };
 
-        // A file that has been untracked may hold a secret, so it only comes back if it's staged or named.
-        let ownership = if last_removal == Some(Removal::Untracked) && status.is_untracked && !status.is_staged {
+        // A file that was taken out of git with `git rm --cached` may hold a secret. Once that removal is no longer
+        // staged, the file looks like any new one, but it's only committed again if someone stages it or names it.
+        let stays_untracked = last_removal == Some(Removal::Untracked) && status.is_untracked && !status.is_staged;
+        let ownership = if stays_untracked {
             Ownership::Unclaimed
         } else {
             committer.determine_ownership(&steps, locks)
@@ -125,7 +146,7 @@ fn read_statuses(checkout: &Checkout) -> Result<BTreeMap<RepoPath, Status>> {
     let mut statuses: BTreeMap<RepoPath, Status> = BTreeMap::new();
 
     for entry in checkout.git.status(&["--untracked-files=all"], &[])? {
-        // Agents' worktrees are often kept inside the main one.
+        // Agents' worktrees are often kept inside the main one, where git lists them as untracked.
         if entry.is_untracked() && entry.path.under(&checkout.root).join(".git").is_file() {
             continue;
         }
@@ -144,14 +165,15 @@ pub(super) fn find_matches<'a>(
     paths: &[RepoPath],
     changed: impl Iterator<Item = &'a RepoPath>,
 ) -> Result<BTreeSet<RepoPath>> {
-    // Only git knows how it normalizes other names.
+    // Git may normalize the Unicode in a name, as it does on macOS, so we can only compare ASCII names ourselves.
     if !paths.iter().all(|path| path.as_bytes().is_ascii()) {
         return Ok(checkout.git.uncommitted_files(paths)?.into_iter().collect());
     }
 
     let paths: BTreeSet<&RepoPath> = paths.iter().collect();
     let is_match = |file: &&RepoPath| {
-        let mut names = file.parents().chain([RepoPath::default(), (*file).clone()]);
+        let root = RepoPath::default();
+        let mut names = file.parents().chain([root, (*file).clone()]);
         names.any(|name| paths.contains(&name))
     };
     Ok(changed.filter(is_match).cloned().collect())
@@ -177,7 +199,8 @@ async fn list_locked_paths(
 
         for path in &lock.paths {
             paths.extend(mapper.to_repo_path(path));
-            // A file may have been created under another spelling than its lock has, and git only matches exact names.
+            // Git only matches exact names, but on a case-insensitive file system a lock on `readme.md` also covers
+            // `README.md`. So we add the name that the file has on disk.
             if spelling.is_ambiguous(path)
                 && let Some(name) = spelling.on_disk(path.as_str())
                 && let Ok(on_disk) = LockPath::parse(&name)
