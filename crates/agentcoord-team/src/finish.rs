@@ -119,9 +119,12 @@ impl Run {
             *record = self.update_record(Some(&commit)).await?;
         }
 
-        // Ticks would only conflict with the base that's still to be merged.
-        let is_own_branch = team.options.onto.is_none() && record.find_catch_up().is_none();
-        let (Some(plan), Some(tip), true) = (team.tracked_plan(), &position.tip, is_own_branch) else {
+        // Only the run's own branch is ticked, and not while the ticks would conflict with a base that's still to be
+        // merged.
+        if team.options.onto.is_some() || record.find_catch_up().is_some() {
+            return Ok(());
+        }
+        let (Some(plan), Some(tip)) = (team.tracked_plan(), &position.tip) else {
             return Ok(());
         };
         let absent = team.refs.list_absent(record.list_landed().collect(), tip)?;

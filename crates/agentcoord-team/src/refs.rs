@@ -24,11 +24,14 @@ const MAX_MERGE_CANDIDATES: usize = 20;
 /// The pauses before the remote is tried again. They're short, because a person may be waiting for a run to start or stop.
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 
+/// The branches of a repository, and of its remote if the run has one.
 #[derive(Clone, Debug)]
 pub(crate) struct Refs {
     pub(crate) checkout: Checkout,
     pub(crate) remote: Option<String>,
+    /// The time limit for git commands that may hang.
     pub(crate) limit: Interrupt,
+    /// Whether any read from the remote has worked. If so, a failure is probably temporary.
     pub(crate) has_reached_remote: Arc<AtomicBool>,
 }
 
@@ -59,7 +62,7 @@ impl Refs {
         &self.checkout.git
     }
 
-    /// Returns what tells the files in this checkout from those on other machines, worktrees and branches.
+    /// Returns an ID for the person's copy of the plan, which differs between machines, worktrees and branches.
     pub(crate) fn name_copy(&self) -> Result<String> {
         let branch = self.git().current_branch()?.unwrap_or_default();
         let root = self.checkout.root.to_string_lossy();
@@ -141,14 +144,17 @@ impl Refs {
         let mut pauses = RETRY_PAUSES.into_iter();
         while let Err(error) = push() {
             match fetch()? {
+                // The push has gone through after all.
                 Some(now) if now == *to => break,
                 now if now.as_ref() != from => return Err(TeamError::Overtaken),
+                // The ref hasn't moved, so try again until the pauses run out.
                 _ => std::thread::sleep(pauses.next().ok_or(error)?),
             }
         }
         Ok(())
     }
 
+    /// Finds out where a branch is, here and on the remote.
     pub(crate) fn locate(&self, branch: &str) -> Result<Position> {
         let git = self.git();
         let local = git.find_commit(&branch_ref(branch))?;
@@ -164,7 +170,9 @@ impl Refs {
         };
         position.remote.clone_from(&position.tip);
 
-        // The local branch also looks ahead after another machine has started over.
+        // A local branch can look ahead because it has unpushed commits, or because another machine has reset the
+        // remote one. The fork point tells these apart: it's the last local commit that the remote is known to have
+        // had.
         if let (Some(local), Some(remote)) = (&position.local, &position.remote) {
             let tracking = to_target(branch, name).tracking_ref(name);
             let fork_point = git.command(["merge-base", "--fork-point", &tracking, local.as_str()]);
@@ -274,7 +282,9 @@ impl Refs {
             return Ok(true);
         }
 
-        // Later edits may hide a squash or a rebase. Its last commit changes the same files as the branch's last one.
+        // Later edits on the base may hide a squash or a rebase, so look for a commit of the base to which merging
+        // `tip` would add nothing. Besides the latest, the candidates are those that touch a file from the branch's
+        // last commit.
         let last_paths = git.changed_paths(git.parent_of(tip)?, tip)?;
         let touching = git.command(["rev-list", "--reverse", &format!("{tip}..{base}")]);
         let touching = touching.paths(last_paths.first()).text()?;

@@ -157,6 +157,8 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
         let last = submissions
             .iter()
             .rfind(|one| one.branch == branch && one.root == job.worktree.root);
+        // A failure that the earlier runner has dealt with needs no more attention, but a landing always has to be
+        // finished.
         match last.filter(|one| !one.is_settled || one.seen != Seen::Shown || one.state.is_landed()) {
             Some(submission) if is_wanted || submission.state.is_landed() => {
                 landings.push((job, submission.id.clone()));
@@ -211,6 +213,7 @@ impl Watch<'_, '_> {
         }
     }
 
+    /// Wakes the tasks that can continue, and decides whether the run is over.
     async fn look(&mut self) -> Result<Look> {
         let run = self.run;
         let Some(client) = run.borrow_session() else {
@@ -221,6 +224,7 @@ impl Watch<'_, '_> {
         self.revive_crashed(&client).await?;
         run.queue_follow_ups().await?;
 
+        // The count starts again, unless this look also finds nothing to do and stores it below.
         let idle_looks = std::mem::take(&mut self.idle_looks) + 1;
         if run.has_jobs() {
             return Ok(Look::Continue);
@@ -229,20 +233,12 @@ impl Watch<'_, '_> {
         let is_done = |task: &Task| task.status == TaskStatus::Completed;
 
         // The other tasks can only make progress once the base has been merged.
-        let tag = run.tag.borrow().clone();
-        if let Some(catch_up) = run
-            .baseline
-            .record
-            .find_catch_up()
-            .filter(|entry| tag == entry.mark.to_tag())
-        {
-            if tasks
-                .iter()
-                .any(|task| Mark::of_task(task) == catch_up.mark && is_done(task))
-            {
+        if let Some(mark) = self.find_awaited_catch_up() {
+            if tasks.iter().any(|task| Mark::of_task(task) == mark && is_done(task)) {
+                // From now on, seats claim any of the run's tasks.
                 run.tag.send_replace(run.baseline.record.tags().swap_remove(0));
             } else {
-                tasks.retain(|task| Mark::of_task(task) == catch_up.mark);
+                tasks.retain(|task| Mark::of_task(task) == mark);
             }
         }
 
@@ -270,6 +266,13 @@ impl Watch<'_, '_> {
             return Ok(Look::Over(None));
         }
         Ok(Look::Continue)
+    }
+
+    /// Returns the mark of the task that merges the base, for as long as that's the only one that seats may claim.
+    fn find_awaited_catch_up(&self) -> Option<Mark> {
+        let catch_up = self.run.baseline.record.find_catch_up()?;
+        let is_awaited = *self.run.tag.borrow() == catch_up.mark.to_tag();
+        is_awaited.then(|| catch_up.mark.clone())
     }
 
     /// Looks for messages once more, now that the last task is over, and returns whether they make for more work.

@@ -116,12 +116,15 @@ impl Pool {
         Some(checkout)
     }
 
-    /// Frees a worktree whose work is safe. One that isn't `reusable` is replaced.
-    pub(crate) fn give_back(&self, number: usize, is_reusable: bool) {
+    /// Frees a worktree whose work is safe, for the next task to reuse.
+    pub(crate) fn give_back(&self, number: usize) {
+        self.taken.lock().remove(&number);
+    }
+
+    /// Removes a worktree whose work is safe, so that the next task to get its number starts with a new one.
+    pub(crate) fn discard(&self, number: usize) {
         let mut taken = self.taken.lock();
-        if !is_reusable {
-            self.remove(&self.root_of(number));
-        }
+        self.remove(&self.root_of(number));
         taken.remove(&number);
     }
 

@@ -99,18 +99,21 @@ fn list_prose<'a>(lines: &[&'a str]) -> Vec<(usize, &'a str)> {
     let blocks = lines
         .split(|(_, line)| line.trim_start().starts_with("```"))
         .enumerate();
+    // Fences come in pairs, so every other block is code.
     let prose = blocks.filter(|(number, block)| number % 2 == 0 || block.len() == 1);
     prose.flat_map(|(_, block)| block.iter().copied()).collect()
 }
 
-/// A summary may have a heading such as `Done:`, so only the last line counts if it isn't in capitals.
+/// Reads a line such as `DONE: add a cart` or `**DONE:** add a cart`, and returns the keyword and the text after it.
+///
+/// A summary may have a heading such as `Done:`, so a keyword that isn't in capitals only counts on the last line.
 fn parse_line(line: &str, is_last: bool) -> Option<(Keyword, &str)> {
     let (start, rest) = line.split_once(':')?;
     let word = start.trim_matches(|letter: char| !letter.is_alphabetic());
     let is_match = |known: &str| word == known || is_last && word.eq_ignore_ascii_case(known);
     let (_, keyword) = KEYWORDS.into_iter().find(|(known, _)| is_match(known))?;
 
-    // Emphasis that's still open at the colon ends right after it, or at the end of the line.
+    // Emphasis that's still open at the colon ends right after it (`**DONE:** x`), or with the line (`**DONE: x**`).
     let before = &start[..start.find(word)?];
     let opened = before.rsplit_once(' ').map_or(before, |(_, last)| last);
     let open = opened.trim_matches(|mark| !EMPHASIS.contains(&mark));

@@ -111,21 +111,19 @@ impl<'a> Handover<'a> {
             }
         }
 
-        let title = match (
-            self.plan.as_ref().and_then(LandedPlan::title),
-            &subjects[..],
-            self.plan(),
-        ) {
-            (Some(title), ..) => title,
-            (None, [], _) => return Ok(None),
-            (None, [_], _) if is_squashed => return Ok(None),
-            (None, [only], _) => return Ok(Some(only.clone())),
-            (None, _, Some(path)) => {
+        if let Some(title) = self.plan.as_ref().and_then(LandedPlan::title) {
+            return Ok(Some(to_subject(&title, &subjects)));
+        }
+        let title = match (&subjects[..], self.plan()) {
+            ([], _) => return Ok(None),
+            ([_], _) if is_squashed => return Ok(None),
+            ([only], _) => return Ok(Some(only.clone())),
+            (_, Some(path)) => {
                 // The rest of the path may only make sense on this machine.
                 let file = path.rsplit(std::path::is_separator).next().unwrap_or(path);
                 format!("Carry out {file}")
             }
-            (None, all, None) => format!("Finish {} tasks", all.len()),
+            (all, None) => format!("Finish {} tasks", all.len()),
         };
         Ok(Some(to_subject(&title, &subjects)))
     }
@@ -200,12 +198,17 @@ impl<'a> Handover<'a> {
         Ok(kept)
     }
 
-    /// Returns its name if it stays.
+    /// Deletes the run's branch on the remote if `base` has its work. Returns the branch's name if it stays.
     fn delete_remote_branch(&self, base: &CommitId) -> Result<Option<String>> {
         let target = &self.record.target;
         let Some((remote, tip)) = self.refs.remote.as_ref().zip(self.refs.fetch_branch(target)?) else {
             return Ok(None);
         };
+        let name = format!("{remote}/{target}");
+        if !self.refs.is_merged(&tip, base)? {
+            return Ok(Some(name));
+        }
+
         let lease = format!("--force-with-lease={}:{tip}", branch_ref(target));
         let push = self
             .refs
@@ -213,10 +216,10 @@ impl<'a> Handover<'a> {
             .command(["push", "--quiet", &lease, "--delete", "--", remote, &branch_ref(target)]);
 
         // The remote may forbid deleting branches, which is no reason to fail a landing.
-        if self.refs.is_merged(&tip, base)? && push.until(&self.refs.limit).run().is_ok() {
-            return Ok(None);
+        match push.until(&self.refs.limit).run() {
+            Ok(_) => Ok(None),
+            Err(_) => Ok(Some(name)),
         }
-        Ok(Some(format!("{remote}/{target}")))
     }
 }
 

@@ -122,12 +122,14 @@ impl LandedPlan {
         Ok(reopened)
     }
 
+    /// Works out the version of the plan that the merge queue is to put on the base.
     fn prepare_update(&mut self, record: &RunRecord, old_path: RepoPath, [tip, base]: [&CommitId; 2]) -> Result<()> {
         let git = self.refs.git();
         let fork = git.merge_base(tip, base)?.unwrap_or(base.clone());
         let ancestor = git.read_file(&fork, &old_path)?;
-        let runs = git.read_file(tip, &old_path)?;
+        let from_run = git.read_file(tip, &old_path)?;
 
+        // The person may have moved the plan since the run began.
         let mut path = old_path.clone();
         if ancestor.is_some() && git.find_object(base, &path)?.is_none() {
             let mut renames = git.renamed_paths(&fork, base)?.into_iter();
@@ -138,24 +140,22 @@ impl LandedPlan {
 
         let mut versions = None;
         if let Some(file) = self.refs.find_file(base, &path)? {
-            let persons = git.read_blob(&file.id)?;
+            let from_person = git.read_blob(&file.id)?;
             let ticker = self.ticker(record);
-            let (content, had_conflict) = match (&ancestor, &runs) {
-                (Some(ancestor), Some(runs)) => {
-                    let persons = &persons;
-                    let merged = ticker.merge(
-                        &self.refs.checkout,
-                        Versions {
-                            ancestor,
-                            persons,
-                            runs,
-                        },
-                    )?;
+            let (content, had_conflict) = match (&ancestor, &from_run) {
+                (Some(ancestor), Some(from_run)) => {
+                    let sides = Versions {
+                        ancestor,
+                        from_person: &from_person,
+                        from_run,
+                    };
+                    let merged = ticker.merge(&self.refs.checkout, sides)?;
                     (Some(merged.content), merged.had_conflict)
                 }
                 // The run has moved or deleted the plan, and the person hasn't touched it.
-                (Some(ancestor), None) if *ancestor == persons => (None, false),
-                _ => (Some(persons), false),
+                (Some(ancestor), None) if *ancestor == from_person => (None, false),
+                // There's nothing to merge with, so the person's version only gets the ticks.
+                _ => (Some(from_person), false),
             };
 
             if let Some(content) = content {
@@ -199,25 +199,26 @@ impl LandedPlan {
         let new = match self.find_committed(&head)? {
             Some([before, after]) => {
                 self.tick_staged(&ticker, [&before, &after])?;
-                let (ancestor, runs) = (&git.read_as_checked_out(&before)?, &git.read_as_checked_out(&after)?);
-                let persons = &old;
-                let merged = ticker.merge(
-                    &self.refs.checkout,
-                    Versions {
-                        ancestor,
-                        persons,
-                        runs,
-                    },
-                )?;
+
+                // Bring what the landing has changed in the committed version into the person's uncommitted one.
+                let ancestor = git.read_as_checked_out(&before)?;
+                let from_run = git.read_as_checked_out(&after)?;
+                let versions = Versions {
+                    ancestor: &ancestor,
+                    from_person: &old,
+                    from_run: &from_run,
+                };
+                let merged = ticker.merge(&self.refs.checkout, versions)?;
                 if merged.had_conflict {
                     outcome.overridden = Some(head.clone());
                 }
                 // If the person has merged the run themselves, so that nothing has landed, the committed ticks are theirs.
-                if head == self.head && old == *runs {
+                if head == self.head && old == from_run {
                     return Ok(outcome);
                 }
                 ticker.tick(&merged.content)
             }
+            // The plan isn't committed.
             None => ticker.tick(&old),
         };
         if new != old {
@@ -248,7 +249,7 @@ impl LandedPlan {
         Ok(before.zip(self.refs.find_file(head, path)?).map(<[_; 2]>::from))
     }
 
-    /// Otherwise the person's next commit would take the ticks away again.
+    /// Ticks the version in the index, or else the person's next commit would take the ticks away again.
     fn tick_staged(&self, ticker: &Ticker<'_>, [before, after]: [&TreeEntry; 2]) -> Result<()> {
         let git = self.refs.git().without_hooks();
         let staged = git.command(["rev-parse", "--verify", "--quiet", &format!(":0:{}", after.path)]);
@@ -259,8 +260,8 @@ impl LandedPlan {
 
         let versions = Versions {
             ancestor: &git.read_blob(&before.id)?,
-            persons: &git.read_blob(&staged)?,
-            runs: &git.read_blob(&after.id)?,
+            from_person: &git.read_blob(&staged)?,
+            from_run: &git.read_blob(&after.id)?,
         };
         let merged = ticker.merge(&self.refs.checkout, versions)?;
         let id = git.write_blob(&ticker.tick(&merged.content))?;

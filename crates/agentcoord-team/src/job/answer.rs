@@ -26,10 +26,13 @@ struct Objection {
 }
 
 impl Job<'_> {
+    /// Acts on the closing line of a turn, or sends the agent a reminder if that can't be followed.
+    ///
     /// A plain command has said that it's done by exiting with 0, and has no session in which to remind it.
     pub(super) async fn read_answer(&mut self, transcript: &Transcript, is_plain: bool) -> Result<Next> {
         let closing = transcript.closing();
-        let is_repeated = std::mem::replace(&mut self.record.keyword, closing.keyword) == closing.keyword;
+        let is_repeated = self.record.keyword == closing.keyword;
+        self.record.keyword = closing.keyword;
         self.record.reminder = None;
         self.remember_message(&closing);
 
@@ -122,6 +125,7 @@ impl Job<'_> {
         Ok(Next::Release(until_answered()))
     }
 
+    /// Puts the task back until the tasks that `line` names are done, unless waiting for them would get it nowhere.
     async fn wait_for(&mut self, line: &str) -> Result<Result<Next, Objection>> {
         let run = self.run;
         let mut others = find_named(line, run.list_tasks(&[]).await?);
@@ -150,6 +154,7 @@ impl Job<'_> {
         }))
     }
 
+    /// Takes the agent's word that the task is finished, unless the worktree says otherwise.
     async fn accept(
         &mut self,
         closing: &Closing,
@@ -170,9 +175,14 @@ impl Job<'_> {
                 reason: "its agent changed files inside a submodule",
             }));
         }
-        if is_needless && !(has_work && (is_plain || is_midway)) {
-            // It may mean that nothing *more* is needed.
-            if has_work && !(is_repeated && self.state() == State::Unclear) {
+        if is_needless && !has_work {
+            return self.finish_as_needless(closing).await.map(Ok);
+        }
+        // A plain command's changes land whatever it says, and so does work whose conflict needed nothing more.
+        if is_needless && !is_plain && !is_midway {
+            // The agent may mean that nothing *more* is needed, so its changes are only dropped if it insists.
+            let insists = is_repeated && self.state() == State::Unclear;
+            if !insists {
                 return Ok(Err(Objection {
                     reminder:
                         "You said that nothing is needed, but the worktree has changes. If they should land, end \
@@ -181,15 +191,8 @@ impl Job<'_> {
                     reason: "its agent made changes, but called them needless",
                 }));
             }
-            if has_work {
-                self.branch(&target).keep_copy()?;
-            }
-            let reason = if closing.line.is_empty() {
-                &closing.text
-            } else {
-                &closing.line
-            };
-            return self.finish_unchanged(keep_end(reason, MAX_SUMMARY_BYTES)).await.map(Ok);
+            self.branch(&target).keep_copy()?;
+            return self.finish_as_needless(closing).await.map(Ok);
         }
         if !has_work {
             return Ok(Err(Objection {
@@ -217,6 +220,16 @@ impl Job<'_> {
         self.record_submodule_commits(&target)?;
         self.record.marked.clear();
         self.set_feedback(None, None);
-        self.apply(Change::Finish).map(|_| Ok(Next::Work))
+        self.apply(Change::Finish)?;
+        Ok(Ok(Next::Work))
+    }
+
+    async fn finish_as_needless(&self, closing: &Closing) -> Result<Next> {
+        let reason = if closing.line.is_empty() {
+            &closing.text
+        } else {
+            &closing.line
+        };
+        self.finish_unchanged(keep_end(reason, MAX_SUMMARY_BYTES)).await
     }
 }

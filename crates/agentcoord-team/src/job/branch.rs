@@ -13,6 +13,15 @@ use crate::team::Team;
 /// The subject of a commit that only keeps work safe. It's taken apart again when the work continues.
 const UNFINISHED: &str = "Unfinished work, saved by agentcoord team";
 
+/// How parking has left a worktree.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Parked {
+    /// All the work is on the branch, so another task can use the worktree.
+    Committed,
+    /// It's in the middle of a rebase or a merge, and the branch is as it was before that.
+    Midway,
+}
+
 /// A task's branch, in the worktree that the task has.
 pub(crate) struct Branch<'a> {
     pub(crate) name: &'a str,
@@ -81,19 +90,20 @@ impl Branch<'_> {
         Ok(conflicted)
     }
 
-    /// Commits everything without hooks. Returns whether the worktree can be reused as it is.
-    pub(crate) fn park(&self) -> Result<bool> {
-        let git = self.git().with_config(&["commit.gpgSign=false"]);
-        let is_midway = self.worktree.operation_in_progress().is_some();
-
+    /// Commits everything without hooks, so that the work can continue in any worktree.
+    pub(crate) fn park(&self) -> Result<Parked> {
         // Half a resolution can't go on the branch, but it may still be worth something.
-        if is_midway {
+        if self.worktree.operation_in_progress().is_some() {
             self.keep_copy()?;
-        } else if self.snapshot()? != git.tree_of(&git.resolve_head()?)? {
+            return Ok(Parked::Midway);
+        }
+
+        let git = self.git().with_config(&["commit.gpgSign=false"]);
+        if self.snapshot()? != git.tree_of(&git.resolve_head()?)? {
             git.command(["commit", "--quiet", "--no-verify", "-m", UNFINISHED])
                 .run()?;
         }
-        Ok(!is_midway)
+        Ok(Parked::Committed)
     }
 
     /// Puts the worktree's files on a spare branch.
@@ -101,7 +111,7 @@ impl Branch<'_> {
         self.keep(&self.commit_files(&self.git().resolve_head()?)?)
     }
 
-    /// Does that unless the worktree has nothing that the target and `tip` lack.
+    /// Like [`Self::keep_copy`], but only if the worktree has something that both the target and `tip` lack.
     pub(crate) fn keep_copy_unless_part_of(&self, tip: &CommitId) -> Result<()> {
         let git = self.git();
         let has_commits = !git.rev_list(&git.resolve_head()?, [tip, self.target])?.is_empty();
@@ -212,6 +222,8 @@ impl Branch<'_> {
         if git.find_commit(&name)?.as_ref() == Some(self.target) {
             return Ok(());
         }
+
+        // The reflog starts with the latest move, so the first `count` have happened during the turn.
         let moves = git.reflog(&name)?;
         let count = moves.iter().take_while(|(commit, _)| commit != self.target).count();
         if count == 0 {
@@ -223,6 +235,7 @@ impl Branch<'_> {
         let is_own = |entry: &&(CommitId, String)| entry.1.starts_with("commit") && here.contains(entry);
         let on_top = moves[..count].iter().take_while(is_own).count();
 
+        // A commit that something else has landed on top of can't be taken back.
         if let Some((commit, _)) = moves[on_top..count].iter().find(is_own) {
             let commit = commit.clone();
             let branch = target.to_owned();

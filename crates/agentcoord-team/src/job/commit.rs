@@ -19,6 +19,8 @@ impl Job<'_> {
         let mut refusal = None;
         let mut refused_tree = None;
 
+        // Hooks can change files, so this commits until nothing is left, or a hook refuses for good. The last round
+        // runs no hooks.
         for runs in 0..=MAX_HOOK_RUNS {
             let tree = self.branch(target).snapshot()?;
             // A refusal only deserves another run if the hook has changed the files.
@@ -37,6 +39,7 @@ impl Job<'_> {
             refused_tree = if refusal.is_some() { Some(tree) } else { None };
         }
 
+        // The agent has made the last commit itself, so that still needs the trailer.
         if refusal.is_none() && self.branch(target).has_changes()? && !self.has_trailer()? {
             let git = self.worktree.git.without_hooks();
             let amend = git.command([
@@ -56,6 +59,7 @@ impl Job<'_> {
         self.save().map(|()| refusal)
     }
 
+    /// Makes one attempt at a commit. Returns what a hook has said if it refuses.
     fn commit_staged(&mut self, target: &CommitId, runs_hooks: bool) -> Result<Option<String>> {
         // A task has one commit, however many tries it takes.
         if self.record.has_own_commit && self.has_trailer()? && self.branch(target).has_changes()? {

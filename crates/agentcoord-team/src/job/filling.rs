@@ -6,6 +6,7 @@ use agentcoord_check::{Contents, PreparedWorktree, ScratchSettings, Verdict, fin
 use agentcoord_git::{CommitId, branch_ref};
 use agentcoord_land::LandError;
 
+use super::branch::Parked;
 use super::{Job, State, WORKTREE_NUMBER};
 use crate::error::{Result, TeamError};
 use crate::record::EntryKind;
@@ -44,6 +45,7 @@ impl Job<'_> {
             let log = self.log_path().with_extension("setup.log");
             let verdict = self.set_up(&mut prepared, &log).await?;
             if is_new {
+                // The branch has no work yet, so a failure is the target's, and there's nothing worth keeping.
                 let result = self.run.require_setup(verdict, target, &log);
                 if result.is_err() {
                     git.update_refs([(name, None)])?;
@@ -54,7 +56,7 @@ impl Job<'_> {
             }
         }
 
-        self.variables = prepared.variables();
+        self.record.variables = prepared.variables();
         self.record_foreign_files(&prepared)?;
         self.restore_ignored_work();
         self.record.worktree = Some(self.number);
@@ -90,9 +92,14 @@ impl Job<'_> {
     /// A conflict can wait until the work is submitted, unless the agent needs what has landed in order to finish.
     pub(super) fn bring_up_to_date(&mut self, target: &CommitId) -> Result<bool> {
         let branch = self.branch(target);
-        if branch.fork()? == *target || !branch.park()? {
+        if branch.fork()? == *target {
             return Ok(false);
         }
+        let parked = branch.park()?;
+        if parked == Parked::Midway {
+            return Ok(false);
+        }
+
         if branch.catch_up()? {
             return Ok(true);
         }

@@ -74,6 +74,7 @@ impl Job<'_> {
             }
             Ok(Plan::Existing(submission)) => Ok(Next::Land(submission.id)),
             Ok(Plan::NothingToLand(_)) => self.finish_without_landing().await,
+            // HEAD hasn't moved, so this is the conflict that the agent was meant to resolve.
             Ok(Plan::Conflict(_, conflicts)) if is_midway && self.worktree.git.find_head()? == submitted => self
                 .reject(
                     "the conflicts are still there",
@@ -91,12 +92,14 @@ impl Job<'_> {
                 let paths: Vec<_> = conflicts.files.iter().map(|file| &file.path).collect();
                 self.set_back(Change::Conflict, &format!("conflicts in {}", summarize_paths(&paths)))
             }
-            // A reviewer has dropped work that this task started from.
+            // A reviewer has dropped work that this task started from. If it can be rebased without that, it's
+            // submitted again.
             Err(LandError::RestoresRemoved(removed))
                 if removed.is_below_own_work && self.branch(&target).catch_up_from(Some(&removed.last))? =>
             {
                 Ok(Next::Work)
             }
+            // These say nothing about the work, so they don't go to the agent.
             Err(
                 error @ (LandError::Coordination(_)
                 | LandError::Caller(_)

@@ -18,7 +18,6 @@ mod submodule_state;
 mod submodules;
 mod turn;
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Instant;
 
@@ -30,7 +29,7 @@ use agentcoord_git::{Checkout, CommitId, branch_ref};
 use agentcoord_land::{LandContext, Withdrawal};
 use tokio::sync::SemaphorePermit;
 
-use self::branch::Branch;
+use self::branch::{Branch, Parked};
 use self::record::{JobRecord, digest_text};
 pub(crate) use self::state::State;
 use self::state::{Change, Verdict};
@@ -67,9 +66,8 @@ pub(crate) struct Job<'a> {
     pub(crate) task: TaskName,
     pub(crate) record: JobRecord,
     pub(crate) worktree: Checkout,
+    /// The number of that worktree in the run's pool.
     pub(crate) number: usize,
-    /// The changes to the environment that keep commands from using another checkout's files.
-    pub(crate) variables: Vec<(OsString, Option<OsString>)>,
     pub(crate) started: Instant,
     branch: String,
     max_tries: u32,
@@ -98,7 +96,7 @@ impl<'a> Job<'a> {
         job.room = room;
         job.assign(detail);
         if let Err(error) = job.fill(target, EntryKind::of_task(&detail.task)).await {
-            run.pool.give_back(number, false);
+            run.pool.discard(number);
             return Err(error);
         }
         job.branch(target).unpark()?;
@@ -131,7 +129,7 @@ impl<'a> Job<'a> {
             && !self.run.list_pending(&self.mark)?.is_empty()
             && self.run.find_landing(&self.mark, &self.run.find_target()?)?.is_none()
         {
-            self.apply(Change::Edit)?;
+            self.apply(Change::Message)?;
         }
         Ok(())
     }
@@ -147,14 +145,14 @@ impl<'a> Job<'a> {
             return Ok(None);
         };
         let Some(worktree) = run.pool.take_over(number) else {
-            // Another task may get that number.
+            // The worktree is gone, and another task may get its number.
             record.worktree = None;
-            return Ok(DurableFile::new(run.team.job_path(mark))
-                .write(&record)
-                .map(|()| None)?);
+            DurableFile::new(run.team.job_path(mark)).write(&record)?;
+            return Ok(None);
         };
 
-        // Only a git that was killed can have left this.
+        // Only a git that was killed can have left this, so it's usually not there. If it can't be removed, the next
+        // git command reports that.
         drop(std::fs::remove_file(worktree.git_dir.join("index.lock")));
         Ok(Some(Self::new(run, task, mark, record, (number, worktree))))
     }
@@ -172,7 +170,6 @@ impl<'a> Job<'a> {
             task,
             mark: mark.clone(),
             branch: run.team.branch_of(mark),
-            variables: Vec::new(),
             started: Instant::now(),
             max_tries: MAX_TRIES,
             room: None,
@@ -268,11 +265,15 @@ impl<'a> Job<'a> {
 
         let target = self.run.find_target()?;
         self.clear_leftovers(&target)?;
-        let is_reusable = self.state() != State::Conflicted && self.branch(&target).park()?;
+        let parked = match self.state() {
+            // No agent has started on the conflict, so there's nothing in the worktree to save.
+            State::Conflicted => Parked::Midway,
+            _ => self.branch(&target).park()?,
+        };
         if let Some(path) = self.branch(&target).find_changed_submodule()? {
             return Err(TeamError::SubmoduleChanged(path));
         }
-        if !is_reusable {
+        if parked == Parked::Midway {
             self.record.progress.apply(Change::AbortConflict, self.max_tries);
             self.set_feedback(None, None);
         }
@@ -283,25 +284,51 @@ impl<'a> Job<'a> {
 
         self.record.worktree = None;
         self.save()?;
-        self.free_worktree(is_reusable, is_empty)
+        match parked {
+            Parked::Committed => self.give_back_worktree(),
+            Parked::Midway => self.discard_worktree(),
+        }
+        if is_empty {
+            self.delete_branch()?;
+        }
+        Ok(())
     }
 
     /// Forgets a task that's done.
     pub(crate) fn finish(self) -> Result<()> {
         state_file::remove(&self.run.team.job_path(&self.mark))?;
-        self.free_worktree(!self.is_midway(), true)
+        if self.is_midway() {
+            self.discard_worktree();
+        } else {
+            self.give_back_worktree();
+        }
+        self.delete_branch()
     }
 
-    fn free_worktree(&self, is_reusable: bool, deletes_branch: bool) -> Result<()> {
-        let git = self.worktree.git.without_hooks();
-        let is_detached = git.command(["update-ref", "--no-deref", "HEAD", "HEAD"]).run().is_ok();
-        self.run.pool.give_back(self.number, is_reusable && is_detached);
-
-        if deletes_branch {
-            let git = self.run.team.refs.git();
-            git.update_refs([(branch_ref(&self.branch), None)])?;
+    /// Frees the worktree for another task. One that can't let go of the branch is replaced instead.
+    fn give_back_worktree(&self) {
+        if self.detach_head() {
+            self.run.pool.give_back(self.number);
+        } else {
+            self.run.pool.discard(self.number);
         }
-        Ok(())
+    }
+
+    fn discard_worktree(&self) {
+        // This frees the branch even if the worktree then can't be removed.
+        self.detach_head();
+        self.run.pool.discard(self.number);
+    }
+
+    /// Takes the worktree off the branch without touching its files, and returns whether that has worked.
+    fn detach_head(&self) -> bool {
+        let git = self.worktree.git.without_hooks();
+        git.command(["update-ref", "--no-deref", "HEAD", "HEAD"]).run().is_ok()
+    }
+
+    fn delete_branch(&self) -> Result<()> {
+        let git = self.run.team.refs.git();
+        Ok(git.update_refs([(branch_ref(&self.branch), None)])?)
     }
 }
 

@@ -1,6 +1,7 @@
 //! The little about a job that has to survive its runner.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use agentcoord::core::agent::ProcessIdentity;
@@ -27,6 +28,9 @@ pub(crate) struct JobRecord {
 
     /// The worktree that has its work. Without one, the work is on its branch.
     pub(crate) worktree: Option<usize>,
+    /// The environment variables to set or remove, so that commands there don't use another checkout's files.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) variables: Vec<(OsString, Option<OsString>)>,
     /// The tracked files that the setup has changed, with a digest of each, and the commit that has the originals.
     pub(super) setup_edits: Vec<(RepoPath, String)>,
     pub(super) filled_from: Option<CommitId>,

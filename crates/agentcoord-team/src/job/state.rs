@@ -45,8 +45,10 @@ pub(crate) enum Change {
     Conflict,
     /// The job is parked in the middle of a conflict, which leaves its branch as it was before.
     AbortConflict,
-    /// A person edits the task, or a message arrives before its work is submitted.
+    /// A person edits the task.
     Edit,
+    /// A message for its agent arrives before the work is submitted.
+    Message,
 }
 
 /// What follows from a change.
@@ -74,7 +76,7 @@ impl Progress {
 
         let (state, verdict) = match (self.state, change) {
             (Conflicted, Change::Start) | (Resolving, Change::Ask) => (Resolving, Verdict::Continue),
-            (Waiting, Change::Start) | (_, Change::Ask | Change::Edit) => (Open, Verdict::Continue),
+            (Waiting, Change::Start) | (_, Change::Ask | Change::Edit | Change::Message) => (Open, Verdict::Continue),
             (_, Change::Finish) | (Rejected | Conflicted | Resolving, Change::AbortConflict) => {
                 (Ready, Verdict::Continue)
             }
@@ -108,7 +110,7 @@ mod tests {
 
     #[test]
     fn every_transition_is_as_the_table_says() {
-        use Change::{AbortConflict, Ask, Conflict, Edit, Fail, Finish, Reject, Remind, Start, Wait};
+        use Change::{AbortConflict, Ask, Conflict, Edit, Fail, Finish, Message, Reject, Remind, Start, Wait};
         use State::{Conflicted, Open, Ready, Rejected, Resolving, Unclear, Waiting};
 
         // A cell has the next state, and then `!` if that costs a try.
@@ -125,6 +127,7 @@ mod tests {
             (Conflict,      "Conflicted Conflicted Conflicted Conflicted Conflicted  Conflicted Conflicted"),
             (AbortConflict, "Open       Waiting    Unclear    Ready      Ready       Ready      Ready"),
             (Edit,          "Open       Open       Open       Open       Open        Open       Open"),
+            (Message,       "Open       Open       Open       Open       Open        Open       Open"),
         ];
 
         for (change, row) in table {

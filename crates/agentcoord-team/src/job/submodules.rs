@@ -41,10 +41,16 @@ impl Branch<'_> {
             let dir = path.under(&self.worktree.root);
             let staged = staged.get(path);
             let has_moved = staged != before.commit.as_ref();
-            if before.commit.is_none() || !has_moved && git.find_object(self.target, path)? == before.commit {
+            // It was never checked out.
+            if before.commit.is_none() {
                 continue;
             }
-            if read_commit(&dir)? != before.commit || has_own_commit(&dir)? || self.is_edited(path)? {
+            let is_up_to_date = !has_moved && git.find_object(self.target, path)? == before.commit;
+            if is_up_to_date {
+                continue;
+            }
+            let is_touched = read_commit(&dir)? != before.commit || has_own_commit(&dir)? || self.is_edited(path)?;
+            if is_touched {
                 continue;
             }
 
@@ -57,7 +63,7 @@ impl Branch<'_> {
             } else if has_moved && staged.is_some() {
                 let update = git.command(["submodule", "--quiet", "update", "--checkout"]);
                 drop(update.paths([path]).until(&self.team.refs.limit).run());
-                // Git skips a submodule that the person hasn't initialized, and still succeeds.
+                // Only the result counts, because git succeeds even if it skips a submodule that isn't initialized.
                 read_commit(&dir)?.as_ref() != staged
             } else {
                 false

@@ -303,7 +303,7 @@ impl Turn<'_, '_> {
         let mut command = Command::new(startable(agent.program(), &team.settings.environment().search_path()));
         command.args(agent.list_arguments(resumed.map(|session| &session.id[..]), &team.grant()));
 
-        for (name, value) in &job.variables {
+        for (name, value) in &job.record.variables {
             match value {
                 Some(value) => command.env(name, value),
                 None => command.env_remove(name),

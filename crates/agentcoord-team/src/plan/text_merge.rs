@@ -11,9 +11,10 @@ const MARKER_SIZE: usize = 200;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Versions<'a> {
     pub(crate) ancestor: &'a [u8],
-    pub(crate) persons: &'a [u8],
+    /// The version that has the person's edits.
+    pub(crate) from_person: &'a [u8],
     /// The version that has the run's work.
-    pub(crate) runs: &'a [u8],
+    pub(crate) from_run: &'a [u8],
 }
 
 #[derive(Debug, Default)]
@@ -27,20 +28,23 @@ pub(crate) struct Merged {
 pub(super) fn merge_texts(checkout: &Checkout, versions: Versions<'_>) -> Result<Merged> {
     let Versions {
         ancestor,
-        persons,
-        runs,
+        from_person,
+        from_run,
     } = versions;
     // Git can't merge binary files, which is what it takes UTF-16 for.
-    if [ancestor, persons, runs].iter().any(|content| content.contains(&0)) {
+    if [ancestor, from_person, from_run]
+        .iter()
+        .any(|content| content.contains(&0))
+    {
         return Ok(Merged {
-            content: if persons == ancestor { runs } else { persons }.to_vec(),
-            had_conflict: persons != ancestor && persons != runs,
+            content: if from_person == ancestor { from_run } else { from_person }.to_vec(),
+            had_conflict: from_person != ancestor && from_person != from_run,
         });
     }
 
     let dir = checkout.temp_dir()?;
-    let files = ["persons", "ancestor", "runs"].map(|name| dir.path().join(name));
-    for (file, content) in files.iter().zip([persons, ancestor, runs]) {
+    let files = ["from_person", "ancestor", "from_run"].map(|name| dir.path().join(name));
+    for (file, content) in files.iter().zip([from_person, ancestor, from_run]) {
         std::fs::write(file, content).map_err(TeamError::io("write", file))?;
     }
     let merge = checkout
@@ -51,6 +55,18 @@ pub(super) fn merge_texts(checkout: &Checkout, versions: Versions<'_>) -> Result
     Ok(resolve_conflicts(&output.stdout))
 }
 
+/// Resolves each conflict in the output of `git merge-file --diff3`, which looks like this, but with longer markers:
+///
+/// ```text
+/// lines that have merged cleanly
+/// <<<<<<<
+/// the person's lines
+/// |||||||
+/// the ancestor's lines
+/// =======
+/// the run's lines
+/// >>>>>>>
+/// ```
 fn resolve_conflicts(diff3: &[u8]) -> Merged {
     let mut merged = Merged::default();
     let mut lines = diff3.split_inclusive(|byte| *byte == b'\n');
@@ -62,24 +78,26 @@ fn resolve_conflicts(diff3: &[u8]) -> Merged {
     };
 
     loop {
-        let [common, persons, ancestor, runs] = [b'<', b'|', b'=', b'>'].map(&mut read_until);
+        let [common, from_person, ancestor, from_run] = [b'<', b'|', b'=', b'>'].map(&mut read_until);
         merged.content.extend(common.concat());
-        if persons.is_empty() && ancestor.is_empty() && runs.is_empty() {
+        // There was no further marker, so that was the end of the file.
+        if from_person.is_empty() && ancestor.is_empty() && from_run.is_empty() {
             return merged;
         }
 
-        let lines = if let Some([above, below]) = find_additions(&ancestor, &runs, &persons) {
+        // If one side has only added lines, those go around the other side's version. Otherwise the person's wins.
+        let lines = if let Some([above, below]) = find_additions(&ancestor, &from_run, &from_person) {
             // If both have added lines in the same place, the person's come first.
             if ancestor.is_empty() {
-                [persons, above].concat()
+                [from_person, above].concat()
             } else {
-                [above, persons, below].concat()
+                [above, from_person, below].concat()
             }
-        } else if let Some([above, below]) = find_additions(&ancestor, &persons, &runs) {
-            [above, runs, below].concat()
+        } else if let Some([above, below]) = find_additions(&ancestor, &from_person, &from_run) {
+            [above, from_run, below].concat()
         } else {
             merged.had_conflict = true;
-            persons
+            from_person
         };
         merged.content.extend(lines.concat());
     }

@@ -43,8 +43,8 @@ impl Ticker<'_> {
     pub(crate) fn merge(&self, checkout: &Checkout, versions: Versions<'_>) -> Result<Merged> {
         let Versions {
             ancestor,
-            persons,
-            runs,
+            from_person,
+            from_run,
         } = versions;
         let clean = |content: Vec<u8>| Merged {
             content,
@@ -58,25 +58,28 @@ impl Ticker<'_> {
             .filter(is_own)
             .map(|entry| &entry.part)
             .collect();
-        if persons == ancestor && !self.has_unwanted_tick(runs, &own) {
-            return Ok(clean(runs.to_vec()));
+
+        // The person hasn't touched the plan, so the run's version will do.
+        if from_person == ancestor && !self.has_unwanted_tick(from_run, &own) {
+            return Ok(clean(from_run.to_vec()));
         }
 
+        // The run's side has only changed ticks, so a reviewer's are all there is to carry over.
         if let Some(ancestor) = parse(ancestor.to_vec(), self.name)
-            && let Some(runs) = parse(runs.to_vec(), self.name)
-            && ancestor.digest == runs.digest
+            && let Some(from_run) = parse(from_run.to_vec(), self.name)
+            && ancestor.digest == from_run.digest
         {
-            let version = self.parse_unless_replaced(persons);
-            let ticked = version.and_then(|version| version.copy_ticks([&ancestor, &runs], &own));
-            return Ok(clean(ticked.unwrap_or_else(|| persons.to_vec())));
+            let version = self.parse_unless_replaced(from_person);
+            let ticked = version.and_then(|version| version.copy_ticks([&ancestor, &from_run], &own));
+            return Ok(clean(ticked.unwrap_or_else(|| from_person.to_vec())));
         }
 
         // With the same ticks on all sides, only the edits are left to merge.
-        let [ancestor, persons, runs] = [ancestor, persons, runs].map(|content| self.tick(content));
+        let [ancestor, from_person, from_run] = [ancestor, from_person, from_run].map(|content| self.tick(content));
         let versions = Versions {
             ancestor: &ancestor,
-            persons: &persons,
-            runs: &runs,
+            from_person: &from_person,
+            from_run: &from_run,
         };
         merge_texts(checkout, versions)
     }
@@ -92,6 +95,7 @@ impl Ticker<'_> {
         unwanted.any(|part| version.read_boxes(part, None) == Some(Boxes::Ticked))
     }
 
+    /// Parses a version of the plan, unless it has so little in common with the run's that it's a new plan.
     fn parse_unless_replaced(&self, content: &[u8]) -> Option<PlanFile> {
         let version = parse(content.to_vec(), self.name)?;
         let (kept, gone): (Vec<_>, Vec<_>) = self
@@ -110,6 +114,9 @@ impl Ticker<'_> {
             .map_or((0, 0), |saved| version.count_earlier_ticks(saved, &known));
         let kept = kept.len() + ticks_kept;
         let removed = gone.iter().filter(|entry| entry.is_finished()).count() + ticks_gone;
-        (removed == 0 || !is_replaced(kept, removed, added)).then_some(version)
+        if removed > 0 && is_replaced(kept, removed, added) {
+            return None;
+        }
+        Some(version)
     }
 }

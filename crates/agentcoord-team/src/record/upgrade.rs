@@ -1,5 +1,5 @@
 //! Works out the record of a run that 27a4bb2c began. That release kept none, and marked a task's work with the task's
-//! ID and a digest of its title and description.
+//! ID and a digest of its title and description, separated by a space.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -44,6 +44,7 @@ impl RunRecord {
     ) -> Result<bool> {
         let mut known = self.list_old_tasks(store, job_dir).await?;
 
+        // A task that has been pruned from the queue has only left its trailer on the target.
         let scan = |tip: Option<&CommitId>| tip.map_or(Ok(Trailers::default()), |tip| Trailers::scan(git, tip));
         let landed = scan(target)?;
         let merged = match base {

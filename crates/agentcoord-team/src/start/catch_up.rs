@@ -6,7 +6,7 @@ use agentcoord_git::{Attributes, CommitId, TreeEntry};
 use super::LockedTeam;
 use super::survey::{Base, Merge, Survey};
 use crate::error::{Result, TeamError};
-use crate::plan::{Ticker, Versions};
+use crate::plan::{Ticker, Versions, parse};
 use crate::record::{Entry, RunRecord};
 use crate::refs::Position;
 use crate::team::Team;
@@ -15,16 +15,24 @@ use crate::team::Team;
 #[derive(Debug)]
 pub(super) struct CatchUp {
     commit: CommitId,
-    /// Whether the base still has to be merged after that, which takes an agent.
-    needs_agent: bool,
+    /// Why an agent still has to merge the base after that, if one does.
+    obstacle: Option<Obstacle>,
     /// Whether the base's wording of the plan replaces the target's in some place.
     overrides_plan: bool,
 }
 
+/// Why git can't bring the base into the target by itself.
+#[derive(Clone, Copy, Debug)]
+enum Obstacle {
+    Conflict,
+    /// The branches merge cleanly, but the result fails the check.
+    FailedCheck,
+}
+
 /// How far git gets with merging the base into the target.
 struct TrialMerge {
-    /// The target, with the base's version of the plan if both have changed that.
-    tip: CommitId,
+    /// Where an agent would start from: the target, plus a commit that keeps the plan from conflicting if it would.
+    prepared_tip: CommitId,
     /// The merge commit, unless there are conflicts.
     merged: Option<CommitId>,
     overrides_plan: bool,
@@ -32,11 +40,28 @@ struct TrialMerge {
 
 /// What becomes of a plan that both the target and the base have changed.
 struct PlanMerge {
-    /// A version that merges cleanly with the base.
-    bases: TreeEntry,
-    /// The version to have afterwards. Our ticks are made again when the run stops.
+    /// The version that the target is given before the merge, so that git finds no conflict in the plan.
+    stand_in: TreeEntry,
+    /// The version to have after the merge. The run's ticks are made again when it stops.
     result: TreeEntry,
+    /// Whether some of the target's wording has lost to the base's in `result`.
     had_conflict: bool,
+}
+
+impl PlanMerge {
+    /// Takes one version as it is, without combining it with another.
+    fn take(file: TreeEntry, had_conflict: bool) -> Self {
+        Self {
+            stand_in: file.clone(),
+            result: file,
+            had_conflict,
+        }
+    }
+
+    /// Returns whether the result has edits from the target, which the stand-in lacks.
+    fn keeps_target_edits(&self) -> bool {
+        self.result != self.stand_in
+    }
 }
 
 impl LockedTeam {
@@ -64,38 +89,47 @@ impl LockedTeam {
         self.require_pass_on(branch, commit).await?;
         Ok(CatchUp {
             commit: commit.clone(),
-            needs_agent: false,
+            obstacle: None,
             overrides_plan: false,
         })
     }
 
+    /// Uses git's merge if that passes the check, and otherwise leaves the merge to an agent.
     async fn plan_merge(&mut self, survey: &Survey, base: &Base, tip: &CommitId) -> Result<CatchUp> {
         let TrialMerge {
-            tip,
+            prepared_tip,
             merged,
             overrides_plan,
         } = self.team.try_merge(survey, base, tip)?;
-        if let Some(commit) = merged {
-            match self.require_pass_on(&base.branch, &commit).await {
-                Err(TeamError::TargetFails { .. }) => {}
-                result => {
-                    return result.map(|()| CatchUp {
-                        commit,
-                        needs_agent: false,
-                        overrides_plan,
-                    });
+
+        let obstacle = match merged {
+            None => Obstacle::Conflict,
+            Some(commit) => {
+                let checked = self.require_pass_on(&base.branch, &commit).await;
+                match checked {
+                    Ok(()) => {
+                        return Ok(CatchUp {
+                            commit,
+                            obstacle: None,
+                            overrides_plan,
+                        });
+                    }
+                    Err(TeamError::TargetFails { .. }) => Obstacle::FailedCheck,
+                    Err(error) => return Err(error),
                 }
             }
-        }
+        };
 
+        // If the base is broken by itself, that's for the person to fix.
         self.require_pass_on(&base.branch, &base.commit).await?;
         Ok(CatchUp {
-            commit: tip,
-            needs_agent: true,
+            commit: prepared_tip,
+            obstacle: Some(obstacle),
             overrides_plan,
         })
     }
 
+    /// Runs the check on a commit, unless its tree has passed already. An error blames `branch`.
     async fn require_pass_on(&mut self, branch: &str, commit: &CommitId) -> Result<()> {
         let team = &self.team;
         let tree = team.refs.git().tree_of(commit)?;
@@ -126,58 +160,71 @@ impl Team {
             });
         };
         let attributes = Attributes::load(&self.refs.checkout, &base.commit)?;
-        let plan = self.merge_plan(survey, [&fork, tip, &base.commit])?;
-        let side = match &plan {
+        let plan = self.merge_plan(survey, &fork, tip, &base.commit)?;
+        let prepared_tip = match &plan {
             Some(plan) => {
                 let message = format!("chore: take the plan from {}", base.branch);
-                self.refs.commit_file(tip, plan.bases.clone(), &message)?
+                self.refs.commit_file(tip, plan.stand_in.clone(), &message)?
             }
             None => tip.clone(),
         };
 
-        let mut merged = attributes.merge(&side, &base.commit)?;
+        let mut merged = attributes.merge(&prepared_tip, &base.commit)?;
         if !merged.conflicts.is_empty() || merged.has_structural_conflict {
+            // The agent starts from the stand-in, so the target loses even the edits that didn't conflict.
             return Ok(TrialMerge {
-                tip: side,
+                prepared_tip,
                 merged: None,
-                overrides_plan: plan.is_some_and(|plan| plan.had_conflict || plan.result != plan.bases),
+                overrides_plan: plan.is_some_and(|plan| plan.had_conflict || plan.keeps_target_edits()),
             });
         }
         if let Some(plan) = &plan
-            && plan.result != plan.bases
+            && plan.keeps_target_edits()
         {
             merged.tree = attributes.replace_in_tree(&merged.tree, std::slice::from_ref(&plan.result))?;
         }
 
+        // The stand-in was only needed to work out the tree. With `tip` as the parent, it stays out of the history.
         let message = format!("Merge branch '{}' into {}", base.branch, self.target);
         let commit = self.refs.commit(&merged.tree, &[tip, &base.commit], &message)?;
         Ok(TrialMerge {
-            tip: side,
+            prepared_tip,
             merged: Some(commit),
             overrides_plan: plan.is_some_and(|plan| plan.had_conflict),
         })
     }
 
-    fn merge_plan(&self, survey: &Survey, commits: [&CommitId; 3]) -> Result<Option<PlanMerge>> {
+    /// Merges the plan, with the base having the last word. Returns `None` if git can do that without a conflict.
+    fn merge_plan(
+        &self,
+        survey: &Survey,
+        fork: &CommitId,
+        tip: &CommitId,
+        base: &CommitId,
+    ) -> Result<Option<PlanMerge>> {
         let Some(plan) = self.tracked_plan() else {
             return Ok(None);
         };
-        let [ancestor, runs, persons] = commits.map(|commit| self.refs.find_file(commit, &plan.path));
-        let (ancestor, runs, persons) = (ancestor?, runs?, persons?);
-        if runs == ancestor || persons == ancestor || runs == persons {
+        let ancestor = self.refs.find_file(fork, &plan.path)?;
+        let on_target = self.refs.find_file(tip, &plan.path)?;
+        let on_base = self.refs.find_file(base, &plan.path)?;
+        if on_target == ancestor || on_base == ancestor || on_target == on_base {
             return Ok(None);
         }
 
-        let (ancestor, runs, persons) = match (ancestor, runs, persons) {
-            (Some(ancestor), Some(runs), Some(persons)) => (ancestor, runs, persons),
-            (ancestor, _, persons) => {
-                return Ok(persons.or(ancestor).map(|file| PlanMerge {
-                    bases: file.clone(),
-                    result: file,
-                    had_conflict: false,
-                }));
+        let (ancestor, on_target, on_base) = match (ancestor, on_target, on_base) {
+            (Some(ancestor), Some(on_target), Some(on_base)) => (ancestor, on_target, on_base),
+            // Both have added the plan, so there's no ancestor to merge their texts by.
+            (None, Some(on_target), Some(on_base)) => {
+                let had_conflict = !self.has_same_wording(plan.name, &on_target, &on_base)?;
+                return Ok(Some(PlanMerge::take(on_base, had_conflict)));
             }
+            // The target has deleted a plan that the base has edited, so it comes back.
+            (_, None, Some(on_base)) => return Ok(Some(PlanMerge::take(on_base, false))),
+            // The base has deleted the plan. Once the target's changes to it are undone, git deletes it too.
+            (ancestor, _, None) => return Ok(ancestor.map(|file| PlanMerge::take(file, false))),
         };
+
         let git = self.refs.git();
         let done = survey.record.list_items().filter(|entry| entry.is_done());
         let ticker = Ticker {
@@ -188,19 +235,27 @@ impl Team {
         };
         let versions = Versions {
             ancestor: &git.read_blob(&ancestor.id)?,
-            persons: &git.read_blob(&persons.id)?,
-            runs: &git.read_blob(&runs.id)?,
+            from_person: &git.read_blob(&on_base.id)?,
+            from_run: &git.read_blob(&on_target.id)?,
         };
 
         let merged = ticker.merge(&self.refs.checkout, versions)?;
         Ok(Some(PlanMerge {
             result: TreeEntry {
                 id: git.write_blob(&merged.content)?,
-                ..persons.clone()
+                ..on_base.clone()
             },
-            bases: persons,
+            stand_in: on_base,
             had_conflict: merged.had_conflict,
         }))
+    }
+
+    /// Returns whether two versions of the plan differ in nothing but their ticks and spacing.
+    fn has_same_wording(&self, name: &str, one: &TreeEntry, other: &TreeEntry) -> Result<bool> {
+        let git = self.refs.git();
+        let one = parse(git.read_blob(&one.id)?, name);
+        let other = parse(git.read_blob(&other.id)?, name);
+        Ok(one.zip(other).is_some_and(|(one, other)| one.digest == other.digest))
     }
 
     /// Moves the target, and adds the task that merges the base if that's needed. Returns what the person should know.
@@ -214,7 +269,9 @@ impl Team {
         let target = &self.target;
         let mut notes = Vec::new();
 
-        if self.options.onto.is_some() && position.remote.is_some() && position.tip.as_ref() == Some(&catch_up.commit) {
+        let is_chosen_remote_branch = self.options.onto.is_some() && position.remote.is_some();
+        let is_in_place = position.tip.as_ref() == Some(&catch_up.commit);
+        if is_chosen_remote_branch && is_in_place {
             // The person's own branch is never forced. If it can't follow the remote, the merge queue says why.
             drop(self.refs.pull(position));
         } else {
@@ -225,6 +282,7 @@ impl Team {
             self.refs.move_branch(position, &catch_up.commit)?;
         }
         record.tip = Some(catch_up.commit);
+
         if catch_up.overrides_plan
             && let (Some(old), Some(plan)) = (&position.tip, &record.plan)
         {
@@ -234,7 +292,7 @@ impl Team {
             ));
         }
 
-        if catch_up.needs_agent
+        if let Some(obstacle) = catch_up.obstacle
             && let Some(base) = &survey.base
         {
             let mut entry = Entry::catch_up(&base.branch, target, survey.record.find_catch_up());
@@ -244,8 +302,13 @@ impl Team {
 
             record.retired.retain(|retired| retired.mark != entry.mark);
             record.entries.insert(0, entry);
+
+            let problem = match obstacle {
+                Obstacle::Conflict => "don't merge cleanly",
+                Obstacle::FailedCheck => "fail the check together",
+            };
             notes.push(format!(
-                "{} and {target} don't merge cleanly, so an agent merges them first",
+                "{} and {target} {problem}, so an agent merges them first",
                 base.branch
             ));
         }
@@ -258,9 +321,12 @@ impl Team {
         let mut tips: Vec<&CommitId> = tip.iter().collect();
 
         if let Some(local) = local {
-            match tip {
-                Some(tip) if self.refs.contains(tip, local)? => {}
-                _ => tips.push(local),
+            let is_part_of_tip = match tip {
+                Some(tip) => self.refs.contains(tip, local)?,
+                None => false,
+            };
+            if !is_part_of_tip {
+                tips.push(local);
             }
         }
         if tips.is_empty()

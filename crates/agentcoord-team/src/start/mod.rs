@@ -36,7 +36,7 @@ use crate::error::{Result, TeamError};
 use crate::event::Event;
 use crate::handover::{lock_branch, remove_worktree};
 use crate::plan::SavedPlan;
-use crate::record::{EntryKind, Records, RunRecord};
+use crate::record::{Entry, EntryKind, Records, RunRecord};
 use crate::refs::MAX_RACES;
 use crate::started::{Baseline, RunLocks, StartedRun};
 use crate::team::{Team, lock_runner};
@@ -127,6 +127,7 @@ impl LockedTeam {
         let turn = client.lock_file(format!("@team-start/{name}")).intent("starting a run");
         let turn = turn.wait(MAX_START_WAIT).await?;
 
+        // Every machine that's running the plan shares this lock, so it can only be taken exclusively if none is.
         let presence = client.lock_file(format!("@team/{name}")).intent("running the plan");
         let role = match presence.clone().wait(Duration::ZERO).await {
             Err(agentcoord::Error::Held { .. }) => Role::Joining,
@@ -153,6 +154,7 @@ impl LockedTeam {
             Records(&self.team.refs).fetch()?;
             self.team.split_as(context, role, report).await?;
             match self.try_start(context, role, report).await {
+                // Try again with what the other machine has written.
                 Err(TeamError::Overtaken) => {}
                 started => return started,
             }
@@ -210,21 +212,18 @@ impl LockedTeam {
 
     /// Leaves the target and the tasks as the machines that are running have them. New tasks may be added.
     fn join(&self, survey: &Survey, record: &mut RunRecord) -> Result<()> {
-        if survey
-            .record
-            .list_items()
-            .any(|old| !old.is_earlier && record.entries.iter().all(|new| new.mark != old.mark))
-        {
+        let would_be_retired = |old: &Entry| !old.is_earlier && record.entries.iter().all(|new| new.mark != old.mark);
+        if survey.record.list_items().any(would_be_retired) {
             return Err(TeamError::RunningElsewhere);
         }
 
         record.retired.clone_from(&survey.record.retired);
-        let added = survey
+        let catch_ups = survey
             .record
             .entries
             .iter()
             .filter(|entry| entry.kind() == EntryKind::CatchUp);
-        record.entries.splice(..0, added.cloned());
+        record.entries.splice(..0, catch_ups.cloned());
         self.team.refs.pull(&survey.target)
     }
 }

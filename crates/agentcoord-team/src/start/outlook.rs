@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::earlier::EarlierWork;
 use super::revision::Revision;
-use super::survey::{Merge, Role, Survey};
+use super::survey::{Base, Merge, Role, Survey};
 use crate::error::{Result, TeamError};
 use crate::prompt::{ATTACHMENTS_DIR, Briefing, Prompt};
 use crate::record::Records;
@@ -120,30 +120,43 @@ impl Team {
     }
 
     fn list_notes(&self, survey: &Survey, revision: &Revision) -> Result<Vec<String>> {
+        let mut notes = Vec::new();
+        notes.extend(self.note_uncommitted_changes()?);
+
+        if let Some(base) = &survey.base {
+            notes.extend(self.list_notes_on_base(base)?);
+            notes.extend(self.list_notes_on_vanished_plans()?);
+            if self.builds_on_other_work(survey, revision) {
+                notes.push(format!(
+                    "{} has earlier work that isn't merged into {}, and this run builds on it",
+                    self.target, base.branch
+                ));
+            }
+        }
+        Ok(notes)
+    }
+
+    fn note_uncommitted_changes(&self) -> Result<Option<String>> {
+        let mut uncommitted = self.refs.git().uncommitted_files(&[])?;
+        // Agents do see the plan and the files beside it, because those come with their prompts.
+        if let Some(plan) = &self.options.plan {
+            uncommitted.retain(|path| path.as_bytes() != plan.as_bytes());
+        }
+        uncommitted.retain(|path| self.siblings.iter().all(|sibling| sibling.path != *path));
+
+        if uncommitted.is_empty() {
+            return Ok(None);
+        }
+        let paths = summarize_paths(&uncommitted);
+        Ok(Some(format!("agents won't see your uncommitted changes to {paths}")))
+    }
+
+    /// Points out the ways in which the run's starting point may not be what the person expects.
+    fn list_notes_on_base(&self, base: &Base) -> Result<Vec<String>> {
         let git = self.refs.git();
-        let target = &self.target;
+        let branch = &base.branch;
         let mut notes = Vec::new();
 
-        let mut uncommitted = git.uncommitted_files(&[])?;
-        uncommitted.retain(|path| {
-            self.options
-                .plan
-                .as_ref()
-                .is_none_or(|plan| path.as_bytes() != plan.as_bytes())
-        });
-        uncommitted.retain(|path| self.siblings.iter().all(|sibling| sibling.path != *path));
-        if !uncommitted.is_empty() {
-            notes.push(format!(
-                "agents won't see your uncommitted changes to {}",
-                summarize_paths(&uncommitted)
-            ));
-        }
-
-        let Some(base) = &survey.base else {
-            return Ok(notes);
-        };
-
-        let branch = &base.branch;
         if git.current_branch()?.is_none() {
             notes.push(format!("HEAD is detached, so the run starts from {branch}"));
         }
@@ -154,15 +167,19 @@ impl Team {
                 "agents won't see the commits on {branch} that you haven't pushed to {remote}"
             ));
         }
-
         if let Some((upstream, count @ 1..)) = git.count_behind_upstream(branch, &base.commit)? {
             notes.push(format!(
                 "{branch} is {count} {} behind {upstream}, which agents won't see unless you pull first",
                 if count == 1 { "commit" } else { "commits" }
             ));
         }
+        Ok(notes)
+    }
 
-        // A plan that has been both moved and edited looks like a new one.
+    /// Points out the unmerged runs whose plans are gone. A plan that has been both moved and edited looks like a new
+    /// one, so this run may be about to repeat their work.
+    fn list_notes_on_vanished_plans(&self) -> Result<Vec<String>> {
+        let mut notes = Vec::new();
         for other in Records(&self.refs).list()? {
             if let Some(plan) = &other.plan
                 && other.name != self.name
@@ -175,15 +192,20 @@ impl Team {
                 ));
             }
         }
-
-        let own = revision.record.list_landed().count();
-        let has_other_work = own == 0 || own < survey.record.list_landed().count();
-        if survey.merge == Merge::Unmerged && has_other_work && !self.options.starts_over {
-            notes.push(format!(
-                "{target} has earlier work that isn't merged into {branch}, and this run builds on it"
-            ));
-        }
         Ok(notes)
+    }
+
+    /// Returns whether the target has unmerged commits that the coming run's own tasks don't account for.
+    fn builds_on_other_work(&self, survey: &Survey, revision: &Revision) -> bool {
+        if survey.merge != Merge::Unmerged || self.options.starts_over {
+            return false;
+        }
+        let landed_before = survey.record.list_landed().count();
+        let still_in_run = revision.record.list_landed().count();
+
+        // If none of its tasks has landed, whatever is unmerged has come from elsewhere. Otherwise, the only sign of
+        // other work is that some landed tasks are leaving the run, as when they've been removed from the plan.
+        still_in_run == 0 || still_in_run < landed_before
     }
 
     /// An outdated copy of the plan would take away the tasks that someone else has added, and repeat ticked ones.
@@ -194,10 +216,17 @@ impl Team {
             None => (&self.target, survey.target.remote.as_ref()),
         };
 
-        if let (Some(plan), Some(latest), Some(remote)) = (self.tracked_plan(), latest, &self.refs.remote)
-            && let Some(fork) = git.merge_base(&git.resolve_head()?, latest)?
-            && git.find_object(&fork, &plan.path)? != git.find_object(latest, &plan.path)?
-        {
+        // Only a plan that's shared through a remote can have been changed by someone else.
+        let (Some(plan), Some(latest), Some(remote)) = (self.tracked_plan(), latest, &self.refs.remote) else {
+            return Ok(());
+        };
+        let Some(last_pulled) = git.merge_base(&git.resolve_head()?, latest)? else {
+            return Ok(());
+        };
+
+        let has_changed_on_remote =
+            git.find_object(&last_pulled, &plan.path)? != git.find_object(latest, &plan.path)?;
+        if has_changed_on_remote {
             return Err(TeamError::PlanOutdated {
                 plan: plan.path.to_string(),
                 remote: remote.clone(),

@@ -80,7 +80,9 @@ pub(super) async fn queue_tasks(context: LandContext<'_>, revision: &Revision) -
                 continue;
             }
 
-            let depends_on = after.iter().filter_map(|key| awaited.get(key).cloned()).collect();
+            // This is `None` if any entry that it has to wait for has no task.
+            let depends_on: Option<BTreeSet<String>> =
+                after.iter().filter_map(|key| awaited.get(key).cloned()).collect();
             let id = writer.place(entry, tasks.get(&entry.mark), depends_on).await?;
             if id.is_none() && entry.part.task.is_some() {
                 unqueued.insert(entry.mark.clone());
@@ -164,7 +166,9 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Makes sure that an entry's task waits for exactly these others, and returns its ID. Without those, it gets none.
+    /// Makes sure that an entry has a task that waits for exactly the tasks in `depends_on`, and returns its ID.
+    ///
+    /// If `depends_on` is `None`, the entry waits for something that isn't in the queue, so it can't be queued either.
     async fn place(
         &mut self,
         entry: &Entry,
@@ -209,7 +213,9 @@ impl Writer<'_> {
         Ok(dependencies.into_iter().map(|other| other.key).collect())
     }
 
-    /// The tags go first, or a crash would leave what looks like a person's cancellation.
+    /// Takes a task out of the run, and cancels it.
+    ///
+    /// The tags are removed first, or a crash would leave what looks like a person's cancellation.
     async fn remove(&self, task: &Task, reason: &str) -> Result<()> {
         let kept = task
             .tags

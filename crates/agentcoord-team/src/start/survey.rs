@@ -16,17 +16,18 @@ use crate::team::Team;
 
 #[derive(Debug)]
 pub(super) struct Survey {
-    /// With the latest outcomes.
+    /// The last run's record, with the latest outcomes.
     pub(super) record: RunRecord,
     /// The version of the plan that the record describes.
     pub(super) saved: Option<SavedPlan>,
-    /// Its tasks in the queue, by mark.
+    /// The run's tasks in the queue, by mark.
     pub(super) tasks: HashMap<Mark, Task>,
     pub(super) base: Option<Base>,
     pub(super) target: Position,
     pub(super) merge: Merge,
-    /// The marks of the landed entries that the target lacks, and which of those aren't known to be merged either.
+    /// The marks of the entries that have landed, but that the target no longer has.
     pub(super) absent: BTreeSet<Mark>,
+    /// Those of `absent` that aren't known to have been merged into the base either.
     pub(super) missing: BTreeSet<Mark>,
 }
 

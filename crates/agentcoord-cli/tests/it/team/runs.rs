@@ -42,8 +42,10 @@ fn from_another_branch_the_same_plan_continues_and_a_different_one_is_another_ru
 
 #[test]
 fn conflict_with_the_base_goes_to_an_agent_before_any_other_task() {
-    // In the second case, the files merge but fail the check together.
-    for (on_main, result) in [("change f main", "both"), ("change new x", "repaired")] {
+    for (on_main, note, result) in [
+        ("change f main", "don't merge cleanly", "both"),
+        ("change new x", "fail the check together", "repaired"),
+    ] {
         let agent = r#"case $task in
             A) echo A > f;;
             Merge) if grep -q '<<<' f; then echo both > f; else test -e new; grep A f; echo repaired > f; fi;;
@@ -53,7 +55,7 @@ fn conflict_with_the_base_goes_to_an_agent_before_any_other_task() {
         run(&project, 0, "team");
 
         let script = format!("{on_main}; change PLAN.md '- [ ] A' '- [ ] B' '- [ ] C'; team -j 2");
-        run(&project, 0, &script).assert_mentions(&["don't merge cleanly", "3 done"]);
+        run(&project, 0, &script).assert_mentions(&[note, "3 done"]);
 
         project.sh("repo", "git merge --ff-only team/plan");
         assert_eq!([project.show("f"), project.show("B"), project.show("C")], [result; 3]);
