@@ -29,8 +29,10 @@ pub struct LandContext<'a> {
     pub team: Option<TeamRunner<'a>>,
 }
 
-/// A team's runner. It has announced its check, so no commit's settings apply, and its tasks go to other machines if it
-/// dies.
+/// The process that runs a team of agents, when it's the one that's landing.
+///
+/// It announces its check when the run starts, so the settings in the commits that it lands don't apply. If it dies,
+/// its tasks go to other machines.
 #[derive(Clone, Copy, Debug)]
 pub struct TeamRunner<'a> {
     /// The name of its run.
@@ -40,7 +42,8 @@ pub struct TeamRunner<'a> {
 }
 
 impl TeamRunner<'_> {
-    /// Returns the variables that make a command an agent of its own, because it may run the agents' code.
+    /// Returns the environment variables that give a command an agent identity of its own. The command may run code
+    /// that the agents wrote, so it mustn't act as the person.
     pub fn variables(self) -> [(&'static str, String); 2] {
         let agent = format!("team-{}", &Id::random().as_str()[..6]);
         [(AGENT, agent), (TEAM, self.name.to_owned())]
@@ -130,7 +133,7 @@ impl<'a> LandContext<'a> {
 
     /// Reads a task, unless it has been pruned.
     pub(crate) async fn find_task(self, key: &str) -> Result<Option<Task>> {
-        // a40972fd stored the task as the agent had typed it.
+        // An earlier release stored the task as the agent had typed it, so the key may be `#12` for an issue.
         let id = match key.strip_prefix('#').and_then(|number| number.parse().ok()) {
             Some(number) => IdPrefix::from(&Issue::task_id(number)),
             None => IdPrefix::parse("task", key.trim_start_matches('#'))?,

@@ -39,18 +39,7 @@ impl LandContext<'_> {
     /// on, and those whose worktree is gone.
     pub fn list_interrupted(self) -> Result<Vec<Submission>> {
         let git = &self.checkout.git;
-
-        // A failed submission's commits may have reached the target after all, and a worker has to finish that.
-        for failed in self.queue.submissions()? {
-            if failed.state.is_failed()
-                && failed.is_settled
-                && failed.root == self.checkout.root
-                && matches!(failed.find_landing(git), Ok(Some(_)))
-            {
-                let by = failed.id.clone();
-                self.queue.apply(&failed.id, Event::Deliver { by })?;
-            }
-        }
+        self.reopen_landed_failures()?;
 
         let mut interrupted = Vec::new();
         for one in self.queue.submissions()? {
@@ -70,16 +59,34 @@ impl LandContext<'_> {
         Ok(interrupted)
     }
 
+    /// Reopens this worktree's failed submissions whose commits have reached the target after all, as when a person has
+    /// merged the pull request. A worker then finishes the landing.
+    fn reopen_landed_failures(self) -> Result<()> {
+        for one in self.queue.submissions()? {
+            let is_own_failure = one.state.is_failed() && one.is_settled && one.root == self.checkout.root;
+
+            // If git can't tell, perhaps because the target has been deleted, the failure simply stands.
+            if is_own_failure && matches!(one.find_landing(&self.checkout.git), Ok(Some(_))) {
+                let by = one.id.clone();
+                self.queue.apply(&one.id, Event::Deliver { by })?;
+            }
+        }
+        Ok(())
+    }
+
     /// Withdraws a submission, unless it's too late. A worker that's running notices, and gives the task back.
     pub async fn withdraw(self, id: &Id, reason: Withdrawal) -> Result<()> {
-        // A failure's worker may still be on its way to the inbox.
+        // The worker may be about to post the failure to the inbox. Let it finish, so that we can take that out again.
         if self.queue.get(id)?.state.is_failed() {
             self.queue.wait_for_worker(id).await;
         }
-        if !self.queue.apply(id, Event::Withdraw(reason))? || self.queue.has_worker(id) {
+
+        let is_withdrawn = self.queue.apply(id, Event::Withdraw(reason))?;
+        if !is_withdrawn || self.queue.has_worker(id) {
             return Ok(());
         }
 
+        // There's no worker to clean up, so do it here.
         let submission = self.queue.get(id)?;
         if submission.is_settled {
             retire(self, &submission).await
@@ -88,8 +95,8 @@ impl LandContext<'_> {
         }
     }
 
-    /// Records that `land` is showing an outcome. If the submission has landed, this moves its branch to the commit that
-    /// it landed as, and returns a note if that could lose something.
+    /// Records that `land` is showing an outcome. If the submission has landed, this moves its branch to the commit
+    /// that it landed as, and returns a note if that could lose something.
     ///
     /// Only call this while the agent is waiting, since it updates the worktree.
     pub fn acknowledge(self, submission: &Submission) -> Result<Option<String>> {

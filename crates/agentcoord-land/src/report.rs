@@ -13,7 +13,8 @@ use crate::error::Result;
 use crate::queue::Queue;
 use crate::submission::{Claim, LandingFailure, ReviewFailure, Seen, State, Submission, Withdrawal};
 
-/// An agent that may have noticed a change to its task should hear why, so a worker that's settling gets this long.
+/// How long to wait for a worker that's settling a submission. The agent may already have noticed that its task has
+/// changed, so it should hear why now rather than next time.
 const SETTLE_WAIT: Duration = Duration::from_secs(2);
 
 /// Who is about to hear the outcomes.
@@ -88,10 +89,11 @@ impl Reports<'_> {
                 if !one.state.is_open() {
                     self.queue.block_on_worker(&one.id, SETTLE_WAIT);
                 }
-                // A submission is stored before its first worker starts.
+                // Its first worker has yet to start, or a worker is still busy with it.
                 if one.process == 0 || self.queue.has_worker(&one.id) {
                     continue;
                 }
+                // The worker is gone. It has either settled the submission since we read it, or been killed.
                 one = self.queue.get(&one.id)?;
             }
             if one.is_settled || !one.is_interruption_reported {
@@ -247,7 +249,8 @@ pub fn list_steps(root: &Path, submission: &Submission) -> Result<Vec<String>> {
     Ok(numbered.collect())
 }
 
-/// Adds the steps that take an agent in the checkout at `root` to a submission's work before `retry`, and back after it.
+/// Adds the steps that take an agent in the checkout at `root` to a submission's work before `retry`, and back after
+/// it.
 fn surround_with_navigation(root: &Path, submission: &Submission, retry: String) -> Result<Vec<String>> {
     let directory = shell_quote(&submission.root.display().to_string()).to_string();
     let Some(checkout) = Checkout::open(&submission.root) else {

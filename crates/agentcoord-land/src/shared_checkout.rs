@@ -15,6 +15,9 @@ use crate::deliver::find_uncommitted_in_the_way;
 use crate::error::{LandError, Result};
 use crate::submission::Submission;
 
+/// An owner path that no agent has, so that everyone's locks count.
+const NOBODY: &str = "";
+
 /// The checkout of a submission's target, in which other agents hold files.
 #[derive(Debug)]
 pub(crate) struct SharedCheckout {
@@ -23,13 +26,14 @@ pub(crate) struct SharedCheckout {
 }
 
 impl SharedCheckout {
+    /// Finds the checkout that has a submission's target, provided that other agents are editing it.
     pub(crate) async fn find(context: LandContext<'_>, submission: &Submission) -> Result<Option<Self>> {
         let mut holders = context.checkout.checkouts_of(&submission.target.branch)?;
         let Some(checkout) = holders.pop().filter(Checkout::is_reachable) else {
             return Ok(None);
         };
 
-        let files = list_edited_files(context, &checkout.root, "").await?;
+        let files = list_edited_files(context, &checkout.root, NOBODY).await?;
         let mut editors: BTreeSet<String> = files.into_iter().map(|file| file.lock.record.name).collect();
         // The agent would be waiting for itself.
         editors.retain(|name| Some(name) != submission.agent.as_ref());
@@ -61,8 +65,11 @@ impl SharedCheckout {
 pub(crate) async fn ensure_not_shared(context: LandContext<'_>) -> Result<()> {
     let invocation = context.invocation;
     let own_path = match invocation.find_lock_owner(IfUnknown::Fail).await {
-        Ok(Some(owner)) => owner.usable_locks(&invocation.store().await?).await?.0,
-        Ok(None) | Err(CallerError::UnknownAgent { .. } | CallerError::SessionEnded(_)) => String::new(),
+        Ok(Some(owner)) => {
+            let (path, _locks) = owner.usable_locks(&invocation.store().await?).await?;
+            path
+        }
+        Ok(None) | Err(CallerError::UnknownAgent { .. } | CallerError::SessionEnded(_)) => NOBODY.to_owned(),
         Err(error) => return Err(error.into()),
     };
 
@@ -75,12 +82,13 @@ pub(crate) async fn ensure_not_shared(context: LandContext<'_>) -> Result<()> {
     ))
 }
 
-/// An explicit lock applies in every checkout, so it only counts where its agent works.
+/// Lists the files in the checkout at `root` that are locked by agents other than the one at `own_path`.
 async fn list_edited_files(context: LandContext<'_>, root: &Path, own_path: &str) -> Result<Vec<EndangeredFile>> {
     let store = context.invocation.store().await?;
     let checkout = agentcoord::checkout(root, &context.settings().state_dir)?;
     let mut files = list_endangered_files(&store, own_path, &checkout).await?;
 
+    // An explicit lock names no checkout, because it applies in all of them. It only counts if its agent works here.
     if files.iter().any(|file| file.lock.checkout.is_none()) {
         let mut agents = store.agents().list(false).await?;
         agents.retain(|agent| AgentLocation::from_agent(agent).is_some_and(|place| place.directory == root));

@@ -63,16 +63,10 @@ pub(crate) struct TargetState {
 impl Target {
     /// Finds the branch that `named` names, or else origin's default branch, or else one with a usual name.
     pub fn find(git: &Git, named: Option<&str>, delivery: Delivery) -> Result<Self> {
-        let mut candidates: Vec<String> = named.map(str::to_owned).into_iter().collect();
-        if candidates.is_empty() {
-            // After the server renames its default branch, origin/HEAD still names the old one.
-            if let Some(default) = git.symbolic_ref("refs/remotes/origin/HEAD")?
-                && git.find_commit(&default)?.is_some()
-            {
-                candidates.extend(default.strip_prefix("refs/remotes/origin/").map(str::to_owned));
-            }
-            candidates.extend(USUAL_NAMES.map(str::to_owned));
-        }
+        let candidates = match named {
+            Some(name) => vec![name.to_owned()],
+            None => list_default_names(git)?,
+        };
 
         for branch in candidates {
             if git.find_commit(&branch_ref(&branch))?.is_some() {
@@ -189,7 +183,7 @@ impl Target {
             });
         }
 
-        // The local branch also looks ahead after someone has force-pushed commits away, and we mustn't bring them back.
+        // The local branch also looks ahead after someone has force-pushed commits away. They mustn't come back.
         let fork_point = git.command(["merge-base", "--fork-point", &self.tracking_ref(name), local.as_str()]);
         if let Some(commit) = fork_point.run_optional()?.map(CommitId::parse).transpose()?
             && !git.is_ancestor(&commit, &remote)?
@@ -218,4 +212,18 @@ impl Target {
             Delivery::Push(remote) | Delivery::PullRequest(remote) => Some(remote),
         }
     }
+}
+
+/// Lists the names that the target may have if the settings give none, with the likeliest first.
+fn list_default_names(git: &Git) -> Result<Vec<String>> {
+    let mut names = Vec::new();
+
+    // After the server renames its default branch, origin/HEAD still names the old one, so check that it exists.
+    if let Some(default) = git.symbolic_ref("refs/remotes/origin/HEAD")?
+        && git.find_commit(&default)?.is_some()
+    {
+        names.extend(default.strip_prefix("refs/remotes/origin/").map(str::to_owned));
+    }
+    names.extend(USUAL_NAMES.map(str::to_owned));
+    Ok(names)
 }

@@ -71,6 +71,7 @@ pub(crate) fn has_work_set_aside(git: &Git, branch: &str) -> Result<bool> {
 fn find_work(git: &Git, branch: &str) -> Result<Option<(String, CommitId)>> {
     let mut names = vec![branch.to_owned()];
     for (_, reason) in git.reflog(&branch_ref(branch))? {
+        // Git records a rename as `Branch: renamed refs/heads/OLD to refs/heads/NEW`.
         let renamed = reason.strip_prefix("Branch: renamed refs/heads/");
         names.extend(renamed.and_then(|names| names.split(' ').next()).map(str::to_owned));
     }
@@ -101,6 +102,7 @@ pub(super) fn set_aside(checkout: &Checkout, branch: &str, work: Vec<StatusEntry
 
     let work = Commit::synthetic(git.write_tree()?, vec![head, staged], "Uncommitted work");
     let work = git.write_commit(&work)?;
+    // The empty old value makes git refuse to overwrite work that's already set aside.
     git.command(["update-ref", &aside_ref(branch), work.as_str(), ""])
         .run()?;
 
@@ -133,6 +135,8 @@ pub(super) fn restore(checkout: &Checkout, branch: &str) -> Result<bool> {
                 .command(["stash", "apply", "--quiet", "--index", work.as_str()])
                 .run();
         }
+
+        // Write the files, and then restore the index from the second parent, which has what was staged.
         git.command([
             "read-tree",
             "-m",

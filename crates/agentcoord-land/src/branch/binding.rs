@@ -9,7 +9,7 @@ use agentcoord_git::{CommitId, Git, branch_ref};
 
 use crate::error::Result;
 
-/// The task's short ID and the token of its claim follow.
+/// How the reflog entry starts. It continues with the task's short ID and the token of its claim.
 const REASON: &str = "branch: Created for task ";
 
 /// A branch that was started for a task.
@@ -60,6 +60,7 @@ pub(crate) fn list_bindings(git: &Git) -> Result<Vec<Binding>> {
     ];
     let log = git.command(search).arg(format!("--grep-reflog=^{REASON}")).text()?;
 
+    // A line looks like `<commit> add-login@{2} branch: Created for task 3223e425 17`.
     let parse = |line: &str| {
         let (start, line) = line.split_once(' ')?;
         let (selector, reason) = line.split_once(' ')?;

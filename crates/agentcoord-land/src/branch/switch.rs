@@ -8,7 +8,7 @@ use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
 use super::aside::{aside_ref, ensure_nothing_in_the_way, list_work, record_left_behind, restore, set_aside};
-use super::binding::{create_branch, list_bindings};
+use super::binding::{Binding, create_branch, list_bindings};
 use crate::checkout_updates::CheckoutUpdate;
 use crate::context::LandContext;
 use crate::error::{LandError, Result};
@@ -47,6 +47,24 @@ pub struct Switched {
     pub restored: bool,
 }
 
+/// The branch that a switch leads to.
+struct Destination {
+    branch: String,
+    /// Where to create the branch, if it doesn't exist yet.
+    start: Option<CommitId>,
+}
+
+impl Destination {
+    fn existing(branch: String) -> Self {
+        Self { branch, start: None }
+    }
+
+    fn new_at(branch: String, start: CommitId) -> Self {
+        let start = Some(start);
+        Self { branch, start }
+    }
+}
+
 impl LandContext<'_> {
     /// Returns whether the current branch was started for a task.
     pub fn is_on_task_branch(self) -> Result<bool> {
@@ -55,8 +73,8 @@ impl LandContext<'_> {
         Ok(bindings.any(|binding| Some(binding.branch) == current))
     }
 
-    /// Fails if [`switch`](Self::switch) couldn't leave the current work safely, or create the branch called `name` from
-    /// `from`. This lets a caller find out before it claims a task.
+    /// Fails if [`switch`](Self::switch) couldn't leave the current work safely, or create the branch called `name`
+    /// from `from`. This lets a caller find out before it claims a task.
     pub async fn ensure_can_switch(self, name: Option<&str>, from: Option<&str>) -> Result<()> {
         let git = &self.checkout.git;
         if let Some(operation) = self.checkout.operation_in_progress() {
@@ -103,18 +121,20 @@ impl LandContext<'_> {
             Work::Branch(name) => (Some(name), None),
         };
         self.ensure_can_switch(name, None).await?;
-        let onto = task.and_then(target_of).or(self.onto);
-        let (branch, created_at) = LandContext { onto, ..self }.find_destination(work, from)?;
 
-        // The agent may have come back to this branch with plain git.
+        // A task that names its own target overrides the caller's.
+        let onto = task.and_then(target_of).or(self.onto);
+        let destination = LandContext { onto, ..self }.find_destination(work, from)?;
+
+        // The agent may have come back to this branch with plain git, which leaves its work set aside.
         let current = git.current_branch()?;
         let restored = match &current {
             Some(current) => restore(checkout, current)?,
             None => false,
         };
         let mut switched = Switched {
-            branch,
-            created_at,
+            branch: destination.branch,
+            created_at: destination.start,
             set_aside: None,
             unsubmitted: None,
             restored,
@@ -143,7 +163,7 @@ impl LandContext<'_> {
 
         let options = ["switch", "--quiet", "--no-guess", "--no-overwrite-ignore"];
         let moved = git.command(options).arg(&switched.branch).run();
-        // If that failed, this puts back the work that was just set aside.
+        // Restore the work of whichever branch we're on now. If the switch failed, that's what was just set aside.
         if let Some(now) = git.current_branch()? {
             switched.restored = restore(checkout, &now)?;
         }
@@ -160,52 +180,71 @@ impl LandContext<'_> {
         Ok(self.checkout.git.resolve(&branch_ref(branch))? != queued.tip)
     }
 
-    /// Returns the branch to switch to, and where to create it if it doesn't exist.
-    fn find_destination(self, work: Work<'_>, from: Option<&str>) -> Result<(String, Option<CommitId>)> {
+    /// Chooses the branch to switch to.
+    fn find_destination(self, work: Work<'_>, from: Option<&str>) -> Result<Destination> {
+        match work {
+            Work::Branch(name) if exists(&self.checkout.git, name)? => Ok(Destination::existing(name.to_owned())),
+            Work::Branch(name) => Ok(Destination::new_at(name.to_owned(), self.choose_start(from)?)),
+            Work::Task(task, name) => self.find_task_destination(task, name, from),
+        }
+    }
+
+    /// Chooses between a branch that has earlier work on a task, and a new one.
+    fn find_task_destination(self, task: &Task, name: Option<&str>, from: Option<&str>) -> Result<Destination> {
         let git = &self.checkout.git;
-        let start = || match from {
-            Some(from) => self.find_start(from),
-            None => self.find_target_commit(),
-        };
-
-        let (task, name) = match work {
-            Work::Branch(name) if exists(git, name)? => return Ok((name.to_owned(), None)),
-            Work::Branch(name) => return Ok((name.to_owned(), Some(start()?))),
-            Work::Task(task, name) => (task, name),
-        };
-
         let mut bindings = list_bindings(git)?;
         bindings.retain(|binding| binding.task == task.key);
         // The branch of the current claim comes first.
         bindings.sort_by_key(|binding| !binding.is_for_claim_on(task));
+
         let is_unlanded = |one: &Submission| one.is_for(&task.key) && (one.state.is_open() || one.state.is_failed());
         let submission = self.queue.submissions()?.into_iter().rfind(is_unlanded);
 
         // An agent that names a new branch or a start wants to begin again.
-        if name.is_none() && from.is_none() {
-            for binding in &bindings {
-                if is_available(self.checkout, &binding.branch)? {
-                    return Ok((binding.branch.clone(), None));
-                }
-            }
-            match submission {
-                Some(one) if has_only_its_work(self.checkout, &one)? => return Ok((one.branch, None)),
-                Some(one) => return Ok((find_free_name(git, &format!("{}-fix", one.branch))?, Some(one.tip))),
-                None => {}
-            }
+        let wants_to_resume = name.is_none() && from.is_none();
+        if wants_to_resume && let Some(destination) = self.find_earlier_work(&bindings, submission)? {
+            return Ok(destination);
+        }
+        if let Some(name) = name
+            && bindings.iter().any(|binding| binding.branch == name)
+        {
+            return Ok(Destination::existing(name.to_owned()));
         }
 
-        if let Some(binding) = bindings
-            .into_iter()
-            .find(|binding| Some(binding.branch.as_str()) == name)
-        {
-            return Ok((binding.branch, None));
-        }
         if task.token.is_none() {
             return Err(LandError::NotClaimed(Box::new(task.clone())));
         }
         let name = name.map_or_else(|| name_branch(task), str::to_owned);
-        Ok((find_free_name(git, &name)?, Some(start()?)))
+        Ok(Destination::new_at(
+            find_free_name(git, &name)?,
+            self.choose_start(from)?,
+        ))
+    }
+
+    /// Finds where a task can be resumed: on a branch that was started for it, or else where it was last submitted.
+    fn find_earlier_work(self, bindings: &[Binding], submission: Option<Submission>) -> Result<Option<Destination>> {
+        for binding in bindings {
+            if is_available(self.checkout, &binding.branch)? {
+                return Ok(Some(Destination::existing(binding.branch.clone())));
+            }
+        }
+
+        let Some(submission) = submission else { return Ok(None) };
+        if has_only_its_work(self.checkout, &submission)? {
+            return Ok(Some(Destination::existing(submission.branch)));
+        }
+
+        // The branch is in use for something else, so the submitted commits get a new one.
+        let name = find_free_name(&self.checkout.git, &format!("{}-fix", submission.branch))?;
+        Ok(Some(Destination::new_at(name, submission.tip)))
+    }
+
+    /// Returns the commit that a new branch starts at: `from`, or else the target.
+    fn choose_start(self, from: Option<&str>) -> Result<CommitId> {
+        match from {
+            Some(from) => self.find_start(from),
+            None => self.find_target_commit(),
+        }
     }
 
     /// Resolves a starting point. For a branch that's in the queue, that's what was submitted, without any newer work.
@@ -249,7 +288,8 @@ pub(crate) fn find_way_back(checkout: &Checkout, submission: &Submission) -> Res
     }))
 }
 
-/// Returns whether a submission's branch can be used to fix it. An agent that didn't wait may have begun other work there.
+/// Returns whether a submission's branch can be used to fix it. An agent that didn't wait may have begun other work
+/// there.
 fn has_only_its_work(checkout: &Checkout, submission: &Submission) -> Result<bool> {
     let Submission { branch, tip, .. } = submission;
     let git = &checkout.git;
@@ -260,6 +300,7 @@ fn has_only_its_work(checkout: &Checkout, submission: &Submission) -> Result<boo
     match submission.lineage(checkout)? {
         Lineage::Left => Ok(false),
         Lineage::Rewritten => Ok(true),
+        // An agent that waited for the outcome has had no chance to start anything else.
         Lineage::Kept if !submission.options.is_background => Ok(true),
         Lineage::Kept => {
             if git.resolve(&branch_ref(branch))? != *tip {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use agentcoord_git::{Checkout, CommitId, GitError, Interrupt, Operation, RepoPath, branch_ref};
+use agentcoord_git::{Checkout, CommitId, Git, GitError, Interrupt, Operation, RepoPath, branch_ref};
 
 use super::obstacles::{find_replaced_submodules, find_uncommitted_in_the_way};
 use crate::checkout_updates::CheckoutUpdate;
@@ -66,24 +66,24 @@ pub(crate) fn ensure_movable(checkout: &Checkout, branch: &str) -> Result<Vec<Ch
     loop {
         let holders = ensure_not_busy(checkout, branch)?;
 
-        let shared = [
-            format!("{}.lock", branch_ref(branch)),
-            "reftable/tables.list.lock".to_owned(),
-        ];
-        let own = ["index.lock", "HEAD.lock", "ORIG_HEAD.lock"];
-        let mut lock_files = shared.map(|name| checkout.common_dir.join(name)).to_vec();
-        lock_files.extend(
-            holders
-                .iter()
-                .flat_map(|holder| own.map(|name| holder.git_dir.join(name))),
-        );
-
-        match lock_files.into_iter().find(|file| file.exists()) {
+        match find_lock_file(checkout, branch, &holders) {
             None => return Ok(holders),
             Some(file) if started.elapsed() >= LOCK_FILE_WAIT => return Err(GitError::Locked(file).into()),
             Some(_) => std::thread::sleep(LOCK_FILE_POLL_INTERVAL),
         }
     }
+}
+
+/// Finds one of git's lock files that would get in the way of moving a branch along with the checkouts that have it.
+fn find_lock_file(checkout: &Checkout, branch: &str, holders: &[Checkout]) -> Option<PathBuf> {
+    let mut candidates = vec![
+        checkout.common_dir.join(format!("{}.lock", branch_ref(branch))),
+        checkout.common_dir.join("reftable/tables.list.lock"),
+    ];
+    for holder in holders {
+        candidates.extend(["index.lock", "HEAD.lock", "ORIG_HEAD.lock"].map(|name| holder.git_dir.join(name)));
+    }
+    candidates.into_iter().find(|file| file.exists())
 }
 
 /// Moves a branch from one commit to a descendant of it.
@@ -103,19 +103,8 @@ impl FastForward<'_> {
     /// Returns false if someone else moved the branch first. `before_detaching` hears of each checkout that's about to
     /// be left behind.
     pub(crate) fn run(&self, before_detaching: impl Fn(Detached) -> Result<()>) -> Result<bool> {
-        let Self {
-            checkout,
-            branch,
-            from,
-            to,
-            reason,
-            ..
-        } = *self;
-        let name = branch_ref(branch);
-        let has_moved = || Ok::<_, LandError>(checkout.git.resolve(&name)? != *from);
-
-        let holders = ensure_movable(checkout, branch)?;
-        if has_moved()? {
+        let holders = ensure_movable(self.checkout, self.branch)?;
+        if self.has_moved()? {
             return Ok(false);
         }
 
@@ -131,18 +120,26 @@ impl FastForward<'_> {
             }
         }
 
+        // No checkout can follow, so the branch moves without them.
         for holder in &holders {
             before_detaching(Detached {
                 root: holder.root.clone(),
                 in_the_way: in_the_way.clone(),
             })?;
         }
-        match detach_and_swap(checkout, &holders, &name, [from, to], reason) {
-            Err(_) if has_moved()? => Ok(false),
-            moved => moved.map(|()| true),
+        match self.detach_and_swap(&holders) {
+            Ok(()) => Ok(true),
+            Err(_) if self.has_moved()? => Ok(false),
+            Err(error) => Err(error),
         }
     }
 
+    /// Returns whether the branch is no longer at `from`.
+    fn has_moved(&self) -> Result<bool> {
+        Ok(self.checkout.git.resolve(&branch_ref(self.branch))? != *self.from)
+    }
+
+    /// Moves the branch by running `git merge --ff-only` in the checkout that has it, which updates the files too.
     fn update_checkout(&self, holder: &Checkout) -> Result<Update> {
         let Self { branch, from, to, .. } = *self;
         let mut changed = holder.git.changed_paths(from, to)?;
@@ -152,7 +149,8 @@ impl FastForward<'_> {
             return Ok(Update::Blocked(submodules));
         }
 
-        // Git decides whether these really are in the way. Afterwards we couldn't tell them from what git has written.
+        // These files don't stop us from trying, because git decides whether they really are in the way. They have to
+        // be listed now, though: after a failed merge, they would look just like the files that git has written.
         let mut in_the_way = find_uncommitted_in_the_way(holder, &changed)?;
         if holder.git.current_branch()?.as_deref() != Some(branch) || holder.git.resolve("HEAD")? != *from {
             return Ok(Update::LostRace);
@@ -167,27 +165,45 @@ impl FastForward<'_> {
             }
             _ => self.merge(holder),
         };
+
+        // Git may be interrupted after it has moved the branch, so look at the branch before the result.
         let now = holder.git.resolve(&branch_ref(branch))?;
         if holder.git.is_ancestor(to, &now)? {
             return Ok(Update::Done);
         }
-        let Err(error) = merged else {
-            return Ok(Update::LostRace);
-        };
+        match merged {
+            // The merge succeeded, so someone else must have moved the branch or switched away from it.
+            Ok(()) => Ok(Update::LostRace),
+            Err(error) => self.recover_from_failed_merge(holder, error, &now, &changed, in_the_way),
+        }
+    }
+
+    /// Cleans up after a merge that failed, and works out why it did. The branch is at `now`, and `in_the_way` lists
+    /// those of the `changed` files that had uncommitted changes before the merge.
+    fn recover_from_failed_merge(
+        &self,
+        holder: &Checkout,
+        error: GitError,
+        now: &CommitId,
+        changed: &[RepoPath],
+        mut in_the_way: Vec<RepoPath>,
+    ) -> Result<Update> {
+        let Self { branch, from, to, .. } = *self;
 
         // With nothing in the way, git may have failed after it had written some files.
         if in_the_way.is_empty() {
             ensure_not_busy(holder, branch)?;
-            if let Err(undo_error) = undo_partial_update(holder, &changed, to, self.interrupt) {
+            if let Err(undo_error) = undo_partial_update(holder, changed, to, self.interrupt) {
                 tracing::info!("the checkout couldn't be restored: {undo_error}");
                 return Err(LandError::PartlyUpdated {
                     root: holder.root.clone(),
                     source: error,
                 });
             }
-            in_the_way = find_uncommitted_in_the_way(holder, &changed)?;
+            // Whatever is left wasn't written by git, so someone has edited it in the meantime.
+            in_the_way = find_uncommitted_in_the_way(holder, changed)?;
         }
-        if now != *from {
+        if now != from {
             return Ok(Update::LostRace);
         }
 
@@ -198,8 +214,10 @@ impl FastForward<'_> {
         }
     }
 
-    /// Git doesn't touch a file whose index entry is up to date already. So the person's edit never leaves the disk,
-    /// and a kill at any point can't lose it.
+    /// Merges without touching the uncommitted changes to `kept`.
+    ///
+    /// The new version of the file is staged first, because git leaves a file alone if its index entry is already up to
+    /// date. That way the person's edit never leaves the disk, and a kill at any point can't lose it.
     fn merge_around(&self, holder: &Checkout, kept: &RepoPath) -> agentcoord_git::Result<()> {
         let git = holder.git.in_own_process_group().without_hooks();
         let paths = std::slice::from_ref(kept);
@@ -208,6 +226,7 @@ impl FastForward<'_> {
 
         git.reset_index(self.to, paths)?;
         let merged = self.merge(holder);
+        // Put the old index entry back if the person had staged it, or if HEAD has stayed where it was.
         if is_staged || merged.is_err() {
             git.reset_index(&index, paths)?;
         }
@@ -227,6 +246,34 @@ impl FastForward<'_> {
             .run()
             .map(drop)
     }
+
+    /// Moves the branch without its checkouts, which stay at `from` with a detached HEAD. If that fails, they're
+    /// reattached.
+    fn detach_and_swap(&self, holders: &[Checkout]) -> Result<()> {
+        let Self { from, to, reason, .. } = *self;
+        let name = &branch_ref(self.branch);
+
+        let detach = |holder: &Checkout| {
+            let git = holder.git.in_own_process_group();
+            git.command(["update-ref", "--no-deref", "-m", reason, "HEAD"])
+                .args([from, from])
+                .run()
+                .map(drop)
+        };
+        let moved = holders
+            .iter()
+            .try_for_each(detach)
+            .and_then(|()| self.checkout.git.compare_and_swap(name, from, to, reason));
+
+        if moved.is_err() && !self.has_moved()? {
+            for holder in holders {
+                if holder.git.resolve("HEAD")? == *from {
+                    holder.git.command(["symbolic-ref", "HEAD", name.as_str()]).run()?;
+                }
+            }
+        }
+        Ok(moved?)
+    }
 }
 
 /// What came of updating the checkout that has the branch.
@@ -240,8 +287,8 @@ enum Update {
 
 /// Restores the files that git wrote or removed before it failed, such as when a filter did or the ref was locked.
 ///
-/// None of the `changed` paths had uncommitted changes just before. Even so, this only touches a file that's missing, or
-/// has exactly the content it has in `to`.
+/// None of the `changed` paths had uncommitted changes just before. Even so, this only touches a file that's missing,
+/// or has exactly the content it has in `to`.
 fn undo_partial_update(holder: &Checkout, changed: &[RepoPath], to: &CommitId, interrupt: &Interrupt) -> Result<()> {
     let git = holder.git.in_own_process_group().without_hooks();
     let changed: BTreeSet<&RepoPath> = changed.iter().collect();
@@ -254,23 +301,10 @@ fn undo_partial_update(holder: &Checkout, changed: &[RepoPath], to: &CommitId, i
         return Ok(());
     }
 
-    let dir = holder.temp_dir()?;
-    let expected = git.with_index(&dir.path().join("index"));
-    expected
-        .command(["read-tree", "--no-recurse-submodules"])
-        .arg(to)
-        .run()?;
-    expected.refresh_index()?;
-    let known = BTreeSet::from_iter(expected.command(["ls-files", "-z"]).list_paths()?);
-    let differing = BTreeSet::from_iter(
-        expected
-            .command(["diff-files", "--name-only", "--ignore-submodules", "-z"])
-            .list_paths()?,
-    );
+    let as_in_commit = list_files_matching(holder, &git, to)?;
     written.retain(|entry| {
         let is_missing = entry.path.under(&holder.root).symlink_metadata().is_err();
-        let is_as_in_commit = known.contains(&entry.path) && !differing.contains(&entry.path);
-        is_missing || is_as_in_commit
+        is_missing || as_in_commit.contains(&entry.path)
     });
 
     let mut tracked = Vec::new();
@@ -296,32 +330,22 @@ fn undo_partial_update(holder: &Checkout, changed: &[RepoPath], to: &CommitId, i
     Ok(())
 }
 
-/// Moves a branch without its checkouts, which stay at `from` with a detached HEAD. If that fails, they're reattached.
-fn detach_and_swap(
-    checkout: &Checkout,
-    holders: &[Checkout],
-    name: &str,
-    [from, to]: [&CommitId; 2],
-    reason: &str,
-) -> Result<()> {
-    let detach = |holder: &Checkout| {
-        let git = holder.git.in_own_process_group();
-        git.command(["update-ref", "--no-deref", "-m", reason, "HEAD"])
-            .args([from, from])
-            .run()
-            .map(drop)
-    };
-    let moved = holders
-        .iter()
-        .try_for_each(detach)
-        .and_then(|()| checkout.git.compare_and_swap(name, from, to, reason));
+/// Lists the files on disk that have exactly the content that they have in `commit`.
+fn list_files_matching(holder: &Checkout, git: &Git, commit: &CommitId) -> Result<BTreeSet<RepoPath>> {
+    // Git compares files with an index, so load the commit into a temporary one.
+    let dir = holder.temp_dir()?;
+    let git = git.with_index(&dir.path().join("index"));
+    git.command(["read-tree", "--no-recurse-submodules"])
+        .arg(commit)
+        .run()?;
+    git.refresh_index()?;
 
-    if moved.is_err() && checkout.git.resolve(name)? == *from {
-        for holder in holders {
-            if holder.git.resolve("HEAD")? == *from {
-                holder.git.command(["symbolic-ref", "HEAD", name]).run()?;
-            }
-        }
+    let mut matching = BTreeSet::from_iter(git.command(["ls-files", "-z"]).list_paths()?);
+    let differing = git
+        .command(["diff-files", "--name-only", "--ignore-submodules", "-z"])
+        .list_paths()?;
+    for path in differing {
+        matching.remove(&path);
     }
-    Ok(moved?)
+    Ok(matching)
 }

@@ -85,7 +85,7 @@ impl Listing {
         nodes.find(|node| node.number == number && node.state == state)
     }
 
-    /// Returns the flag for the first method that the repository allows.
+    /// Returns gh's flag for a method that the repository allows. We prefer a merge, then a squash, then a rebase.
     pub(super) fn merge_method(&self) -> &'static str {
         match (self.merge_commit_allowed, self.squash_merge_allowed) {
             (Some(false), Some(false)) => "--rebase",
@@ -96,8 +96,11 @@ impl Listing {
 }
 
 impl GitHub {
+    /// Works out which repository on GitHub a remote stands for.
     pub(crate) fn for_remote(git: &Git, remote: &str, interrupt: &Interrupt) -> Result<Self> {
-        // The configured URL names the server even if `insteadOf` sends git elsewhere, unless it's an abbreviation.
+        // Git's `insteadOf` setting rewrites URLs. It may redirect a real URL to a mirror, and then the configured URL
+        // names the server. Or it may expand an abbreviation such as `gh:acme/shop`, whose "host" has no dot, and then
+        // only the expanded URL does.
         let configured = git
             .config(&format!("remote.{remote}.pushurl"))?
             .or(git.config(&format!("remote.{remote}.url"))?);
@@ -110,6 +113,7 @@ impl GitHub {
 
         let [host, owner, name] = match parsed.or_else(|| parse_url(&expanded)) {
             Some(repository) if expanded.starts_with("http") => repository,
+            // Any other URL goes through SSH, where the host may be an alias.
             Some([alias, owner, name]) => [resolve_ssh_alias(&git, alias, interrupt), owner, name],
             // With a mirror or a remote helper, only gh's own settings can say which repository is meant.
             None => {
@@ -124,6 +128,7 @@ impl GitHub {
         Ok(Self { git, host, owner, name })
     }
 
+    /// Lists a branch's pull requests, newest first.
     pub(crate) fn list(&self, branch: &str, interrupt: &Interrupt) -> Result<Listing> {
         self.query(QUERY, ["--raw-field", &format!("headRefName={branch}")], interrupt)
     }
@@ -144,12 +149,13 @@ impl GitHub {
             .args(variable);
         let response = request.until(interrupt).run().map_err(explain)?;
 
-        let parse = || {
-            serde_json::from_value(serde_json::from_slice::<serde_json::Value>(&response)?["data"]["repository"].take())
-        };
-        parse().map_err(|error| LandError::PullRequest(format!("unexpected response from gh: {error}")))
+        let unexpected =
+            |error: serde_json::Error| LandError::PullRequest(format!("unexpected response from gh: {error}"));
+        let mut response: serde_json::Value = serde_json::from_slice(&response).map_err(unexpected)?;
+        serde_json::from_value(response["data"]["repository"].take()).map_err(unexpected)
     }
 
+    /// Opens a pull request from the branch `head` into the branch `base`.
     pub(super) fn create(&self, [head, base]: [&str; 2], title: &str, body: &str, interrupt: &Interrupt) -> Result<()> {
         let create = self.git.tool(
             "gh",
@@ -193,6 +199,7 @@ impl GitHub {
     }
 }
 
+/// Turns a failure of `gh` into an error for the agent.
 fn explain(error: GitError) -> LandError {
     match error {
         GitError::NotInstalled { .. } => {
@@ -208,12 +215,14 @@ fn explain(error: GitError) -> LandError {
     }
 }
 
-/// Splits a remote URL into the host, the owner and the repository.
+/// Splits a remote URL into the host, the owner and the repository. It accepts both `ssh://git@host:22/acme/shop` and
+/// the short form `git@host:acme/shop.git`, but not a local path.
 fn parse_url(url: &str) -> Option<[String; 3]> {
     let (authority, path) = match url.split_once("://") {
         Some((_, rest)) => rest.split_once('/')?,
         None => url.split_once(':').filter(|(authority, _)| !authority.contains('/'))?,
     };
+    // The authority has the form `[user@]host[:port]`.
     let host = authority
         .rsplit('@')
         .next()?

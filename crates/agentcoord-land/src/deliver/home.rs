@@ -1,6 +1,7 @@
-//! Keeps the checkout that a run is landed from on its branch.
+//! Keeps a submission's home on its branch. That's the checkout in which a person has run `land RUN`.
 //!
-//! Other landings leave a checkout behind if they must. This one was started there in order to get the work.
+//! A landing normally detaches a checkout of the target that it can't update. This person ran the command in order to
+//! get the work into their checkout, so the landing fails instead.
 
 use agentcoord_git::{Checkout, CommitId, RepoPath, TreeId};
 

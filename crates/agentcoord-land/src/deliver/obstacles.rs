@@ -56,35 +56,33 @@ pub(crate) fn find_uncommitted_in_the_way(checkout: &Checkout, written: &[RepoPa
     Ok(overlapping(checkout, uncommitted, written))
 }
 
-/// Lists the `written` paths that would replace something `present`.
+/// Lists the `written` paths that would replace something `present`, sorted and without duplicates.
 fn overlapping(checkout: &Checkout, present: Vec<RepoPath>, written: &[RepoPath]) -> Vec<RepoPath> {
     let present: BTreeSet<RepoPath> = present.into_iter().collect();
-    let holders: BTreeSet<RepoPath> = present.iter().flat_map(RepoPath::parents).collect();
-    let on_disk = |path: &RepoPath| path.under(&checkout.root).symlink_metadata().ok();
+    let enclosing_dirs: BTreeSet<RepoPath> = present.iter().flat_map(RepoPath::parents).collect();
 
     let is_in_the_way = |path: &&RepoPath| {
         if present.contains(path) {
             return true;
         }
-        if holders.contains(path) {
-            // The directory would be replaced by a file. A submodule's directory stays.
+        if enclosing_dirs.contains(path) {
+            // Writing the file `a` would replace the directory that has `a/b`, unless `a` is a submodule.
             return !path.under(&checkout.root).join(".git").exists();
         }
 
-        // Git lists a whole directory as one entry. Adding a file to it destroys nothing.
-        let is_blocked = || {
-            on_disk(path).is_some()
-                || path
-                    .parents()
-                    .any(|dir| on_disk(&dir).is_some_and(|found| !found.is_dir()))
-        };
-        path.parents().any(|dir| present.contains(&dir)) && is_blocked()
+        // Git lists an untracked or ignored directory as one entry. Adding a new file to it destroys nothing.
+        let is_inside_present = path.parents().any(|dir| present.contains(&dir));
+        is_inside_present && is_occupied(checkout, path)
     };
-    written
-        .iter()
-        .filter(is_in_the_way)
-        .cloned()
-        .collect::<BTreeSet<_>>()
-        .into_iter()
-        .collect()
+    let paths: BTreeSet<RepoPath> = written.iter().filter(is_in_the_way).cloned().collect();
+    paths.into_iter().collect()
+}
+
+/// Returns whether something exists at `path`, or one of the directories that it needs is a file or a link.
+fn is_occupied(checkout: &Checkout, path: &RepoPath) -> bool {
+    let inspect = |path: &RepoPath| path.under(&checkout.root).symlink_metadata();
+    inspect(path).is_ok()
+        || path
+            .parents()
+            .any(|dir| inspect(&dir).is_ok_and(|found| !found.is_dir()))
 }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use agentcoord_git::{CommitId, Git, Interrupt, branch_ref};
 
-use super::github::GitHub;
+use super::github::{GitHub, Listing};
 use super::push::{INQUIRY_LIMIT, push_branch};
 use super::readiness::Readiness;
 use crate::error::{LandError, Result};
@@ -19,6 +19,17 @@ const MAX_CHECKS_DELAY: Duration = Duration::from_secs(30);
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(15);
 const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
+/// What came of asking GitHub to merge a pull request.
+enum MergeResponse {
+    /// GitHub has merged it, or has queued the merge.
+    Accepted,
+    /// `gh` has failed, possibly after the server had merged.
+    Failed(Box<LandError>),
+    /// Someone else moved the target first, so our check no longer applies.
+    TargetMoved,
+}
+
+/// A branch that has passed the check, and is to be pushed, opened as a pull request and merged.
 pub(crate) struct PullRequest<'a> {
     pub(crate) git: &'a Git,
     pub(crate) target: &'a Target,
@@ -37,7 +48,8 @@ pub(crate) struct PullRequest<'a> {
 
 impl PullRequest<'_> {
     /// Returns the target's new commit on the remote, or `None` if someone else moved it before we could merge.
-    /// `on_open` gets the pull request's number once it has our commit, and `on_wait` gets it if its CI has to finish first.
+    /// `on_open` gets the pull request's number once it has our commit, and `on_wait` gets it if its CI has to finish
+    /// first.
     pub(crate) async fn land(
         &self,
         state: &TargetState,
@@ -47,62 +59,91 @@ impl PullRequest<'_> {
         let github = GitHub::for_remote(self.git, self.remote, self.interrupt)?;
         // Nothing is pushed unless gh works. A reviewer may also have merged an earlier version during the check.
         github.list(self.branch, self.interrupt)?;
-        if Some(self.fetch_target(self.interrupt)?) != state.remote {
+        if self.has_target_moved(state)? {
             return Ok(None);
         }
         self.push()?;
 
-        let mut listing = github.list(self.branch, self.interrupt)?;
-        if listing.find_open(&self.target.branch).is_none() {
-            let (title, body) = self.describe(&state.base)?;
-            let title = self.title.unwrap_or(&title);
-            let body = self.description.unwrap_or(&body);
-            github.create([self.branch, &self.target.branch], title, body, self.interrupt)?;
-            listing = github.list(self.branch, self.interrupt)?;
-        }
+        let listing = self.ensure_open(&github, &state.base)?;
         let not_found = || LandError::PullRequest("gh opened a pull request, but GitHub doesn't list it".to_owned());
         let number = listing.find_open(&self.target.branch).ok_or_else(not_found)?;
         on_open(number)?;
 
-        let readiness = self.wait_for_checks(&github, number, on_wait).await?;
+        let response = match self.wait_for_checks(&github, number, on_wait).await? {
+            // A person has merged it while we were waiting.
+            Readiness::Merged => MergeResponse::Accepted,
+            _ => self.request_merge(&github, number, listing.merge_method(), state)?,
+        };
 
-        let mut merged = Ok(());
-        for attempt in 1..=ATTEMPTS {
-            // A person was quicker.
-            if readiness == Readiness::Merged {
-                break;
+        // Neither success nor failure proves anything, so look at what has really happened, even after a cancel.
+        let inquiry = Interrupt::after(INQUIRY_LIMIT);
+        match response {
+            MergeResponse::TargetMoved => Ok(None),
+            MergeResponse::Failed(error) => match self.confirm_merge(&github, number, state, &inquiry)? {
+                Some(commit) => Ok(Some(commit)),
+                None => Err(*error),
+            },
+            MergeResponse::Accepted => {
+                for _ in 0..ATTEMPTS {
+                    if let Some(commit) = self.confirm_merge(&github, number, state, &inquiry)? {
+                        return Ok(Some(commit));
+                    }
+                    std::thread::sleep(RETRY_DELAY);
+                }
+                let repository = github.full_name();
+                Err(LandError::PullRequestNotMerged { number, repository })
             }
-            if Some(self.fetch_target(self.interrupt)?) != state.remote {
-                return Ok(None);
+        }
+    }
+
+    /// Opens a pull request unless the branch already has one, and returns the branch's pull requests.
+    fn ensure_open(&self, github: &GitHub, base: &CommitId) -> Result<Listing> {
+        let listing = github.list(self.branch, self.interrupt)?;
+        if listing.find_open(&self.target.branch).is_some() {
+            return Ok(listing);
+        }
+
+        let (title, body) = self.describe(base)?;
+        let title = self.title.unwrap_or(&title);
+        let body = self.description.unwrap_or(&body);
+        github.create([self.branch, &self.target.branch], title, body, self.interrupt)?;
+        github.list(self.branch, self.interrupt)
+    }
+
+    /// Asks GitHub to merge the pull request, and asks again if GitHub hasn't caught up with a recent push.
+    fn request_merge(&self, github: &GitHub, number: u64, method: &str, state: &TargetState) -> Result<MergeResponse> {
+        let mut attempt = 1;
+        loop {
+            if self.has_target_moved(state)? {
+                return Ok(MergeResponse::TargetMoved);
             }
 
             tracing::info!("merging pull request #{number}");
-            merged = github.merge(number, listing.merge_method(), self.commit, self.interrupt);
-            // GitHub has no error code for these.
-            let is_transient =
-                matches!(&merged, Err(LandError::PullRequest(message)) if message.contains("branch was modified"));
-            if !is_transient || attempt == ATTEMPTS {
-                break;
+            match github.merge(number, method, self.commit, self.interrupt) {
+                Ok(()) => return Ok(MergeResponse::Accepted),
+                Err(error) if is_transient(&error) && attempt < ATTEMPTS => std::thread::sleep(RETRY_DELAY),
+                Err(error) => return Ok(MergeResponse::Failed(Box::new(error))),
             }
-            std::thread::sleep(RETRY_DELAY);
+            attempt += 1;
         }
+    }
 
-        // `gh` also succeeds when it has only queued the merge, and may fail after the server has merged.
-        let inquiry = Interrupt::after(INQUIRY_LIMIT);
-        for _ in 0..if merged.is_ok() { ATTEMPTS } else { 1 } {
-            let is_merged = github.list(self.branch, &inquiry)?.find_merge(number).is_some();
-            let now = self.fetch_target(&inquiry)?;
-            if is_merged && Some(&now) != state.remote.as_ref() {
-                return Ok(Some(now));
-            }
-            if merged.is_ok() {
-                std::thread::sleep(RETRY_DELAY);
-            }
+    /// Returns the target's new commit, provided that GitHub lists the pull request as merged and the target has moved.
+    fn confirm_merge(
+        &self,
+        github: &GitHub,
+        number: u64,
+        state: &TargetState,
+        interrupt: &Interrupt,
+    ) -> Result<Option<CommitId>> {
+        let is_merged = github.list(self.branch, interrupt)?.find_merge(number).is_some();
+        let now = self.fetch_target(interrupt)?;
+
+        if is_merged && Some(&now) != state.remote.as_ref() {
+            Ok(Some(now))
+        } else {
+            Ok(None)
         }
-        merged.and(Err(LandError::PullRequestNotMerged {
-            number,
-            repository: github.full_name(),
-        }))
     }
 
     /// Waits for as long as unfinished CI may be what keeps the pull request from being merged.
@@ -208,13 +249,11 @@ impl PullRequest<'_> {
     /// Returns a title and a body: the message of a single commit, or else the branch's name and a list of subjects.
     fn describe(&self, base: &CommitId) -> Result<(String, String)> {
         let mut messages = Vec::new();
-        for commit in self
-            .git
-            .rev_list(self.commit, [base])?
-            .iter()
-            .filter(|commit| commit.parents.len() < 2)
-        {
-            messages.push(self.git.messages([&commit.id])?);
+        for commit in self.git.rev_list(self.commit, [base])? {
+            let is_merge = commit.parents.len() > 1;
+            if !is_merge {
+                messages.push(self.git.messages([&commit.id])?);
+            }
         }
 
         if let [message] = messages.as_slice()
@@ -230,10 +269,20 @@ impl PullRequest<'_> {
         ))
     }
 
+    /// Fetches the target, and returns whether it has moved on the remote since `state` was read.
+    fn has_target_moved(&self, state: &TargetState) -> Result<bool> {
+        Ok(Some(self.fetch_target(self.interrupt)?) != state.remote)
+    }
+
     fn fetch_target(&self, interrupt: &Interrupt) -> Result<CommitId> {
         self.target.fetch(self.git, interrupt)?;
         Ok(self.git.resolve(&self.target.tracking_ref(self.remote))?)
     }
+}
+
+/// Recognizes "Base branch was modified" and "Head branch was modified". GitHub has no error code for them.
+fn is_transient(error: &LandError) -> bool {
+    matches!(error, LandError::PullRequest(message) if message.contains("branch was modified"))
 }
 
 /// Names the ref that holds what we last pushed to a branch, until that has landed. Slashes are escaped, because git

@@ -45,8 +45,11 @@ impl Queue {
         let checking = started.map(|since| (batch, since.elapsed().unwrap_or_default()));
 
         let place = active.iter().position(|other| other.id == own.id);
-        let (ahead, rest) = active.split_at(place.unwrap_or(active.len()));
-        let obstacle = rest.first().and_then(|own| own.obstacle.clone());
+        let (ahead, obstacle) = match place {
+            Some(place) => (&active[..place], active[place].obstacle.clone()),
+            // A submission that isn't active would join at the back.
+            None => (active.as_slice(), None),
+        };
 
         // There's no telling when a build slot will be free, or an obstacle gone.
         let estimated_wait = if is_waiting_for_slot || obstacle.is_some() {

@@ -31,6 +31,7 @@ const MAX_FAILURE_AGE: Duration = Duration::from_secs(30 * 24 * 3_600);
 const LOCK_WAIT: Duration = Duration::from_secs(120);
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
+/// Everything in `submissions.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Contents {
@@ -44,6 +45,7 @@ pub(crate) struct Contents {
     pub(super) results: Vec<(String, bool)>,
 }
 
+/// A message for whoever works in the checkout at `root`, which a landing on `target` is leaving behind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Notice {
     pub(crate) target: String,
@@ -209,7 +211,7 @@ impl Queue {
     }
 
     fn wake_workers(&self) {
-        // They also look at the state every second.
+        // A failed write only causes a delay, because workers also look at the state every second.
         drop(std::fs::write(self.changes_file(), "\n"));
     }
 }

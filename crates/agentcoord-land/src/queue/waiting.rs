@@ -69,7 +69,8 @@ impl Queue {
         let queue = self.clone();
         std::thread::spawn(move || {
             while listener.wait(Some(TICK)).is_some() {
-                // Whoever is woken up reads the state too, and reports the error.
+                // If the state can't be read, keep the last one. Whoever is woken up reads it too, and reports the
+                // error.
                 sender.send_modify(|known| *known = queue.read().unwrap_or_else(|_| known.clone()));
             }
         });
@@ -78,10 +79,12 @@ impl Queue {
 
     /// Drops `value` once a submission has no worker, which closes the channel that the caller is waiting on.
     fn drop_after_worker(&self, id: &Id, value: impl Send + 'static) {
+        // Without a lock file, there has never been a worker to wait for.
         let Ok(file) = open_worker_lock(&self.dir_of(id)) else {
             return;
         };
         std::thread::spawn(move || {
+            // This blocks for as long as the worker holds its exclusive lock.
             drop(locks::lock_shared(&file));
             drop((file, value));
         });

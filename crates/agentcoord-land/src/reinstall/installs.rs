@@ -74,6 +74,7 @@ pub(super) fn find_installs(git: &Git, old: &CommitId, new: &CommitId) -> Result
                 command,
                 files: vec![path],
             }),
+            // The limit has been reached. A notice only names the first few anyway.
             _ => {}
         }
     }
@@ -117,6 +118,7 @@ fn choose_command(ecosystem: Ecosystem, manifest: &RepoPath, exists: impl Fn(&Re
         Ecosystem::CocoaPods => (&[], "pod install"),
     };
 
+    // Search from the manifest's directory up to the root. Without a lockfile, install next to the manifest.
     let mut dirs: Vec<RepoPath> = std::iter::once(RepoPath::default()).chain(manifest.parents()).collect();
     for dir in dirs.iter().rev() {
         if let Some((_, command)) = lockfiles.iter().find(|(name, _)| exists(&dir.join(name))) {

@@ -20,6 +20,14 @@ pub struct Draft {
     pub(super) is_from_worker: bool,
 }
 
+/// What came of trying to put a submission into the queue.
+enum Placement {
+    /// It's stored. These predecessors had failed, so they have no worker to clean up after them.
+    Stored { retired: Vec<Submission> },
+    /// Nothing has changed, because this predecessor is being delivered or settled, and can't be replaced yet.
+    BlockedBy(Id),
+}
+
 impl Draft {
     /// Returns the ID that the submission will have.
     pub fn id(&self) -> &Id {
@@ -43,7 +51,8 @@ impl Draft {
         let git = &context.checkout.git;
         git.update_refs([(self.submission.pin(), Some(&self.submission.tip))])?;
 
-        // A predecessor's worker may be giving the task back right now, or completing it.
+        // A predecessor's worker may be giving the task back right now, or completing it. In that case, wait for it to
+        // finish and start again, because the task will have changed.
         let (submission, is_claim_new, retired) = loop {
             let mut submission = self.submission.clone();
             let task = match &submission.options.task {
@@ -69,8 +78,8 @@ impl Draft {
             let store =
                 |contents: &mut Contents| self.store(contents, &mut submission, holding.as_ref(), outcome.clone());
             match context.queue.update(store)? {
-                Ok(retired) => break (submission, is_claim_new, retired),
-                Err(busy) => {
+                Placement::Stored { retired } => break (submission, is_claim_new, retired),
+                Placement::BlockedBy(busy) => {
                     if let Some(claim) = &submission.claim {
                         custody.close_holder(claim).await?;
                     }
@@ -79,23 +88,9 @@ impl Draft {
             }
         };
 
-        // The submission is stored, so it needs its worker whatever happens here.
-        let custody = Custody {
-            context,
-            submission: &submission,
-        };
-        if is_claim_new
-            && submission.state.is_open()
-            && let Some(claim) = &submission.claim
-            && let Err(error) = custody.take(claim).await
-        {
-            let note = format!(
-                "task {} stayed with you while the branch was queued: {error}",
-                claim.key
-            );
-            context
-                .queue
-                .update_one(&submission.id, |stored| stored.notes.push(note))?;
+        // The submission is stored and needs its worker, so trouble with the task or the inbox doesn't stop it now.
+        if is_claim_new && submission.state.is_open() {
+            take_over_task(context, &submission).await?;
         }
         for earlier in &retired {
             if let Err(error) = retire(context, earlier).await {
@@ -106,22 +101,23 @@ impl Draft {
         Ok(submission)
     }
 
-    /// Puts the submission in the place of its predecessors, and takes the claim from `holding`. Returns the predecessors
-    /// that have no worker to clean up after them, or else the one that's too far along to be replaced.
+    /// Puts the submission in the place of its predecessors. It inherits their conflicts and reservations, and the
+    /// claim of `holding`, the one for which the queue already holds the task.
     fn store(
         &self,
         contents: &mut Contents,
         submission: &mut Submission,
         holding: Option<&Id>,
         outcome: Option<Event>,
-    ) -> Result<Vec<Submission>, Id> {
+    ) -> Placement {
         let is_replaced = |one: &Submission| self.intent.replaced.iter().any(|replaced| replaced.id == one.id);
         let is_busy = |one: &&Submission| is_replaced(one) && !one.is_settled && !one.state.is_waiting();
         if let Some(busy) = contents.submissions.iter().find(is_busy) {
-            return Err(busy.id.clone());
+            return Placement::BlockedBy(busy.id.clone());
         }
 
-        // Those that are stacked on an open predecessor only wait for submissions ahead of them.
+        // A submission only waits for bases that are ahead of it. So the new version takes the position of an open
+        // predecessor, in front of anything that's stacked on that, instead of going to the back.
         let mut earlier = contents.submissions.iter();
         let place = earlier.position(|one| is_replaced(one) && one.state.is_open());
 
@@ -149,7 +145,7 @@ impl Draft {
         }
         let place = place.unwrap_or(contents.submissions.len());
         contents.submissions.insert(place, submission.clone());
-        Ok(retired)
+        Placement::Stored { retired }
     }
 
     /// Waits until a predecessor is settled. If it has landed after all, it has also completed the task.
@@ -166,4 +162,21 @@ impl Draft {
         }
         Ok(())
     }
+}
+
+/// Moves a submission's task from the agent to the queue. If that fails, the agent keeps it and gets a note.
+async fn take_over_task(context: LandContext<'_>, submission: &Submission) -> Result<()> {
+    let Some(claim) = &submission.claim else { return Ok(()) };
+    let custody = Custody { context, submission };
+
+    if let Err(error) = custody.take(claim).await {
+        let note = format!(
+            "task {} stayed with you while the branch was queued: {error}",
+            claim.key
+        );
+        context
+            .queue
+            .update_one(&submission.id, |stored| stored.notes.push(note))?;
+    }
+    Ok(())
 }

@@ -1,7 +1,11 @@
 //! Works out which task a branch is for, and how it relates to earlier submissions.
 //!
-//! Recorded facts come first: the task that was named, the task that the branch was started for, and what the branch was
-//! submitted for before. Only without those does the agent's one claim count. If that's ambiguous, no task is completed.
+//! The first of these that applies decides the task:
+//!
+//! 1. The task that the caller has named.
+//! 2. The task that the branch was started for, which is called its binding.
+//! 3. The task that the branch was submitted for before.
+//! 4. The task that the agent has claimed. If there are several candidates, the landing completes none of them.
 
 use std::time::UNIX_EPOCH;
 
@@ -64,6 +68,7 @@ pub(super) struct Candidate<'a> {
 }
 
 impl Candidate<'_> {
+    /// Chooses the task, and then finds the submissions that the branch replaces or is stacked on.
     pub(super) async fn find_intent(&self, choice: &TaskChoice) -> Result<Intent> {
         let bound = self.bindings.iter().find(|binding| binding.branch == self.branch);
         let predecessor = self.find_predecessor()?;
@@ -88,17 +93,10 @@ impl Candidate<'_> {
         }
 
         self.find_replaced(predecessor.as_ref(), choice, &mut intent);
-        for old in &intent.replaced {
-            let is_news = old.state.is_open() || old.state == State::Failed(LandingFailure::Rewritten);
-            if is_news && !self.series.contains(&old.tip) {
-                let branch = &old.branch;
-                let tip = old.tip.short();
-                intent
-                    .notes
-                    .push(format!("{branch} was rewritten, so its old version ({tip}) won't land"));
-            }
-        }
+        self.note_dropped_versions(&mut intent);
+
         self.find_bases(&mut intent).await?;
+        // The branch may also have been started on unlanded commits that no submission accounts for.
         if let Some(own) = bound
             && intent.bases.is_empty()
             && self.series.contains(&own.start)
@@ -106,6 +104,21 @@ impl Candidate<'_> {
             self.ensure_base_is_submitted(own).await?;
         }
         Ok(intent)
+    }
+
+    /// Tells the agent about each older version that it may expect to land, although the branch no longer contains it.
+    fn note_dropped_versions(&self, intent: &mut Intent) {
+        for old in &intent.replaced {
+            let is_news = old.state.is_open() || old.state == State::Failed(LandingFailure::Rewritten);
+            if is_news && !self.series.contains(&old.tip) {
+                let note = format!(
+                    "{} was rewritten, so its old version ({}) won't land",
+                    old.branch,
+                    old.tip.short()
+                );
+                intent.notes.push(note);
+            }
+        }
     }
 
     /// Lists the submissions that were made from this branch, in the order of the queue.
@@ -135,11 +148,13 @@ impl Candidate<'_> {
                 // Once an agent has waited for its branch to land, the branch starts afresh.
                 State::Landed { .. } if submission.seen == Seen::Shown => break,
                 State::Withdrawn(Withdrawal::NothingToLand) => continue,
+                // Its commits have been garbage-collected.
                 _ if git.find_commit(submission.tip.as_str())?.is_none() => continue,
                 _ => {}
             }
 
-            // A squash keeps the tree. Work that has no file in common is certainly something else.
+            // If the branch was reset but has the same files as before, its commits were only squashed. Otherwise it
+            // may have unrelated work, and it certainly does if it changes none of the same files.
             let is_in_doubt = submission.lineage(checkout)? == Lineage::Left
                 && git.tree_of(&submission.tip)? != git.tree_of(&self.series.tip)?;
             if is_in_doubt {
@@ -193,16 +208,15 @@ impl Candidate<'_> {
     ) -> Result<Option<String>> {
         let claims = self.list_unbound_claims().await?;
 
-        if let Some(Predecessor {
-            submission,
-            is_in_doubt,
-        }) = predecessor
-        {
+        if let Some(predecessor) = predecessor {
+            let submission = predecessor.submission;
             let has_other_claim = claims.iter().any(|task| !submission.is_for(&task.key));
-            let is_unlanded_task = !submission.state.is_landed() && submission.options.task.is_some();
-            // A wrong guess would drop a submission that's still queued, or complete the wrong task.
-            let is_risky = submission.state.is_open() || (is_unlanded_task && has_other_claim);
-            if *is_in_doubt && is_risky {
+
+            // After a reset, refuse to guess if a wrong guess would do harm.
+            let could_drop_submission = submission.state.is_open();
+            let has_unlanded_task = !submission.state.is_landed() && submission.options.task.is_some();
+            let could_complete_wrong_task = has_unlanded_task && has_other_claim;
+            if predecessor.is_in_doubt && (could_drop_submission || could_complete_wrong_task) {
                 return Err(LandError::AmbiguousReset {
                     branch: self.branch.to_owned(),
                     task: submission.options.task.clone(),
@@ -217,6 +231,7 @@ impl Candidate<'_> {
                         self.branch
                     ));
                 }
+                // The predecessor has completed that task, so these commits are only a follow-up.
                 if submission.state.is_landed() {
                     return Ok(None);
                 }
@@ -237,7 +252,8 @@ impl Candidate<'_> {
         Ok(None)
     }
 
-    /// Returns the one claim that the branch is clearly for.
+    /// Returns the claim that the branch is clearly for: the only fresh one, or else the agent's only claim if the
+    /// branch is another attempt at it.
     fn choose_claim<'t>(&self, claims: &'t [Task]) -> Option<&'t Task> {
         let fresh: Vec<&Task> = claims.iter().filter(|task| self.is_fresh(task)).collect();
 
@@ -279,13 +295,15 @@ impl Candidate<'_> {
         !has_later && earlier.seen == Seen::Shown && !earlier.options.is_background
     }
 
-    /// Makes a task the submission's, provided that the caller has it.
+    /// Makes a task the submission's, provided that the caller has it. If the task is missing or someone else's, that's
+    /// an error when the caller has named it, and only a note when we have inferred it.
     async fn adopt_task(&self, key: &str, is_named: bool, intent: &mut Intent) -> Result<()> {
         let task = match self.context.find_task(key).await? {
             Some(task) if task.status == TaskStatus::Cancelled => return Err(LandError::TaskCancelled(task.key)),
             Some(task) if task.status != TaskStatus::Completed => task,
             None if is_named => return Err(LandError::UnknownTask(key.to_owned())),
-            _ => {
+            // A task that has been pruned counts as done too.
+            Some(_) | None => {
                 intent
                     .notes
                     .push(format!("task {key} is already done, so this landing completes no task"));
@@ -305,7 +323,7 @@ impl Candidate<'_> {
             return Err(LandError::BoundElsewhere { task: task.key, branch });
         }
 
-        // The queue may be holding it for an agent.
+        // While the queue holds a task, it still belongs to the agent that submitted it.
         let holding = self.contents.submissions.iter().find(|one| one.holds(&task));
         let owner = holding.map_or(&task.name, |one| &one.agent);
         let is_ours = match self.caller {
@@ -364,14 +382,15 @@ impl Candidate<'_> {
         !predecessor.is_in_doubt && !would_drop_task
     }
 
-    /// Finds the submissions whose commits the branch contains. It has to wait for the open ones, and may not bring along
-    /// an old version or another task's work.
+    /// Finds the submissions whose commits the branch contains. It has to wait for the open ones, and may not bring
+    /// along an old version or another task's work.
     async fn find_bases(&self, intent: &mut Intent) -> Result<()> {
         for base in &self.contents.submissions {
             if !self.series.contains(&base.tip) {
                 continue;
             }
 
+            // The branch needn't wait for a submission whose place it takes.
             let latest = self.contents.find_latest(&base.id);
             if latest.is_some_and(|latest| intent.replaced.iter().any(|one| one.id == latest.id)) {
                 continue;
@@ -385,14 +404,16 @@ impl Candidate<'_> {
                 Some(key) => self.context.find_task(key).await?.map(|task| task.status),
                 None => None,
             };
-            let is_foreign = match &base.state {
-                // It has been taken off the target again.
+            let must_not_bring_along = match &base.state {
+                // It has been taken off the target again. Another check decides whether it may come back.
                 State::Landed { .. } => false,
+                // An old version is only harmless if the branch has the latest version too.
                 State::Replaced { .. } => !latest.is_some_and(|latest| self.series.contains(&latest.tip)),
                 State::Failed(LandingFailure::Rewritten) => true,
+                // Commits that failed or were withdrawn belong to their own task, until that's completed.
                 _ => status.is_some_and(|status| status != TaskStatus::Completed),
             };
-            if is_foreign {
+            if must_not_bring_along {
                 return Err(base.stacking_error(status == Some(TaskStatus::Cancelled)));
             }
         }
@@ -404,6 +425,7 @@ impl Candidate<'_> {
         let git = &self.context.checkout.git;
 
         for other in self.bindings.iter().filter(|other| other.task != own.task) {
+            // The other branch made our starting commit if it contains that now, but didn't when it was created.
             let has_made_them = git.is_ancestor(&own.start, &git.resolve(&branch_ref(&other.branch))?)?
                 && !git.is_ancestor(&own.start, &other.start)?;
             let is_current = |task: Task| other.is_for_claim_on(&task);

@@ -81,14 +81,15 @@ pub enum Plan {
 }
 
 impl LandContext<'_> {
-    /// Looks at the branch that's checked out. This continues a conflict that the agent has resolved, and starts a rebase
-    /// if there's a new one. Repeating a request submits nothing new.
+    /// Looks at the branch that's checked out. This continues a conflict that the agent has resolved, and starts a
+    /// rebase if there's a new one. Repeating a request submits nothing new.
     ///
     /// The caller holds [`Queue::lock_worktree`](crate::Queue::lock_worktree) until any new submission has its worker.
     pub async fn plan(self, mut request: Request) -> Result<Plan> {
         let checkout = self.checkout;
         let mut auto_merged = Vec::new();
 
+        // An earlier `land` may have stopped at a conflict. Its options still apply once that's resolved.
         if let Some(mut record) = Record::load(checkout)? {
             if let Some(conflicts) = conflict::resume(checkout, &mut record)? {
                 return Ok(Plan::Conflict(record.branch, conflicts));
@@ -127,6 +128,7 @@ impl LandContext<'_> {
         let head = git.find_head()?;
         let is_here = |one: &Submission| Some(one.branch.as_str()) == branch;
 
+        // Take the latest submission of the commit at HEAD that came from this branch or this worktree.
         let mut submissions = self.queue.submissions()?;
         submissions.retain(|one| Some(&one.tip) == head.as_ref() && (is_here(one) || one.root == self.checkout.root));
         submissions.retain(|one| !matches!(one.state, State::Replaced { .. }));
@@ -150,7 +152,8 @@ impl LandContext<'_> {
             return Ok(None);
         }
 
-        // Unless it only wants to wait, the agent would take the earlier outcome for that of its uncommitted work.
+        // An agent with uncommitted work would wrongly assume that the outcome covers that work too, unless it has only
+        // come to wait.
         let is_only_waiting = request.may_only_wait && is_here(&existing);
         if !is_only_waiting {
             ensure_committed(self.checkout, &request.options)?;
@@ -158,6 +161,7 @@ impl LandContext<'_> {
         Ok(Some(existing))
     }
 
+    /// Returns the branch's name, unless there's no branch to land or some of its work would be left out.
     fn ensure_submittable(self, branch: Option<String>, target: &Target, options: &Options) -> Result<String> {
         let branch = branch.ok_or(LandError::DetachedHead)?;
         if branch == target.branch {
@@ -180,6 +184,7 @@ impl LandContext<'_> {
         Ok(self.queue.submissions()?.iter().any(is_pending) && target.contains(git, &git.resolve_head()?)?)
     }
 
+    /// Plans the landing of a branch that has no uncommitted changes, and hasn't been submitted in this form.
     async fn plan_branch(self, mut request: Request, branch: &str, auto_merged: Vec<AutoMerge>) -> Result<Plan> {
         let target = self.target(request.options.uses_pull_request)?;
 
@@ -206,18 +211,8 @@ impl LandContext<'_> {
             return Box::pin(self.landing_on(onto).plan_branch(request, branch, auto_merged)).await;
         }
 
-        let mut options = request.options.clone();
-        options.task = intent.task.as_ref().map(|task| task.key.clone());
-        for earlier in &intent.replaced {
-            match earlier.state {
-                State::Withdrawn(_) => {}
-                // Leaving out a flag may be the fix, but that mustn't get a branch past its review.
-                State::Failed(LandingFailure::Error(_) | LandingFailure::CheckFailed(_)) => {
-                    options.uses_pull_request |= earlier.options.uses_pull_request;
-                }
-                _ => options.inherit(&earlier.options),
-            }
-        }
+        // An inherited `--pr` can give the target a remote, and with it another commit to start from.
+        let options = choose_options(&request, &intent);
         let final_target = self.target(options.uses_pull_request)?;
         if final_target != target {
             (base, series) = self.find_series(&final_target, &request)?;
@@ -264,7 +259,7 @@ impl LandContext<'_> {
         let mut earlier = contents.submissions.iter();
         let has_failed = earlier.any(|one| one.branch == branch && one.state.is_failed());
         let choice = match (request.task.clone(), request.options.task.take()) {
-            // Before an upgrade, only the record of the conflict had the task.
+            // Earlier releases stored no failed submission for a conflict, so only the conflict's record has the task.
             (TaskChoice::Default, Some(key)) if !has_failed => TaskChoice::Assigned(key),
             (choice, _) => choice,
         };
@@ -296,7 +291,7 @@ impl LandContext<'_> {
             ..
         } = draft.submission.clone();
 
-        // A rebase would rewrite commits that are in the queue, so the worker finds any conflicts once those have landed.
+        // A rebase would rewrite commits that are in the queue, so conflicts are left for the worker to find.
         let is_queued = |one: &Submission| one.state.is_open() && series.contains(&one.tip);
         let is_stacked = !draft.intent.bases.is_empty() || draft.intent.replaced.iter().any(is_queued);
 
@@ -304,9 +299,11 @@ impl LandContext<'_> {
         bases.retain(|one| draft.intent.bases.contains(&one.id));
 
         for _ in 0..MAX_ATTEMPTS {
-            let newest_first = series.commits.iter().rev();
-            let own = newest_first.take_while(|commit| !bases.iter().any(|base| base.tip == commit.id));
-            draft.submission.commits = if options.is_squashed { 1 } else { own.count() };
+            draft.submission.commits = if options.is_squashed {
+                1
+            } else {
+                count_own_commits(&series, &bases)
+            };
             draft.submission.tip = series.tip.clone();
             draft.submission.start = series.start(&checkout.git)?;
 
@@ -319,7 +316,8 @@ impl LandContext<'_> {
                 Replay::Conflict(paths) => paths,
             };
 
-            // A rebase could stop at a run's ticks instead of the real conflict, so the worker reports that.
+            // A team's run ticks off items in its plan file. A rebase could stop at those edits instead of at the real
+            // conflict, so queue the branch as it is, and let the worker report the conflict.
             if let Some(plan) = &options.plan
                 && plan.is_edited(&checkout.git, &series)?
             {
@@ -335,6 +333,8 @@ impl LandContext<'_> {
                 self.record_conflict(draft, paths).await?;
                 return Ok(Plan::Conflict(branch, conflicts));
             }
+
+            // The rebase went through without the agent's help, so try again with the rebased commits.
             draft.submission.auto_merged = record.auto_merged;
             (base, series) = self.find_series(&target, request)?;
         }
@@ -371,15 +371,7 @@ impl LandContext<'_> {
         // The target's settings decide, so that a branch can't turn its own review off.
         let of_target = self.read_committed_settings(&branch_ref(&draft.submission.target.branch))?;
         draft.submission.review = settings.approved_command(LAND_REVIEW, of_target.as_ref())?;
-
-        // One worker may land another's submission only if it would check and sign it in the same way.
-        let values = [CHECK, SETUP, LAND_TIMEOUT, SCRATCH_LFS]
-            .map(|key| (settings.value(key), settings.is_set_by_variable(key)));
-        let lists =
-            [SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LINK, SCRATCH_SKIP, SETUP_INPUTS].map(|key| settings.list(key));
-        let signing = self.checkout.git.signing_settings()?;
-        let mode = self.team.map(|team| format!(" team {}", team.name)).unwrap_or_default();
-        draft.submission.batch_key = sha256(format!("{values:?} {lists:?} {signing:?}{mode}").as_bytes());
+        draft.submission.batch_key = self.compute_batch_key()?;
 
         // A command that doesn't wait gives its build slots back when it exits.
         if !draft.submission.options.is_background {
@@ -389,7 +381,22 @@ impl LandContext<'_> {
         Ok(Plan::Submit(Box::new(draft)))
     }
 
-    /// Stores a conflict that kept a branch out of the queue as a failed submission, unless a worker has found it first.
+    /// Hashes the settings that affect how a branch is checked and signed. One worker may land another's submission
+    /// only if both have the same key.
+    fn compute_batch_key(self) -> Result<String> {
+        let settings = self.settings();
+        let values = [CHECK, SETUP, LAND_TIMEOUT, SCRATCH_LFS]
+            .map(|key| (settings.value(key), settings.is_set_by_variable(key)));
+        let lists =
+            [SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LINK, SCRATCH_SKIP, SETUP_INPUTS].map(|key| settings.list(key));
+        let signing = self.checkout.git.signing_settings()?;
+        let mode = self.team.map(|team| format!(" team {}", team.name)).unwrap_or_default();
+
+        Ok(sha256(format!("{values:?} {lists:?} {signing:?}{mode}").as_bytes()))
+    }
+
+    /// Stores a conflict that kept a branch out of the queue as a failed submission, unless a worker has found it
+    /// first.
     async fn record_conflict(self, mut draft: Draft, paths: Vec<RepoPath>) -> Result<()> {
         let is_same = |one: &&Submission| {
             one.tip == draft.submission.tip
@@ -419,4 +426,31 @@ impl LandContext<'_> {
         }
         Ok(Plan::NothingToLand(branch.to_owned()))
     }
+}
+
+/// Combines the requested options with the task, and with the flags of the submissions that the new one replaces.
+fn choose_options(request: &Request, intent: &Intent) -> Options {
+    let mut options = request.options.clone();
+    options.task = intent.task.as_ref().map(|task| task.key.clone());
+
+    for earlier in &intent.replaced {
+        match earlier.state {
+            // That attempt was given up, and its flags with it.
+            State::Withdrawn(_) => {}
+            // Leaving out a flag may be the fix, but that mustn't get a branch past its review.
+            State::Failed(LandingFailure::Error(_) | LandingFailure::CheckFailed(_)) => {
+                options.uses_pull_request |= earlier.options.uses_pull_request;
+            }
+            _ => options.inherit(&earlier.options),
+        }
+    }
+    options
+}
+
+/// Counts the commits that a series has on top of the submissions that it's stacked on.
+fn count_own_commits(series: &Series, bases: &[Submission]) -> usize {
+    let newest_first = series.commits.iter().rev();
+    newest_first
+        .take_while(|commit| !bases.iter().any(|base| base.tip == commit.id))
+        .count()
 }

@@ -12,6 +12,16 @@ use crate::history::{LandedCommits, record_merge, share_commits};
 use crate::submission::{State, Submission};
 use crate::target::Delivery;
 
+/// What GitHub says about the pull request of an earlier submission.
+#[derive(Clone, Copy)]
+enum Status {
+    OpenOrMerged,
+    /// The pull request with this number was closed without being merged.
+    Closed(u64),
+    /// The branch was pushed, but no pull request was found for it.
+    Missing,
+}
+
 /// Someone who's about to land the branch that's checked out.
 pub(super) struct Inquiry<'a> {
     pub(super) context: LandContext<'a>,
@@ -37,10 +47,13 @@ impl Inquiry<'_> {
                     && other.target == submission.target
                     && other.queued_at > submission.queued_at
             };
-            let name = pushed_ref(remote, &submission.branch);
+            // An open submission has a worker to follow it, and a newer one has taken over the pull request.
             if submission.state.is_open() || all.iter().any(is_newer) {
                 continue;
             }
+
+            // The ref exists from the moment that we push the branch until we know that it has landed.
+            let name = pushed_ref(remote, &submission.branch);
             let Some(pushed) = git.find_commit(&name)? else {
                 continue;
             };
@@ -54,10 +67,17 @@ impl Inquiry<'_> {
                 continue;
             }
 
+            // Asking GitHub is slow, so only do it if the caller's branch or task depends on the answer.
             let has_its_work = self.has_work_of(submission, &pushed, &records)?;
             let is_ours = submission.root == self.context.checkout.root || self.find_heir(submission).await?.is_some();
-            if has_its_work || (is_ours && submission.state.is_failed()) {
-                is_required |= self.follow(submission, remote, &pushed, has_its_work).await?;
+            let concerns_caller = has_its_work || (is_ours && submission.state.is_failed());
+            if !concerns_caller {
+                continue;
+            }
+
+            let status = self.follow(submission, remote, &pushed).await?;
+            if has_its_work {
+                is_required |= self.requires_pull_request(submission, status)?;
             }
         }
         Ok(is_required)
@@ -65,7 +85,8 @@ impl Inquiry<'_> {
 
     /// Returns whether the branch that's checked out has any of the work in a submission's pull request.
     fn has_work_of(&self, submission: &Submission, pushed: &CommitId, records: &LandedCommits) -> Result<bool> {
-        // A team's tasks have the work of the branch that they land on, which gets nothing past its review.
+        // A team's tasks land on a branch that may have a pull request of its own. They contain its work, but landing
+        // them there doesn't bypass its review.
         if self.context.target(false)?.branch == submission.branch {
             return Ok(false);
         }
@@ -79,6 +100,7 @@ impl Inquiry<'_> {
         if share_commits(git, [&head, &submission.tip], &landed)? {
             return Ok(true);
         }
+        // What we pushed may be a rebased or squashed version of the branch's commits.
         for commit in git.rev_list(&head, landed.iter())? {
             if records.find_landed(git, &commit.id, pushed)?.is_some() {
                 return Ok(true);
@@ -87,35 +109,35 @@ impl Inquiry<'_> {
         Ok(false)
     }
 
-    /// Asks GitHub about the pull request that has `pushed`. Returns whether the branch has to use one too.
-    async fn follow(
-        &self,
-        submission: &Submission,
-        remote: &str,
-        pushed: &CommitId,
-        has_its_work: bool,
-    ) -> Result<bool> {
-        let LandContext { checkout, queue, .. } = self.context;
-        let git = &checkout.git;
+    /// Returns whether a branch that has some of a submission's work has to land through a pull request too.
+    fn requires_pull_request(&self, submission: &Submission, status: Status) -> Result<bool> {
+        let is_given_up = matches!(submission.state, State::Withdrawn(_));
+
+        match status {
+            Status::OpenOrMerged => Ok(true),
+            Status::Missing => Ok(false),
+            // A reviewer has turned the work down, so the caller has to withdraw it or ask for another pull request.
+            Status::Closed(_) if is_given_up || self.wants_one => Ok(false),
+            Status::Closed(number) => Err(LandError::PullRequestClosed(number)),
+        }
+    }
+
+    /// Asks GitHub about the pull request that has `pushed`, and records the merge if there has been one.
+    async fn follow(&self, submission: &Submission, remote: &str, pushed: &CommitId) -> Result<Status> {
+        let git = &self.context.checkout.git;
         let limit = &self.context.time_limit();
         let listing = GitHub::for_remote(git, remote, limit)?.list(&submission.branch, limit)?;
 
-        // Earlier releases didn't record the number.
-        let mut recorded = queue.submissions()?.into_iter().filter_map(|one| one.pull_request);
-        let number = recorded
-            .rfind(|request| request.commit == *pushed)
-            .map(|request| request.number);
-        let Some(number) = number.or_else(|| listing.find_at(pushed)) else {
-            return Ok(has_its_work && listing.find_open(&submission.target.branch).is_some());
+        // Earlier releases didn't record the number, so fall back on the commit, and then on the branch's name.
+        let recorded = self.find_recorded_number(pushed)?;
+        let Some(number) = recorded.or_else(|| listing.find_at(pushed)) else {
+            return Ok(match listing.find_open(&submission.target.branch) {
+                Some(_) => Status::OpenOrMerged,
+                None => Status::Missing,
+            });
         };
-
         if listing.is_closed(number) {
-            let is_given_up = matches!(submission.state, State::Withdrawn(_));
-            return if has_its_work && !is_given_up && !self.wants_one {
-                Err(LandError::PullRequestClosed(number))
-            } else {
-                Ok(false)
-            };
+            return Ok(Status::Closed(number));
         }
 
         // If GitHub has squashed or rebased it, git can't tell that its commits have landed.
@@ -124,15 +146,30 @@ impl Inquiry<'_> {
             if git.find_commit(merged.as_str())?.is_some() {
                 record_merge(git, pushed, merged)?;
             }
-            if let Some(heir) = self.find_heir(submission).await? {
-                queue.update_one(&submission.id, |stored| {
-                    stored.agent = Some(heir.name.clone());
-                    stored.root.clone_from(&checkout.root);
-                    stored.claim = None;
-                })?;
-            }
+            self.pass_to_heir(submission).await?;
         }
-        Ok(has_its_work)
+        Ok(Status::OpenOrMerged)
+    }
+
+    /// Finds the number of the latest pull request that we pushed a commit to.
+    fn find_recorded_number(&self, pushed: &CommitId) -> Result<Option<u64>> {
+        let submissions = self.context.queue.submissions()?;
+        let mut requests = submissions.into_iter().filter_map(|one| one.pull_request);
+        let latest = requests.rfind(|request| request.commit == *pushed);
+        Ok(latest.map(|request| request.number))
+    }
+
+    /// Makes a submission the caller's own if the caller has taken over its task, so that it can complete the task.
+    async fn pass_to_heir(&self, submission: &Submission) -> Result<()> {
+        let Some(heir) = self.find_heir(submission).await? else {
+            return Ok(());
+        };
+
+        self.context.queue.update_one(&submission.id, |stored| {
+            stored.agent = Some(heir.name.clone());
+            stored.root.clone_from(&self.context.checkout.root);
+            stored.claim = None;
+        })
     }
 
     /// Returns the caller if it has claimed the task of a failed submission again, as after its agent has left.

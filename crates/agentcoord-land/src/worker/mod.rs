@@ -62,15 +62,15 @@ impl<'a> LandingWorker<'a> {
             submission,
         };
 
+        // A worker that only has to settle an earlier outcome needs no session.
         let mut client = None;
         if submission.state.is_open() {
             match custody.open_session().await {
                 Ok(session) => self.land(custody, client.insert(session), &explain).await?,
-                Err(error) => drop(
-                    context
-                        .queue
-                        .apply(id, Event::Fail(LandingFailure::Error(explain(error))))?,
-                ),
+                Err(error) => {
+                    let failure = LandingFailure::Error(explain(error));
+                    context.queue.apply(id, Event::Fail(failure))?;
+                }
             }
         }
         settle(*context, id, started.elapsed()).await?;
@@ -80,7 +80,7 @@ impl<'a> LandingWorker<'a> {
             tracing::info!("could not find out whether the task was cancelled too late: {error}");
         }
 
-        // The event log takes a session that ends before the outcome for an interrupted landing.
+        // Close the session last. If it ended before the outcome was logged, the landing would look interrupted.
         if let Err(error) = client.close().await {
             tracing::info!("could not close the worker's session: {error}");
         }
@@ -110,16 +110,20 @@ impl<'a> LandingWorker<'a> {
         Ok(())
     }
 
+    /// Sets up what a landing needs, and advances the submission until it has an outcome.
     async fn land(
         &self,
         custody: Custody<'_>,
         client: &CoordinationClient,
         explain: impl Fn(LandError) -> WorkerError,
     ) -> Result<()> {
-        let (Self { context, id, .. }, submission) = (self, custody.submission);
+        let Self { context, id, .. } = self;
+        let submission = custody.submission;
         let settings = context.settings();
         recording::record_start(*context, client, submission).await;
 
+        // The agent's command may hold build slots while it waits for us. Lend them to the head of the queue, whose
+        // check might otherwise wait for those very slots.
         let build_queue = BuildQueue::new(settings);
         let slots = build_queue.open_build_slots(submission.slot_tokens.clone()).await;
         let queue_lock = agentcoord::lock_path(&settings.root, &settings.cwd, &submission.target.lock_name())?;
@@ -139,6 +143,7 @@ impl<'a> LandingWorker<'a> {
             interrupt: &self.interrupt_on_withdrawal(&feed),
         };
 
+        // This only finishes if it fails. After a withdrawal, `advance` sees the new state and stops by itself.
         let withdraw_if_cancelled = async {
             custody.wait_for_cancellation(client).await;
             context.queue.apply(id, Event::Withdraw(Withdrawal::TaskCancelled))?;
@@ -179,6 +184,7 @@ async fn advance(environment: Environment<'_>, id: &Id, explain: impl Fn(LandErr
 
         let event = match step {
             Ok(event) => event,
+            // The step was interrupted by a withdrawal, which the next round finds in the stored state.
             Err(error) if error.is_cancellation() => None,
             Err(error) => {
                 // If nobody can say what became of a delivery, it counts as failed until git shows otherwise.

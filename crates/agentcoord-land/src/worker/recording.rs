@@ -84,12 +84,18 @@ fn gather_evidence(context: LandContext<'_>, submission: &Submission) -> Evidenc
         _ => None,
     };
     let log = failure.and_then(|failure| failure.log.strip_prefix(context.queue.dir()).ok()?.to_str());
-    let is_rejected = failure.is_some_and(|failure| failure.review.is_some());
+    let is_approved = if submission.review_failure().is_some() {
+        Some(false)
+    } else if submission.is_approved {
+        Some(true)
+    } else {
+        None
+    };
 
     Evidence {
         log: log.map(str::to_owned),
         base: submission.landed_on.as_ref().map(ToString::to_string),
-        is_approved: (submission.is_approved || is_rejected).then_some(!is_rejected),
+        is_approved,
     }
 }
 
@@ -165,8 +171,9 @@ fn describe_failure(failure: &FailedCheck) -> String {
 pub fn summarize_log(log: &Path) -> Option<String> {
     let mut lines = last_lines(log);
 
-    // The stack and the error's properties follow its message, which may therefore be far from the end.
-    if lines.pop_if(|line| line.starts_with(NODE_FOOTER)).is_some()
+    // Node.js prints the stack and the error's properties after its message, which may therefore be far from the end.
+    let node_footer = lines.pop_if(|line| line.starts_with(NODE_FOOTER));
+    if node_footer.is_some()
         && let Ok(report) = read_log_end(log, MAX_NODE_REPORT_BYTES)
         && let Some(message) = report.lines().rfind(|line| is_node_error(line))
     {

@@ -4,6 +4,8 @@
 
 use std::fs::File;
 use std::io::{self, Seek, Write};
+use std::path::Path;
+use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use agentcoord::CoordinationClient;
@@ -30,6 +32,34 @@ const FIRST_SHELL_CODE: i32 = 126;
 const STOP_GRACE: Duration = Duration::from_secs(3);
 /// The OS limits a variable to 128 KiB.
 const MAX_TASK_CHARS: usize = 20_000;
+
+/// How a reviewer's command has ended.
+enum Ending {
+    Approved,
+    /// `why` is for people, such as `exit code 1`.
+    NotApproved {
+        failure: ReviewFailure,
+        why: String,
+    },
+}
+
+impl Ending {
+    fn without_verdict(why: String) -> Self {
+        let failure = ReviewFailure::NoVerdict;
+        Self::NotApproved { failure, why }
+    }
+
+    fn from_status(status: ExitStatus) -> Self {
+        match status.code() {
+            Some(0) => Self::Approved,
+            Some(code) if code < FIRST_SHELL_CODE && code != TRY_AGAIN => Self::NotApproved {
+                failure: ReviewFailure::Rejected,
+                why: format!("exit code {code}"),
+            },
+            _ => Self::without_verdict(status.to_string()),
+        }
+    }
+}
 
 /// Returns the event that ends the submission, or `None` once it's approved.
 pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Result<Option<Event>> {
@@ -62,14 +92,14 @@ pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Re
         let started = Instant::now();
 
         let mut reviewer = build_command(environment, own, &command, start).await?;
-        connect(&mut reviewer, &diff, &log).map_err(LandError::io("create", &log))?;
-        let ending = run(environment, reviewer).await;
+        redirect_streams(&mut reviewer, &diff, &log).map_err(LandError::io("create", &log))?;
+        let ending = run_reviewer(environment, reviewer).await;
         let unanswered = close_requests(environment.client).await?;
-        if let Some(failure) = ending? {
+        if let Ending::NotApproved { failure, why } = ending? {
             // A reviewer that has asked a person in vain hasn't rejected the branch, however it has exited.
             let (verdict, why) = match unanswered {
                 Some(why) => (ReviewFailure::NoVerdict, why.to_owned()),
-                None => failure,
+                None => (failure, why),
             };
             return Ok(Some(Event::Fail(LandingFailure::CheckFailed(FailedCheck {
                 seconds: started.elapsed().as_secs(),
@@ -120,7 +150,8 @@ async fn close_requests(client: &CoordinationClient) -> Result<Option<&'static s
 /// alone, but not the resolution of a conflict.
 fn identify_change(own: &Submission, command: &str, diff: &[u8]) -> String {
     let lines: Vec<&[u8]> = diff.split(|byte| *byte == b'\n').collect();
-    // Only the hashes tell one version of a binary file from another.
+    // Line numbers (`@@`) and hashes (`index`) change in a rebase, so they're left out. A diff with a binary file is
+    // kept whole, because only the hashes tell one version of that file from another.
     let has_binary_file = lines.iter().any(|line| line.starts_with(b"Binary files "));
     let is_content = |line: &&[u8]| has_binary_file || !(line.starts_with(b"@@") || line.starts_with(b"index "));
 
@@ -171,7 +202,8 @@ async fn build_command(
     Ok(command.into())
 }
 
-fn connect(reviewer: &mut Command, diff: &[u8], log: &std::path::Path) -> io::Result<()> {
+/// Gives the reviewer the diff as its input, from a file next to the log, and sends all of its output to the log.
+fn redirect_streams(reviewer: &mut Command, diff: &[u8], log: &Path) -> io::Result<()> {
     let path = log.with_extension("diff");
     let mut input = File::options()
         .read(true)
@@ -187,12 +219,11 @@ fn connect(reviewer: &mut Command, diff: &[u8], log: &std::path::Path) -> io::Re
     Ok(())
 }
 
-/// Returns `None` if the reviewer approves, and otherwise how it has ended.
-async fn run(environment: Environment<'_>, reviewer: Command) -> Result<Option<(ReviewFailure, String)>> {
-    let no_verdict = |why: String| Ok(Some((ReviewFailure::NoVerdict, why)));
+/// Runs the reviewer until it exits, runs out of time, or the submission is withdrawn.
+async fn run_reviewer(environment: Environment<'_>, reviewer: Command) -> Result<Ending> {
     let mut supervised = match Supervisor::for_commands(1).spawn(reviewer) {
         Ok(supervised) => supervised,
-        Err(error) => return no_verdict(error.to_string()),
+        Err(error) => return Ok(Ending::without_verdict(error.to_string())),
     };
 
     let limit = environment.context.settings().duration(LAND_REVIEW_TIMEOUT);
@@ -203,15 +234,12 @@ async fn run(environment: Environment<'_>, reviewer: Command) -> Result<Option<(
     // The verdict is in by now, however its remaining processes exit.
     drop(supervised.stop(Signal::TERM, tokio::time::sleep(STOP_GRACE)).await);
 
-    match ended.ok_or(LandError::Cancelled)? {
-        Err(_) => no_verdict(format!("did not finish within {limit:?}")),
-        Ok(Err(error)) => no_verdict(error.to_string()),
-        Ok(Ok(status)) => match status.code() {
-            Some(0) => Ok(None),
-            Some(code @ ..FIRST_SHELL_CODE) if code != TRY_AGAIN => {
-                Ok(Some((ReviewFailure::Rejected, format!("exit code {code}"))))
-            }
-            _ => no_verdict(status.to_string()),
-        },
-    }
+    let Some(ended) = ended else {
+        return Err(LandError::Cancelled);
+    };
+    Ok(match ended {
+        Ok(Ok(status)) => Ending::from_status(status),
+        Ok(Err(error)) => Ending::without_verdict(error.to_string()),
+        Err(_timed_out) => Ending::without_verdict(format!("did not finish within {limit:?}")),
+    })
 }

@@ -59,7 +59,7 @@ pub(crate) async fn settle(context: LandContext<'_>, id: &Id, elapsed: Duration)
         }
     }
 
-    // A kill may lose the line of history, but never repeats it.
+    // Set the flag first, so that a kill in between loses the entry in the event log instead of duplicating it.
     if !submission.is_logged {
         context.queue.update_one(id, |stored| stored.is_logged = true)?;
         record_finish(context, submission, elapsed).await;
@@ -199,15 +199,8 @@ fn list_unfinished_paths(worktree: &Checkout, tip: &CommitId, landed: &CommitId)
 /// Updates the records that a landing affects, and returns notes about what landed.
 async fn tidy_up(context: LandContext<'_>, submission: &Submission, landed: &CommitId) -> Result<Vec<String>> {
     let git = &context.checkout.git;
-    let state_dir = &context.settings().state_dir;
-
-    // A squashed commit is credited to the agent that made the last of the commits that it replaces.
-    let read = |commit: &CommitId| git.log_revisions(commit.as_str(), 1).map(|mut log| log.pop());
-    if submission.options.is_squashed
-        && let Some((tip, squashed)) = read(&submission.tip)?.zip(read(landed)?)
-        && let Some(agent) = CommitCredits::read(state_dir).find_agent(&tip)
-    {
-        CommitCredits::record(state_dir, &squashed, agent);
+    if submission.options.is_squashed {
+        credit_squashed_commit(context, &submission.tip, landed)?;
     }
 
     // A fix may have landed from another branch, and brought the failed commits along.
@@ -229,6 +222,21 @@ async fn tidy_up(context: LandContext<'_>, submission: &Submission, landed: &Com
 
     LandedCommits::load(git)?.prune(git)?;
     describe_differences(context.checkout, submission, landed)
+}
+
+/// Credits a squashed commit to the agent that made `tip`, the last of the commits that it replaces.
+fn credit_squashed_commit(context: LandContext<'_>, tip: &CommitId, squashed: &CommitId) -> Result<()> {
+    let git = &context.checkout.git;
+    let state_dir = &context.settings().state_dir;
+    let tip = git.log_revisions(tip.as_str(), 1)?.pop();
+    let squashed = git.log_revisions(squashed.as_str(), 1)?.pop();
+
+    if let (Some(tip), Some(squashed)) = (tip, squashed)
+        && let Some(agent) = CommitCredits::read(state_dir).find_agent(&tip)
+    {
+        CommitCredits::record(state_dir, &squashed, agent);
+    }
+    Ok(())
 }
 
 /// Points out how what landed differs from the branch in ways that no check would notice.

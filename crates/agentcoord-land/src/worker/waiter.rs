@@ -8,6 +8,7 @@ use crate::batch::{Environment, Head, replay_on};
 use crate::context::LandContext;
 use crate::error::{LandError, Result};
 use crate::history::{LandedCommits, Lineage};
+use crate::queue::Contents;
 use crate::shared_checkout::SharedCheckout;
 use crate::submission::{Event, State, Submission};
 
@@ -16,6 +17,7 @@ const MAX_QUEUE_WAIT: Duration = Duration::from_secs(24 * 3_600);
 /// A queue that hasn't changed for this long isn't between two checks. It may have been paused.
 const QUIET_PERIOD: Duration = Duration::from_millis(500);
 
+/// Waits for the turn of a worker's `own` submission.
 pub(super) struct Waiter<'a> {
     pub(super) environment: Environment<'a>,
     pub(super) own: &'a Submission,
@@ -30,6 +32,7 @@ impl Waiter<'_> {
         }
 
         tracing::info!("waiting in the merge queue for {}", own.target.branch);
+        // Whoever holds the target's lock is the head of the queue.
         let request = environment.client.lock_file(own.target.lock_name());
         let lock = tokio::select! {
             lock = request.intent(format!("land {}", own.branch)).wait(MAX_QUEUE_WAIT) => match lock {
@@ -49,9 +52,12 @@ impl Waiter<'_> {
             tracing::info!("the queue's lock was no longer held: {error}");
         }
         match result {
-            Ok(Err(LandError::EditsInTheWay { paths, .. })) => self.wait_for_edits(&paths).await.map(|()| None),
+            Ok(Err(LandError::EditsInTheWay { paths, .. })) => {
+                self.wait_for_edits(&paths).await?;
+                Ok(None)
+            }
             Ok(result) => result,
-            Err(_) => Err(LandError::QueueStalled(own.target.branch.clone())),
+            Err(_timed_out) => Err(LandError::QueueStalled(own.target.branch.clone())),
         }
     }
 
@@ -94,26 +100,34 @@ impl Waiter<'_> {
                 queue.update_one(&own.id, |stored| stored.obstacle.clone_from(&reservation))?;
             }
 
-            // Only waiting for those ahead rules out a deadlock.
-            let bases: Vec<_> = own.bases.iter().filter_map(|base| contents.find_latest(base)).collect();
-            let mut ahead = contents.submissions.iter().take_while(|other| other.id != own.id);
-            let waits_for_base =
-                ahead.any(|other| bases.iter().any(|base| base.id == other.id) && queue.is_active(other));
-            if reservation.is_none() && !waits_for_base {
+            if reservation.is_none() && !self.has_base_ahead(&contents) {
                 return Ok(true);
             }
             drop(changes.changed().await);
         }
     }
 
-    /// Resolves if there's no more point in waiting, so that the agent doesn't hear of it only at the head of the queue.
+    /// Returns whether a submission that this one is stacked on is still on its way. Only those that are ahead of it in
+    /// the queue count, so that two submissions can never wait for each other.
+    fn has_base_ahead(&self, contents: &Contents) -> bool {
+        let Self { environment, own } = *self;
+        let bases: Vec<_> = own.bases.iter().filter_map(|base| contents.find_latest(base)).collect();
+
+        let mut ahead = contents.submissions.iter().take_while(|other| other.id != own.id);
+        ahead.any(|other| bases.iter().any(|base| base.id == other.id) && environment.context.queue.is_active(other))
+    }
+
+    /// Watches the queue and the target, so that the agent hears of an outcome without waiting for its turn.
+    ///
+    /// Resolves to an event if the target has moved in a way that ends the submission, as when it now conflicts.
+    /// Resolves to `None` if another process has already given it an outcome.
     async fn watch_while_waiting(&self) -> Result<Option<Event>> {
         let Self { environment, own } = *self;
         let git = &environment.context.checkout.git;
         let mut changes = environment.feed.latest.clone();
         let mut contents = changes.borrow().clone();
         let mut changed_at = Instant::now();
-        let mut seen_tips = Vec::new();
+        let mut seen_tips: Vec<CommitId> = Vec::new();
 
         loop {
             drop(changes.changed().await);
@@ -132,7 +146,8 @@ impl Waiter<'_> {
 
             // Between two checks, the whole queue waits for the head's calls to git, so don't compete with those.
             let is_running = |one: &Submission| matches!(one.state, State::Checking { since: Some(_), .. });
-            if changed_at.elapsed() < QUIET_PERIOD && !contents.submissions.iter().any(is_running) {
+            let is_between_checks = changed_at.elapsed() < QUIET_PERIOD && !contents.submissions.iter().any(is_running);
+            if is_between_checks {
                 continue;
             }
 
@@ -140,31 +155,44 @@ impl Waiter<'_> {
             if tips == seen_tips {
                 continue;
             }
-            // The first time, compare the target with where the branch started.
-            let previous = seen_tips.pop().or(own.start.clone());
+            let may_be_affected = self.may_be_affected(&seen_tips, &tips)?;
             seen_tips = tips;
-            if let (Some(old), Some(new)) = (&previous, seen_tips.last())
-                && self.is_unaffected(old, new)?
-            {
-                continue;
-            }
 
-            if let Some(landing) = own.find_landing(git)? {
-                return Ok(Some(landing));
-            }
-            // The local and the remote branch can disagree for a moment. The head of the queue reports it if that lasts.
-            let Ok(state) = own.target.state(git) else { continue };
-            let records = LandedCommits::load(git)?;
-            let upstream = own.target.upstream(git)?;
-            if let Err(event) = replay_on(environment.context, own, &state.base, &records, upstream.as_ref())? {
+            if may_be_affected && let Some(event) = self.find_early_outcome()? {
                 return Ok(Some(event));
             }
         }
     }
 
-    /// Returns whether a move of the target is very unlikely to matter. Replaying every waiting branch after every landing
+    /// Returns the event that ends the submission if it has landed already, or can't be replayed on the target any
+    /// more.
+    fn find_early_outcome(&self) -> Result<Option<Event>> {
+        let Self { environment, own } = *self;
+        let git = &environment.context.checkout.git;
+        if let Some(landing) = own.find_landing(git)? {
+            return Ok(Some(landing));
+        }
+
+        // The local and the remote branch can disagree for a moment. The head of the queue reports it if that lasts.
+        let Ok(state) = own.target.state(git) else {
+            return Ok(None);
+        };
+        let records = LandedCommits::load(git)?;
+        let upstream = own.target.upstream(git)?;
+        let replayed = replay_on(environment.context, own, &state.base, &records, upstream.as_ref())?;
+        Ok(replayed.err())
+    }
+
+    /// Returns whether a move of the target is likely to matter. Replaying every waiting branch after every landing
     /// would take longer than the checks in a long queue, and the head of the queue finds whatever this misses.
-    fn is_unaffected(&self, old: &CommitId, new: &CommitId) -> Result<bool> {
+    fn may_be_affected(&self, old_tips: &[CommitId], new_tips: &[CommitId]) -> Result<bool> {
+        // The last tip is the remote's, if there is one. The first time, there are no old tips, so compare the target
+        // with where the branch started.
+        let old = old_tips.last().or(self.own.start.as_ref());
+        let (Some(old), Some(new)) = (old, new_tips.last()) else {
+            return Ok(true);
+        };
+
         let checkout = self.environment.context.checkout;
         let own = self.own;
         let moved = checkout.git.changed_paths(old, new)?;
@@ -173,6 +201,6 @@ impl Waiter<'_> {
             .iter()
             .any(|path| moved.contains(path));
 
-        Ok(!overlaps && own.bases.is_empty() && own.lineage(checkout)? == Lineage::Kept)
+        Ok(overlaps || !own.bases.is_empty() || own.lineage(checkout)? != Lineage::Kept)
     }
 }

@@ -1,4 +1,7 @@
-//! Imports the queue of 45eb191e, which had one landing for each worktree.
+//! Imports the queue's first format, as written by commit 45eb191e.
+//!
+//! It had at most one landing for each worktree. A shared state file listed the landings in progress, and each worker
+//! left its outcome in a file in its own worktree's git directory.
 
 use std::path::{Path, PathBuf};
 
@@ -72,7 +75,8 @@ pub(super) fn list_workers(queue: &Queue, checkout: &Checkout) -> Vec<OlderWorke
         return Vec::new();
     }
 
-    // That worker rewrites the file in place, and removes its entry just before it exits.
+    // That worker rewrites the file in place, and removes its entry just before it exits. So the file may be unreadable
+    // or lack the entry, and then we list the worker without its branch and process.
     let contents = read::<Contents>(&queue.dir.join(STATE_FILE)).ok().flatten();
     let mut entries = contents.unwrap_or_default().entries.into_iter();
     let entry = entries.find(|entry| entry.root == checkout.root);
@@ -130,7 +134,7 @@ fn convert(
     target: &Target,
 ) -> Result<Option<Submission>> {
     let git = &worktree.git;
-    // The entry of a branch that had landed and followed was already gone.
+    // That release removed the entry once the branch had landed, so fall back on the worktree and the outcome.
     let branch = old.map(|old| old.branch.clone()).or(git.current_branch()?);
     let tip = old.map(|old| &old.tip).or(unread.as_ref().map(|unread| &unread.head));
     let (Some(branch), Some(tip)) = (branch, tip.cloned()) else {

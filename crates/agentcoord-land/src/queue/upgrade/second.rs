@@ -1,4 +1,7 @@
-//! Imports the queue of a40972fd, which had one entry for each branch, and a handoff for each `land --no-wait`.
+//! Imports the queue's second format, as written by commit a40972fd.
+//!
+//! It had one entry for each branch. For each `land --no-wait`, a second file had a handoff, which recorded the task
+//! that the agent had left with the queue. Today a submission holds both.
 
 use std::path::PathBuf;
 use std::time::SystemTime;
@@ -149,7 +152,8 @@ fn convert(queue: &Queue, entry: Entry) -> Submission {
 
 /// Merges a handoff into its entry's submission, and makes that the base of those that are stacked on it.
 fn add_handoff(git: &Git, submissions: &mut Vec<Submission>, handoff: Handoff) -> Result<()> {
-    // A later entry for the same branch removed the handoff's own.
+    // If a later entry for the same branch has overwritten the handoff's own, make up a submission to hold its claim.
+    // A handoff doesn't name its target, so borrow that from any other entry.
     if !submissions.iter().any(|one| one.id == handoff.id)
         && let Some(any) = submissions.first()
     {
