@@ -1,4 +1,4 @@
-"""Watches each installed coding agent at work, redirects it in the middle of a turn, and opens its session afterwards."""
+"""Watches each installed coding agent, redirects it in the middle of a turn, and opens its session afterwards."""
 
 import json
 import os
@@ -12,20 +12,19 @@ from typing import Any
 import model
 from contracts import PROGRAMS
 from journeys import Journey, Terminal
-from run import BEFORE, HOSTS, PATIENCE, PORT, Claude, Codex, Copilot, Gemini, Opencode, check, read, write
+from run import BEFORE, HOSTS, PATIENCE, PORT, Claude, Codex, Copilot, Gemini, check, read, write
 from team import ARGUMENTS, find_worktree
 
 TASK = "Your task\n\nT1"
 RED, TEAL = "fn work() { red() }", "fn work() { teal() }"
 MESSAGE = "Use teal instead"
 QUESTION = "Where are you"
-# How a person gives each of them a first prompt.
+# How to give each of them a first prompt. opencode ignores one when it opens a session, so there it's typed.
 PROMPT_OPTIONS = {
     Claude: "--allowedTools=Bash --",
     Codex: "",
     Gemini: f"{ARGUMENTS[Gemini]} --yolo --prompt",
     Copilot: "--allow-all-tools --prompt",
-    Opencode: "--prompt",
 }
 
 
@@ -107,14 +106,19 @@ def steer(agent: Any, server: Any) -> None:
 
     journey.run("agentcoord land team/plan")
     check(read(journey.file("a.rs")).strip() == TEAL, f"the message had no effect:\n{transcript}")
-    open_session(journey, f"{PROMPT_OPTIONS[kind]} '{QUESTION}'")
+    open_session(journey, PROMPT_OPTIONS.get(kind))
     check("I changed a file" in scripts.requests[QUESTION], "the command has opened another session")
 
 
-def open_session(journey: Journey, prompt: str) -> None:
+def open_session(journey: Journey, options: str | None) -> None:
     """Runs the command from `tasks show`, now that the worktree is gone. The agent has to end up in the checkout."""
     command = journey.agentcoord("tasks", "show", "T1")["transcript"]["session_command"]
-    terminal = Terminal(["sh", "-c", f"{command} {prompt}"], journey)
+    terminal = Terminal(["sh", "-c", command if options is None else f"{command} {options} '{QUESTION}'"], journey)
+    if options is None:
+        terminal.wait_until(lambda: b"I changed a file" in terminal.screen, "the session is shown")
+        os.write(terminal.keyboard, QUESTION.encode())
+        terminal.wait_until(lambda: b"you" in terminal.screen.rsplit(b"I changed a file")[-1], "the question is typed")
+        os.write(terminal.keyboard, b"\r")
     where = journey.file("where")
 
     terminal.wait_until(lambda: os.path.exists(where) and read(where) != "", "the agent has answered")

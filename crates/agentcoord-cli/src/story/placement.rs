@@ -4,32 +4,31 @@ use agentcoord::core::task::Task;
 use agentcoord_team::{RunProgress, RunWatch, Stage, Whereabouts, is_part_of_run};
 
 use crate::context::Context;
-use crate::error::CliError;
 use crate::operations::landings::Repository;
 
 /// Reads the run that has a task, and the task's position in it.
-pub(crate) async fn read_run_of(
-    context: &Context,
-    watch: &mut RunWatch,
-    task: &Task,
-) -> Result<Option<(RunProgress, usize)>, CliError> {
+pub(crate) async fn read_run_of(context: &Context, watch: &mut RunWatch, task: &Task) -> Option<(RunProgress, usize)> {
     if !is_part_of_run(task) {
-        return Ok(None);
+        return None;
     }
     // The queue may be shared with machines that have no clone.
-    match Repository::open(context) {
-        Ok(repository) => Ok(watch.read_run_of(repository.land_context(context), task).await?),
-        Err(_) => Ok(None),
-    }
+    let repository = Repository::open(context).ok()?;
+
+    // A damaged record is no reason to withhold the task.
+    let found = watch.read_run_of(repository.land_context(context), task).await;
+    found.unwrap_or_else(|error| {
+        context.note(&format!("could not read the task's run: {error}"));
+        None
+    })
 }
 
 /// Returns a sentence about a team's task that has landed.
-pub(crate) async fn read_placement(context: &Context, task: &Task) -> Result<Option<String>, CliError> {
+pub(crate) async fn read_placement(context: &Context, task: &Task) -> Option<String> {
     if !task.status.is_final() {
-        return Ok(None);
+        return None;
     }
-    let found = read_run_of(context, &mut RunWatch::default(), task).await?;
-    Ok(found.and_then(|(run, position)| describe_placement(&run, &run.tasks[position].stage)))
+    let (run, position) = read_run_of(context, &mut RunWatch::default(), task).await?;
+    describe_placement(&run, &run.tasks[position].stage)
 }
 
 pub(crate) fn describe_placement(run: &RunProgress, stage: &Stage) -> Option<String> {

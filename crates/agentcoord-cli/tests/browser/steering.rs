@@ -86,6 +86,7 @@ fn task_is_watched_and_redirected_and_results_are_changed_dropped_and_landed() {
     look("//*[@id='said'][contains(., 'Dropped')]");
     look(&format!("{}//span[.='dropped']", row("T3 Gnome")));
 
+    browser.script("document.getElementById('page').scrollTop = 0");
     browser.click("//summary[.='Land on main…']");
     press(&browser, "//button[.='Land']");
     look("//*[@id='said'][contains(., 'deleted team/plan')]");

@@ -150,6 +150,7 @@ fn translate_copilot(event: &Value) -> Option<Vec<Fact>> {
         }
         "session.error" => vec![Fact::Error(text(&data["message"]))],
         "result" => vec![Fact::Session(event["sessionId"].as_str()?.to_owned())],
+        "abort" => Vec::new(),
         _ if event["ephemeral"] == true => Vec::new(),
         other => match other.split_once('.')?.0 {
             "assistant" | "hook" | "model" | "permission" | "session" | "subagent" | "system" | "user" => Vec::new(),

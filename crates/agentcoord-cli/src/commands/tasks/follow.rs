@@ -53,7 +53,7 @@ impl Follower<'_> {
             let steps = self.read_new_steps(key)?;
 
             let text = match context.options().format {
-                Format::Table => self.describe(&detail, &steps, read_placement(context, &detail.task).await?),
+                Format::Table => self.describe(&detail, &steps, read_placement(context, &detail.task).await),
                 Format::Id => steps.iter().map(|step| format!("{}\n", step.number)).collect(),
                 Format::Json | Format::Jsonl => steps.iter().map(to_json_line).collect(),
             };

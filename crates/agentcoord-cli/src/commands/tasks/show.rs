@@ -36,7 +36,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     };
     // Like the story, this is only for people.
     let placement = match story {
-        Some(_) => read_placement(context, &task.task).await?,
+        Some(_) => read_placement(context, &task.task).await,
         None => None,
     };
 

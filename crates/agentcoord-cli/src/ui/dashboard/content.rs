@@ -111,7 +111,9 @@ impl ContentLoader<'_> {
 
         let context = self.runner.context();
         let progress = GraphProgress::read(&context.store().await?).await?;
-        let runs = self.runs().load_list().await?;
+        // A damaged record of a run mustn't hide the inbox.
+        let runs = self.runs().load_list().await;
+        let runs = runs.unwrap_or_else(|error| html! { p.bad { (escape_line(&error.message)) } });
         let agents = self.load_overview_agents(params).await?;
         let queue = MergeQueue::read(context, None, params).await?;
 

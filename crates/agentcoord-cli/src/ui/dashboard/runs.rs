@@ -99,7 +99,7 @@ impl RunLoader<'_> {
         let found = self
             .histories
             .with_runs(async |watch| read_run_of(self.context, watch, task).await)
-            .await?;
+            .await;
         let place = found.as_ref().map(|(run, position)| (run, &run.tasks[*position]));
 
         let render = |reader: Option<&StepReader>| render_transcript(task, reader, place, self.access);

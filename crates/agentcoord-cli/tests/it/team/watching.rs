@@ -26,12 +26,9 @@ fn live_row_and_tasks_show_say_what_an_agent_is_doing() {
     let person = project.person("repo").variable("PATH", &path).variable("TERM", "xterm");
     let command = ["team", "PLAN.md", "--yes", "--split", "literal", "--with", "claude"];
     let (mut team, mut screen) = person.on_screen((80, 24), &command);
-    let drawn = screen.shows("\n    ran make dry\n");
-    let row = drawn.lines().rev().skip_while(|line| !line.contains("make dry")).nth(1);
-    assert!(
-        row.is_some_and(|row| row.contains("T1 Paint the shed") && row.contains("claude-1 working")),
-        "{drawn}"
-    );
+    let drawn = screen.shows("ran make dry");
+    let (row, _) = drawn.split_once("claude-1 working").unwrap();
+    assert!(row.lines().last().unwrap().contains("T1 Paint the shed"), "{drawn}");
 
     let steps = "  claude-1 starts
     said      The key is API_KEY=***
@@ -106,4 +103,8 @@ fn dashboard_says_where_the_work_is_and_refuses_what_comes_too_late() {
     assert!(server.get("/tasks/T1").body.contains("Its work is on main."));
     refuse("/tasks/T1", json!({"action": "drop"}), "git revert");
     refuse("/tasks/T1", json!({"action": "tell", "text": "Redo it"}), "add an item");
+
+    project.sh("repo", "git update-ref refs/agentcoord/runs/damaged main");
+    run(&project, 0, "agentcoord tasks show T1").assert_mentions(&["could not read the task's run", "latest steps"]);
+    assert!(server.get("/?open=2").body.contains("1 of 1 task done"));
 }

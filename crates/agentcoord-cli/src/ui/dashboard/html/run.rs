@@ -55,7 +55,7 @@ impl RunPage<'_> {
                 }
                 section #changes {
                     @if let Some(changes) = &run.changes {
-                        h2 { "Files changed " b { (changes.files.len()) } }
+                        h2 { "Changes " b { (count(changes.files.len() as u64, "file")) } }
                         (self.diff)
                     }
                 }

@@ -49,7 +49,8 @@ pub(in crate::ui::dashboard) fn render_transcript(
             @match reader {
                 // The wrapper makes the browser stay at the end.
                 Some(reader) => div.transcript.live[is_live] tabindex="0" { (render_steps(task, reader)) },
-                None => p.faint { "No agent has worked on it on this machine." },
+                None if task.attempt == 0 && !task.status.is_final() => p.faint { "No agent has started on it yet." },
+                None => p.faint { "This machine has no transcript of it." },
             }
         }
         section #feedback {
