@@ -40,7 +40,7 @@ commands! {
         /// Have coding agents work through a plan until it has landed
         Team(team, dispatch),
         /// Redirect a team's task, or ask for a change to its result
-        Tell(tell),
+        Tell(tell, dispatch),
         /// Show what needs your attention and what each agent is doing
         #[command(aliases = ["ls"])]
         Status(status),

@@ -1,13 +1,13 @@
 //! `tell`: gives feedback to a team's task or run, or writes to an agent.
 
-use agentcoord_team::{RunStanding, Told};
+use agentcoord_team::Told;
 use serde::Serialize;
 
-use super::agents::tell::tell_agent;
+use super::Dispatch;
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::operations::feedback::{describe_told, find_command_to_continue, find_target, tell};
+use crate::operations::feedback::{describe_told, find_target, render_how_to_continue, tell};
 use crate::output::{Answer, IntoAnswer, Page, Render, Tone};
 
 /// Who to tell what.
@@ -58,35 +58,28 @@ impl Render for View {
     }
 }
 
-pub(crate) fn render_how_to_continue(run: &RunStanding, page: &mut Page) {
-    if let Some(command) = find_command_to_continue(run) {
-        page.toned(Tone::Warn, "The team isn't running. To continue:");
-        page.line(format!("  {command}"));
-    }
-}
-
 /// Sends the message.
 ///
 /// # Errors
 /// `NOT_FOUND` for an unknown target, `AMBIGUOUS` if several tasks match, or any error from [`tell`].
-pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
-    let text = input::prose("message", args.message.join(" "))?;
+pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Result<Box<dyn Answer>, CliError> {
     let typed = &args.target;
+    let message = args.message.join(" ");
+    let to_agent = ["agents", "tell", "--", typed, &message].map(str::to_owned);
     if typed.starts_with('@') || is_agents_name(context, typed).await? {
-        return Ok(tell_agent(context, typed, text).await?.into_answer());
+        return dispatch(context, &to_agent)?.await;
     }
 
     let target = match find_target(context, typed).await {
         Ok(target) => target,
         // It's no ID or label either, so it's most likely a misspelled name.
-        Err(error) if error.exit == Exit::NotFound || error.code == "INVALID" => {
-            return match tell_agent(context, typed, text).await {
-                Ok(posted) => Ok(posted.into_answer()),
-                Err(error) => Err(explain_unknown_target(error, typed)),
-            };
+        Err(error) if matches!(error.exit, Exit::NotFound | Exit::Invalid) && !error.is_ambiguous() => {
+            let posted = dispatch(context, &to_agent)?.await;
+            return posted.map_err(|error| explain_unknown_target(error, typed));
         }
         Err(error) => return Err(error),
     };
+    let text = input::prose("message", message)?;
     Ok(View(tell(context, &target, &text).await?).into_answer())
 }
 

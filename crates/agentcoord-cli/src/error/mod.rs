@@ -92,6 +92,11 @@ impl CliError {
         )
     }
 
+    /// Returns whether what was typed matches several records.
+    pub(crate) fn is_ambiguous(&self) -> bool {
+        self.details["candidates"].is_array()
+    }
+
     /// Sets the machine-readable details.
     pub(crate) fn details(mut self, details: Value) -> Self {
         self.details = details;

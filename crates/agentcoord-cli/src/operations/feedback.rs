@@ -11,6 +11,7 @@ use super::landings::Repository;
 use super::tasks::lookup::find_task;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::output::{Page, Tone};
 
 const MAX_TITLE_CHARS: usize = 60;
 const MAX_LISTED_TASKS: usize = 10;
@@ -159,6 +160,13 @@ pub(crate) fn describe_dropped(dropped: &Dropped) -> Vec<String> {
 /// Returns the command without which nothing would happen.
 pub(crate) fn find_command_to_continue(run: &RunStanding) -> Option<&str> {
     (!run.is_running && run.unfinished > 0).then_some(&run.command)
+}
+
+pub(crate) fn render_how_to_continue(run: &RunStanding, page: &mut Page) {
+    if let Some(command) = find_command_to_continue(run) {
+        page.toned(Tone::Warn, "The team isn't running. To continue:");
+        page.line(format!("  {command}"));
+    }
 }
 
 fn name_task(task: &TaskName) -> String {

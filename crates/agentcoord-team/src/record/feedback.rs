@@ -7,10 +7,11 @@
 //! Everything here is a pure function of the record. Whoever applies it first, the result is the same.
 
 use agentcoord::core::ids::Id;
-use agentcoord_plan::TaskLabel;
+use agentcoord_plan::{Part, PartKey, TaskLabel};
 use agentcoord_util::text::{shorten_title, truncate};
 use serde::{Deserialize, Serialize};
 
+use super::kind::FOLLOW_UP;
 use super::{Entry, EntryKind, Outcome, RunRecord};
 use crate::marks::{Mark, Trailers};
 use crate::tasks::to_note;
@@ -70,6 +71,16 @@ impl Message {
 }
 
 impl Entry {
+    fn follow_up(mark: Mark, title: &str, request: Request) -> Self {
+        Self {
+            part: Part::named(PartKey::new(format!("{FOLLOW_UP}-{mark}")), title),
+            id: mark.to_string(),
+            request: Some(request),
+            mark,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn is_owed_a_turn(&self) -> bool {
         self.messages.iter().any(Message::is_owed)
     }
@@ -316,7 +327,6 @@ impl RunRecord {
 #[cfg(test)]
 mod tests {
     use agentcoord_git::CommitId;
-    use agentcoord_plan::{Part, PartKey};
 
     use super::*;
 

@@ -3,8 +3,8 @@
 use agentcoord::core::task::{NewTask, Task};
 use agentcoord_plan::{Part, PartKey};
 
-use super::{Entry, Request};
-use crate::marks::{Mark, is_part_of_run};
+use super::Entry;
+use crate::marks::is_part_of_run;
 
 /// The key of a catch-up's part, and the tag of its task.
 const CATCH_UP: &str = "catch-up";
@@ -54,16 +54,6 @@ impl Entry {
             ..NewTask::titled(title)
         });
         entry
-    }
-
-    pub(super) fn follow_up(mark: Mark, title: &str, request: Request) -> Self {
-        Self {
-            part: Part::named(PartKey::new(format!("{FOLLOW_UP}-{mark}")), title),
-            id: mark.to_string(),
-            request: Some(request),
-            mark,
-            ..Self::default()
-        }
     }
 
     /// The kind is stored in the key. An older release that shares the record would drop a field of its own.

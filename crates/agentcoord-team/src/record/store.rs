@@ -8,7 +8,6 @@ use agentcoord_system::locks::{self, LockFile};
 
 use super::RunRecord;
 use crate::error::{Result, TeamError};
-use crate::marks::Mark;
 use crate::refs::Refs;
 
 const PREFIX: &str = "refs/agentcoord/runs/";

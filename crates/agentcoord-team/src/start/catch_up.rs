@@ -35,7 +35,8 @@ struct TrialMerge {
     prepared_tip: CommitId,
     /// The merge commit, unless there are conflicts.
     merged: Option<CommitId>,
-    overrides_plan: bool,
+    /// What becomes of the plan, if both sides have changed it.
+    plan: Option<PlanMerge>,
 }
 
 /// What becomes of a plan that both the target and the base have changed.
@@ -99,7 +100,7 @@ impl LockedTeam {
         let TrialMerge {
             prepared_tip,
             merged,
-            overrides_plan,
+            plan,
         } = self.team.try_merge(survey, base, tip)?;
 
         let obstacle = match merged {
@@ -111,7 +112,7 @@ impl LockedTeam {
                         return Ok(CatchUp {
                             commit,
                             obstacle: None,
-                            overrides_plan,
+                            overrides_plan: plan.is_some_and(|plan| plan.had_conflict),
                         });
                     }
                     Err(TeamError::TargetFails { .. }) => Obstacle::FailedCheck,
@@ -125,7 +126,8 @@ impl LockedTeam {
         Ok(CatchUp {
             commit: prepared_tip,
             obstacle: Some(obstacle),
-            overrides_plan,
+            // The agent starts from the stand-in, so the target loses even the edits that didn't conflict.
+            overrides_plan: plan.is_some_and(|plan| plan.had_conflict || plan.keeps_target_edits()),
         })
     }
 
@@ -171,11 +173,10 @@ impl Team {
 
         let mut merged = attributes.merge(&prepared_tip, &base.commit)?;
         if !merged.conflicts.is_empty() || merged.has_structural_conflict {
-            // The agent starts from the stand-in, so the target loses even the edits that didn't conflict.
             return Ok(TrialMerge {
                 prepared_tip,
                 merged: None,
-                overrides_plan: plan.is_some_and(|plan| plan.had_conflict || plan.keeps_target_edits()),
+                plan,
             });
         }
         if let Some(plan) = &plan
@@ -190,7 +191,7 @@ impl Team {
         Ok(TrialMerge {
             prepared_tip,
             merged: Some(commit),
-            overrides_plan: plan.is_some_and(|plan| plan.had_conflict),
+            plan,
         })
     }
 

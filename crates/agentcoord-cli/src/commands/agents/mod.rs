@@ -9,7 +9,7 @@ mod leave;
 mod list;
 mod register;
 mod show;
-pub(crate) mod tell;
+mod tell;
 mod update;
 pub(crate) mod view;
 

@@ -27,7 +27,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND` for an unknown agent.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
-    let text = input::text("message", args.message)?;
+    let text = input::prose("message", args.message)?;
     match tell_agent(context, &args.agent, text).await {
         Err(error) if error.exit == Exit::NotFound => Err(error.next(
             "or to a team's task or run",
@@ -37,7 +37,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
     }
 }
 
-pub(crate) async fn tell_agent(context: &Context, typed_name: &str, text: String) -> Result<PostedView, CliError> {
+async fn tell_agent(context: &Context, typed_name: &str, text: String) -> Result<PostedView, CliError> {
     let name = typed_name.strip_prefix('@').unwrap_or(typed_name);
 
     let mut body = OpenThread::new(extract_title(&text), Some(text));

@@ -8,6 +8,7 @@ use super::addressee;
 use super::view::PostedView;
 use crate::context::{Context, input};
 use crate::error::CliError;
+use crate::exit::Exit;
 use crate::operations::board::{find_thread_to_change, send_post};
 use crate::operations::tasks::lookup::find_task;
 
@@ -63,7 +64,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
 /// A team's task only has a thread while it has a question.
 async fn suggest_telling(context: &Context, error: CliError, typed: &str) -> CliError {
     match find_task(context, typed).await {
-        Ok(detail) if error.code != "HUMANS_ONLY" && is_part_of_run(&detail.task) => error.next(
+        Ok(detail) if error.exit != Exit::Refused && is_part_of_run(&detail.task) => error.next(
             "to write to that task",
             format!("agentcoord tell {} MESSAGE", shell_quote(typed)),
         ),

@@ -59,10 +59,14 @@ impl Render for View {
         let mut grid = Grid::new(["WHEN", "BY", "WHAT", "COMMIT", "FILES"])
             .prose(["WHAT", "FILES"])
             .path("FILES");
-        // If every row is about the same files, the command line already names them.
-        let is_one = self.items.windows(2).all(|two| two[0].paths == two[1].paths);
+        // A column that repeats the same files in every row would only take room from what has happened.
+        let has_same_paths = self.items.windows(2).all(|two| two[0].paths == two[1].paths);
         for entry in &self.items {
-            let files = if is_one { String::new() } else { entry.paths.join(", ") };
+            let files = if has_same_paths {
+                String::new()
+            } else {
+                entry.paths.join(", ")
+            };
             let commit = entry.commit.clone().unwrap_or_default();
             let tone = if commit.is_empty() { Tone::Plain } else { Tone::Strong };
             grid.row(
@@ -104,7 +108,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         items.truncate(query.limit);
     }
 
-    // A file with the same name comes first.
+    // If no file of that name has a history, the word may stand for a task.
     if let ([], [word]) = (&items[..], &args.paths[..])
         && let Some(task) = find_named_task(context, word).await?
     {
@@ -125,9 +129,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 async fn find_named_task(context: &Context, word: &str) -> Result<Option<TaskDetail>, CliError> {
     match find_task(context, word).await {
         Ok(task) => Ok(Some(task)),
-        Err(error) if error.details["candidates"].is_array() && !context.settings().cwd.join(word).exists() => {
-            Err(error)
-        }
+        Err(error) if error.is_ambiguous() && !context.settings().cwd.join(word).exists() => Err(error),
         Err(error) if matches!(error.exit, Exit::NotFound | Exit::Invalid) => Ok(None),
         Err(error) => Err(error),
     }

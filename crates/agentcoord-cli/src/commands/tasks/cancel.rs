@@ -6,10 +6,9 @@ use agentcoord_team::{Dropped, TaskName, is_follow_up};
 use serde::Serialize;
 
 use super::view::OneTask;
-use crate::commands::tell::render_how_to_continue;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::operations::feedback::{describe_dropped, drop_result, require_person_outside_team};
+use crate::operations::feedback::{describe_dropped, drop_result, render_how_to_continue, require_person_outside_team};
 use crate::operations::runs::point_to_feedback;
 use crate::operations::tasks::lookup::{change_task, find_task};
 use crate::output::live::LiveRow;

@@ -118,7 +118,7 @@ fn preview_says_what_each_agent_may_do_and_who_pays() {
     let project = project(&["One"], "").with_check("CI=1 cargo test --all 2>&1 | tail");
 
     for (arguments, expected, unexpected) in [
-        ("gemini", "not delete or rename a file", "inherits"),
+        ("gemini", "not delete or rename a file", "be billed"),
         (
             "gemini",
             "--allow-commands is recommended",
@@ -173,7 +173,7 @@ fn preview_says_what_each_agent_may_do_and_who_pays() {
         ),
         (
             "claude",
-            "inherits ANTHROPIC_API_KEY, so expect that API key to be billed",
+            "ANTHROPIC_API_KEY is set, so expect that API key to be billed",
             "made-up",
         ),
     ] {

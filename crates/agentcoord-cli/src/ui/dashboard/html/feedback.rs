@@ -88,7 +88,7 @@ pub(super) fn render_drop_form(run: &RunProgress, task: &TaskProgress) -> Markup
     let branch = escape_line(&run.standing.branch);
 
     html! {
-        @if matches!(task.stage, Stage::Landed) && run.whereabouts == Whereabouts::Unmerged {
+        @if matches!(task.stage, Stage::Landed) && is_open(run) {
             details {
                 summary { "Drop…" }
                 form action=(details_url("tasks show", id)) data-action=(DROP)
