@@ -4,7 +4,7 @@
 
 use serde_json::Value;
 
-use super::StepKind;
+use super::step::StepKind;
 use super::tools::{Call, unwrap_shell};
 
 /// What an event says.

@@ -2,7 +2,6 @@
 
 use std::collections::{HashMap, HashSet};
 use std::mem;
-use std::path::MAIN_SEPARATOR;
 
 use agentcoord::core::redact;
 use agentcoord_util::text::truncate;
@@ -11,7 +10,7 @@ use serde_json::Value;
 
 use super::events::{Fact, translate};
 use super::session::Session;
-use super::{Step, StepKind};
+use super::step::{Step, StepKind};
 use crate::agent::{LogLine, Product, Purpose, TurnHeader};
 use crate::tasks::keep_end;
 
@@ -201,8 +200,10 @@ impl Parser {
         let lines: Vec<String> = lines.map(|line| strip_str(line).to_string()).collect();
         let mut text = lines.join("\n");
 
-        if let Some(header) = self.header.as_ref().filter(|header| header.dir.is_absolute()) {
-            text = text.replace(&format!("{}{MAIN_SEPARATOR}", header.dir.display()), "");
+        if let Some(header) = self.header.as_ref().filter(|header| header.dir.has_root()) {
+            for separator in ['/', '\\'] {
+                text = text.replace(&format!("{}{separator}", header.dir.display()), "");
+            }
         }
         redact::secrets(&text).to_string()
     }

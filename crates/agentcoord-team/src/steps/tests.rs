@@ -57,7 +57,6 @@ const SAMPLES: [(&str, &str); 5] = [
 ];
 
 #[test]
-#[cfg(unix)]
 fn same_work_reads_the_same_for_every_coding_agent() {
     for (program, sample) in SAMPLES {
         let mut fixture = Fixture::new();

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::StepKind;
+use super::step::StepKind;
 
 const PATH_FIELDS: [&str; 6] = ["file_path", "filePath", "notebook_path", "path", "dir_path", "url"];
 const OLD_FIELDS: [&str; 3] = ["old_string", "oldString", "old_str"];

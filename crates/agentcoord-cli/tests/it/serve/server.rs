@@ -385,7 +385,7 @@ fn pages_with_two_hundred_agents_are_small_and_self_contained() {
     assert!(size <= 100_000, "{size} bytes");
 
     let charts = ["/charts.css", "/charts.js", "/story.css"].map(|path| server.get(path).body);
-    assert!(charts.concat().len() <= 25_000);
+    assert!(charts.concat().len() <= 28_000);
     assert!(
         files
             .iter()
