@@ -22,7 +22,11 @@ pub fn last_line_of_check(log: &Path) -> Option<String> {
 pub fn last_lines(log: &Path) -> Vec<String> {
     let text = read_log_end(log, MAX_SHOWN_BYTES).unwrap_or_default();
 
-    let lines: Vec<&str> = text.trim_end().lines().collect();
+    let mut lines: Vec<&str> = text.trim_end().lines().collect();
+    // If the check has printed nothing, our own marker would pass for its last words.
+    if lines.last() == Some(&END_OF_SETUP) {
+        lines.clear();
+    }
     let first_shown = lines.len().saturating_sub(MAX_SHOWN_LINES);
     lines[first_shown..].iter().map(ToString::to_string).collect()
 }

@@ -185,8 +185,9 @@ impl Custody<'_> {
         let reason = excerpt(&describe_outcome(self.submission));
 
         // A task worker counts any task that comes back as a failed attempt, even if the branch wasn't to blame.
+        // A team's runner decides for itself when to try again.
         let is_blameless = self.submission.is_blameless();
-        let would_lose_attempt = is_blameless && claim.is_from_worker;
+        let would_lose_attempt = is_blameless && claim.is_from_worker && self.context.team.is_none();
         if would_lose_attempt {
             self.snooze(claim, reason).await?;
         } else if self.return_to_agent(claim, &task, &reason).await? {

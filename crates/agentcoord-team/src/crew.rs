@@ -25,6 +25,8 @@ pub(crate) struct Crew<'run> {
     /// The Unix time in milliseconds until which it can't work.
     paused_until: AtomicU64,
     health: parking_lot::Mutex<Health>,
+    /// Why it was last paused, unless it has finished a turn since.
+    setback: parking_lot::Mutex<Option<String>>,
 }
 
 impl<'run> Crew<'run> {
@@ -39,6 +41,7 @@ impl<'run> Crew<'run> {
             agent,
             paused_until: AtomicU64::new(0),
             health: health.into(),
+            setback: parking_lot::Mutex::default(),
         }
     }
 
@@ -50,6 +53,7 @@ impl<'run> Crew<'run> {
 
         match ending {
             Ending::Succeeded => {
+                *self.setback.lock() = None;
                 self.health.lock().record_success();
                 // A command's exit code 77 is final, but a coding agent that has finished a turn is clearly logged in.
                 if !is_plain {
@@ -124,7 +128,18 @@ impl<'run> Crew<'run> {
         }
     }
 
+    /// Puts the reason into the report if the run has stopped while this agent couldn't work.
+    pub(crate) fn report_setback(&self) {
+        if let Some(reason) = self.setback.lock().take()
+            && !self.is_retired()
+        {
+            let agent = self.agent.name().to_owned();
+            self.run.retired_agents.lock().push(RetiredAgent { agent, reason });
+        }
+    }
+
     fn pause(&self, until: u64, reason: String) {
+        *self.setback.lock() = Some(reason.clone());
         if self.paused_until.fetch_max(until, Ordering::SeqCst) <= now_millis() {
             let agent = self.agent.name().to_owned();
             self.run.report(Event::Paused { agent, until, reason });

@@ -16,6 +16,7 @@ use crate::prompt::shorten;
 use crate::run::{Release, Run};
 use crate::threads::{Question, Threads};
 
+const MAX_TITLE_BYTES: usize = 200;
 pub(crate) const MAX_WAIT: Duration = Duration::from_secs(365 * 24 * 3_600);
 
 /// Returns the way to end the claim on a task that has an open question.
@@ -30,7 +31,7 @@ pub(crate) fn is_waiting_for_answer(task: &Task) -> bool {
 /// Posts a question, and returns its thread. The reply would interrupt the seat's next task, so it's not from the seat.
 pub(crate) async fn ask(run: &Run, task: &TaskName, mark: &Mark, question: &str) -> Result<String> {
     let client = run.open_own_session().await?;
-    let thread = client.post_thread(format!("About {}", shorten(&task.title, 32)), question);
+    let thread = client.post_thread(format!("About {}", shorten(&task.title, MAX_TITLE_BYTES)), question);
 
     let posted = thread
         .to("@human")

@@ -67,6 +67,9 @@ pub fn run(
     runtime.block_on(async {
         for workload in workloads {
             workload.release_fixes().await;
+            if matches!(outcome, Ok(Some(_))) {
+                workload.crew.report_setback();
+            }
         }
         run.close_sessions().await;
 

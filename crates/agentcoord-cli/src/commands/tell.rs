@@ -30,7 +30,7 @@ Examples:
   agentcoord tell team/plan Add a changelog entry
   agentcoord tell T2 - < review.txt")]
 pub(crate) struct Args {
-    /// A task's ID or label, the branch of a team's run, or an agent's name
+    /// A task's ID or its label in the plan, the branch of a team's run, or an agent's name
     target: String,
     /// The message, with or without quotes, or - to read it from stdin. After several words, options are part of it
     #[arg(required = true)]

@@ -70,7 +70,12 @@ impl Job<'_> {
     }
 
     fn remember_message(&mut self, closing: &Closing) {
-        for caveat in list_marked(&closing.text) {
+        // A question is full of words that sound like admissions, and its answer settles them.
+        let caveats = match closing.keyword {
+            Some(Keyword::Done) => find_caveats(&closing.text),
+            _ => list_marked(&closing.text),
+        };
+        for caveat in caveats {
             if !self.record.caveats.contains(&caveat.text) {
                 self.record.caveats.push(caveat.text);
             }

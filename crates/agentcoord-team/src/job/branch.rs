@@ -30,6 +30,8 @@ pub(crate) struct Branch<'a> {
     pub(crate) provided: &'a BTreeSet<RepoPath>,
     /// What the setup has added.
     pub(crate) installed: &'a BTreeSet<RepoPath>,
+    /// What its agent has written while git ignored it.
+    pub(crate) was_ignored: &'a BTreeSet<RepoPath>,
     /// What its submodules had before the first turn.
     pub(crate) submodules: &'a BTreeMap<RepoPath, Submodule>,
     pub(crate) team: &'a Team,
@@ -326,6 +328,9 @@ impl Branch<'_> {
     /// Returns whether a path was there before the first turn without being tracked. A file that the
     /// agent has added to copied dependencies, as in `vendor`, is its own work.
     pub(crate) fn is_provided(&self, path: &RepoPath) -> bool {
+        if self.was_ignored.contains(path) {
+            return true;
+        }
         let originals = &self.team.refs.checkout.root;
         let is_new_in =
             |dir: &RepoPath| dir.under(originals).is_dir() && path.under(originals).symlink_metadata().is_err();

@@ -1,19 +1,24 @@
 //! Looks after the files that an agent has written or edited, but that can't be committed because git ignores them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 use std::{fs, io};
 
-use agentcoord_git::RepoPath;
+use agentcoord_git::{RepoPath, StatusEntry};
 use agentcoord_system::files;
 use agentcoord_util::text::summarize_paths;
 
 use super::Job;
 use crate::error::{Result, TeamError};
+use crate::plan::to_repo_path;
+use crate::steps::{StepKind, StepReader};
 
 /// Inside a run's directory.
 const KEPT_DIR: &str = "kept";
+const MAX_STEPS: usize = 100_000;
+/// Names that usually stand for build output, but are also good names for a module.
+const AMBIGUOUS_DIRS: [&str; 4] = ["build", "coverage", "out", "target"];
 /// What tools leave behind, besides the caches and build output that checks know about.
 const LITTER: [&str; 5] = [".DS_Store", ".cache", ".hypothesis", ".nyc_output", ".vite"];
 
@@ -45,6 +50,25 @@ impl Job<'_> {
         ))
     }
 
+    /// Lets the coming turn decide about the files that git still ignores, since its agent may change that on purpose.
+    pub(super) fn forget_what_is_still_ignored(&mut self) -> Result<()> {
+        if self.record.was_ignored.is_empty() {
+            return Ok(());
+        }
+        let status = self.worktree.git.status(&["--untracked-files=all"], &[])?;
+        let exposed = status.into_iter().filter(StatusEntry::is_untracked);
+        let exposed: BTreeSet<RepoPath> = exposed.map(|entry| entry.path).collect();
+
+        self.record.was_ignored.retain(|path| exposed.contains(path));
+        Ok(())
+    }
+
+    pub(super) fn remember_ignored_work(&mut self) -> Result<()> {
+        let ignored = self.list_ignored_work()?;
+        self.record.was_ignored.extend(ignored);
+        self.save()
+    }
+
     /// Lists what the agent may expect to land, although it isn't committed. Call this once everything else is.
     pub(super) fn list_uncommitted_work(&self) -> Result<Vec<RepoPath>> {
         let mut paths = self.list_ignored_work()?;
@@ -67,6 +91,7 @@ impl Job<'_> {
         let stamps: BTreeMap<&RepoPath, &String> = record.stamps.iter().map(|(path, stamp)| (path, stamp)).collect();
         let mut pending = self.worktree.git.ignored_paths()?;
         let mut work = Vec::new();
+        let mut outputs = Vec::new();
 
         while let Some(path) = pending.pop() {
             let file = path.under(&self.worktree.root);
@@ -76,8 +101,10 @@ impl Job<'_> {
                 if self.stamp(&path).as_ref() != Some(*stamp) {
                     work.push(path);
                 }
-            } else if is_foreign || self.is_output(&path) {
-                // Dependencies, links into the person's checkout and caches are nobody's work.
+            } else if is_foreign {
+                // Dependencies and links into the person's checkout are nobody's work.
+            } else if self.is_output(&path) && !is_among_sources(&path) {
+                outputs.push(path);
             } else if file.is_dir() && !file.is_symlink() {
                 for entry in fs::read_dir(&file).map_err(TeamError::io("list", &file))? {
                     let entry = entry.map_err(TeamError::io("list", &file))?;
@@ -87,8 +114,33 @@ impl Job<'_> {
                 work.push(path);
             }
         }
+
+        if !outputs.is_empty() {
+            work.extend(self.find_edited_among(&outputs)?);
+        }
         work.sort();
+        work.dedup();
         Ok(work)
+    }
+
+    /// Finds the files in what looks like build output that a coding agent has written itself, as its log shows.
+    fn find_edited_among(&self, outputs: &[RepoPath]) -> Result<Vec<RepoPath>> {
+        let log = self.log_path();
+        let mut reader = StepReader::new(log.clone(), MAX_STEPS);
+        reader.catch_up().map_err(TeamError::io("read", &log))?;
+
+        let mut edited = Vec::new();
+        let edits = reader.steps().iter().filter(|step| step.kind == StepKind::Edited);
+        // A patch may change several files.
+        for path in edits.flat_map(|step| step.text.split(", ")).filter_map(to_repo_path) {
+            let root = &self.worktree.root;
+            // A link may lead out of the worktree.
+            let is_here = path.under(root).is_file() && !path.parents().any(|dir| dir.under(root).is_symlink());
+            if is_here && outputs.iter().any(|output| path.starts_with(output)) {
+                edited.push(path);
+            }
+        }
+        Ok(edited)
     }
 
     fn is_output(&self, path: &RepoPath) -> bool {
@@ -101,7 +153,16 @@ impl Job<'_> {
 
     /// A branch can't hold ignored files, so they wait beside the worktrees until the job continues.
     pub(super) fn set_ignored_work_aside(&mut self) -> Result<()> {
-        for path in self.list_ignored_work()? {
+        let root = &self.worktree.root;
+        let mut paths: BTreeSet<RepoPath> = self.list_ignored_work()?.into_iter().collect();
+        for path in self.record.was_ignored.iter().filter(|path| path.under(root).exists()) {
+            // Another task may have added a file of the same name.
+            if self.worktree.git.find_object("HEAD", path)?.is_none() {
+                paths.insert(path.clone());
+            }
+        }
+
+        for path in paths {
             self.take_out(&path, &self.aside_dir())?;
             self.record.set_aside.push(path);
         }
@@ -173,6 +234,19 @@ impl Job<'_> {
     fn aside_dir(&self) -> PathBuf {
         self.run.pool.aside_dir().join(self.mark.as_str())
     }
+}
+
+/// Recognizes `src/build` and the files right inside it, which a pattern such as `build/` ignores by accident.
+fn is_among_sources(path: &RepoPath) -> bool {
+    let text = path.to_string();
+    let mut names: Vec<&str> = text.trim_end_matches('/').split('/').collect();
+    let is_ambiguous = |names: &[&str]| matches!(names, [.., "src", name] if AMBIGUOUS_DIRS.contains(name));
+
+    if is_ambiguous(&names) {
+        return true;
+    }
+    let is_cache = names.pop() == Some("__pycache__");
+    !is_cache && is_ambiguous(&names)
 }
 
 fn move_file(from: &Path, to: &Path) -> io::Result<()> {

@@ -227,6 +227,7 @@ impl<'a> Job<'a> {
             worktree: &self.worktree,
             provided: &self.record.provided,
             installed: &self.record.installed,
+            was_ignored: &self.record.was_ignored,
             submodules: &self.record.submodules,
             team: &self.run.team,
             target,

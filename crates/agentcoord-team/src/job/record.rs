@@ -46,6 +46,9 @@ pub(crate) struct JobRecord {
     pub(super) submodules: BTreeMap<RepoPath, Submodule>,
     /// The ignored files that its agent has written, which are set aside while it's parked.
     pub(crate) set_aside: Vec<RepoPath>,
+    /// The files that its agent has written while git ignored them. They may be secrets, so they stay uncommitted even if
+    /// another task changes what's ignored.
+    pub(super) was_ignored: BTreeSet<RepoPath>,
     /// The files that got conflict markers when the tasks that it has waited for were merged in.
     pub(super) marked: Vec<RepoPath>,
     /// Whether the last commit with its trailer was made by the runner, which may therefore replace it.

@@ -62,7 +62,9 @@ impl Turn<'_, '_> {
         if !pending.is_empty() {
             self.run.report(Event::Told { task: job.task.clone() });
         }
+        job.forget_what_is_still_ignored()?;
         let finished = self.run_agent(job, &target, resumed.as_ref(), &pending).await?;
+        job.remember_ignored_work()?;
         let transcript = &finished.transcript;
 
         self.log_turn(job, transcript, started.elapsed()).await;

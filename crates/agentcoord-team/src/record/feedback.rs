@@ -308,7 +308,8 @@ impl RunRecord {
             }
             let is_heir = |new: &&mut Entry| {
                 let has_label = old.find_label().is_some_and(|(_, label)| label.starts(&new.part.title));
-                self.find_entry(&new.mark).is_none() && (new.part.key == old.part.key || has_label)
+                self.find_entry(&new.mark).is_none()
+                    && (new.part.key == old.part.key || new.part.title == old.part.title || has_label)
             };
             let is_unanswered = old.request.is_some() && old.outcome.is_none();
 
@@ -419,6 +420,10 @@ mod tests {
         let mut record = record([item("T1 Add a cart", None), item("Add a page", None)]);
         tell(&mut record, 0, "one");
         tell(&mut record, 1, "two");
+
+        let mut moved = [item("Add a page", None)];
+        moved[0].part.key = PartKey::new("under another heading");
+        assert_eq!(record.pass_on_messages(&mut moved), ["T1 Add a cart"]);
 
         let mut next = [item("T1 Add a basket", None), item("Add a view", None)];
         assert_eq!(record.pass_on_messages(&mut next), ["Add a page"]);

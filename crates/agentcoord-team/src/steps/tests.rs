@@ -1,5 +1,7 @@
 //! The samples are the output of the real agents against a scripted model, without their statistics and repetitions.
 
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
+
 use std::io::Write;
 
 use tempfile::TempDir;

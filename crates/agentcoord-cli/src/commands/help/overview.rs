@@ -60,10 +60,10 @@ Exit codes:
 const EXAMPLES: &str = "\
 Examples:
   agentcoord team PLAN.md               have agents work through a plan
-  agentcoord status                     see what needs you
-  agentcoord tasks show T2 --follow     watch the agent on task T2
-  agentcoord tell T2 Use UTC            redirect it, answer it, or ask for more
-  agentcoord tasks cancel T3 --revert   drop the result of task T3
+  agentcoord tasks                      list its tasks, with their IDs
+  agentcoord tasks show ID --follow     watch the agent on a task
+  agentcoord tell ID Use UTC            redirect it, answer it, or ask for more
+  agentcoord tasks cancel ID --revert   drop a task's result
   agentcoord land team/plan             take the finished run to main";
 
 const MORE_HELP: &str = "\

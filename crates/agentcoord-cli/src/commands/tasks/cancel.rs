@@ -2,7 +2,7 @@
 
 use agentcoord::core::task::{CancelTask, RedriveTask, Task, TaskStatus};
 use agentcoord_caller::IfUnknown;
-use agentcoord_team::{Dropped, TaskName, is_follow_up};
+use agentcoord_team::{Dropped, is_follow_up};
 use serde::Serialize;
 
 use super::view::OneTask;
@@ -41,7 +41,8 @@ impl Render for DroppedView {
         }
         if self.0.follow_up.is_some() {
             render_how_to_continue(&self.0.run, page);
-        } else if let Some(TaskName { id, .. }) = &self.0.successor {
+        } else if self.0.successor.is_some() {
+            let id = &self.0.task.id;
             page.hint("To have it done again", &format!("agentcoord tell {id} MESSAGE"));
         }
     }
@@ -73,7 +74,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
 
     let reason = args.reason;
     match change_task(context, &actor, &task.key, |key| CancelTask { key, reason }).await {
-        Ok(cancelled) => Ok(OneTask::brief(cancelled).into_answer()),
+        Ok(cancelled) => {
+            if args.revert {
+                context.note("that task wasn't finished, so there's nothing to revert");
+            }
+            Ok(OneTask::brief(cancelled).into_answer())
+        }
         Err(error) => Err(point_to_feedback(error, &task)),
     }
 }

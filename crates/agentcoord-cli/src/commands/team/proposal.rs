@@ -112,7 +112,7 @@ impl Proposal {
             };
             let who = match agent.count {
                 1 => format!("The {} agent", agent.name),
-                number => format!("The {number} {} agents", agent.name),
+                number => format!("Each of the {number} {} agents", agent.name),
             };
             lines.push(format!("  {who} may {}.{unseen}", agent.permissions));
             if let Some(key) = agent.api_key {

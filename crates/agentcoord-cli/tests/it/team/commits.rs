@@ -214,6 +214,47 @@ fn ignored_files_that_an_agent_has_written_or_edited_are_kept() {
 }
 
 #[test]
+fn ignored_file_stays_uncommitted_if_another_task_stops_ignoring_it() {
+    let agent = r#"case $task$turn in
+        T11) echo secret > .env; say 'WAIT FOR: T2';;
+        T12) mkdir -p src/build build; touch T1 src/build/index.js build/release.js build/bundle.js
+            printf '{"type":"assistant","message":{"content":[{"type":"tool_use","id":"1","name":"Write",'
+            printf '"input":{"file_path":"%s/build/release.js"}}]}}\n' "$PWD"
+            say "I couldn't test it.\nDONE: T1"; touch bad;;
+        T13) rm bad; say 'DONE: T1';;
+        T21) echo build/ > .gitignore; say 'DONE: T2';;
+    esac"#;
+    let project = project(&["T1", "T2"], agent);
+
+    let output = run(&project, 0, "change .gitignore .env build/; crew claude");
+    output.assert_mentions(&[".env", "I couldn't test it."]);
+    assert_eq!(
+        project.sh("repo", "git diff --name-only main team/plan | xargs"),
+        ".gitignore PLAN.md T1"
+    );
+    assert_eq!(
+        project.sh(
+            "repo",
+            "cd .git/agentcoord/team/plan/kept/*; find . -type f | LC_ALL=C sort | xargs"
+        ),
+        "./.env ./build/release.js ./src/build/index.js"
+    );
+}
+
+#[test]
+fn report_names_an_agent_that_could_not_work_when_the_run_stopped() {
+    let agent = r#"case $task$turn in
+        T11) touch T1; say 'DONE: T1';;
+        T22) kill -TERM $PPID; sleep 600;;
+        *) echo '{"type":"result","is_error":true,"api_error_status":401,"result":"Expired"}'; exit 1;;
+    esac"#;
+    let project = project(&["T1", "T2 (after T1)"], agent);
+
+    run(&project, 143, "crew claude");
+    run(&project, 0, "agentcoord report team/plan").assert_mentions(&["isn't logged in"]);
+}
+
+#[test]
 fn agent_fixes_the_very_code_that_failed_the_check() {
     // Only the merge queue can combine the two additions.
     let agent = r#"case $task$turn in

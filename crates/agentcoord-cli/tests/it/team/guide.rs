@@ -8,7 +8,15 @@ const GUIDE: &str = "docs/guides/team.md";
 #[test]
 fn plan_from_the_guide_ends_up_on_main() {
     let [settings, plan] = ["toml", "markdown"].map(|language| code_blocks(GUIDE, language).concat());
-    let [trust, _with_real_agents, land, with_stand_in, _several_machines] = &code_blocks(GUIDE, "sh")[..] else {
+    let [
+        trust,
+        _with_real_agents,
+        land,
+        _feedback,
+        with_stand_in,
+        _several_machines,
+    ] = &code_blocks(GUIDE, "sh")[..]
+    else {
         panic!("{GUIDE} has a shell block that this test doesn't know");
     };
     let (trust, try_check) = trust.split_once('\n').unwrap();
