@@ -69,16 +69,29 @@ impl Waiter<'_> {
         let mut changes = environment.feed.latest.clone();
 
         loop {
-            let shared = SharedCheckout::find(environment.context, own).await?;
-            let obstacle = match shared.map(|shared| shared.ensure_can_follow(paths)) {
-                Some(Err(error)) if queue.get(&own.id)?.state.is_waiting() => Some(error.to_string()),
-                _ => None,
-            };
+            let obstacle = self.describe_edits_in_the_way(paths).await?;
             queue.update_one(&own.id, |stored| stored.obstacle.clone_from(&obstacle))?;
-            drop(changes.changed().await);
             if obstacle.is_none() {
                 return Ok(());
             }
+            drop(changes.changed().await);
+        }
+    }
+
+    /// Describes the other agents' edits to these files, if they still hold up the submission.
+    async fn describe_edits_in_the_way(&self, paths: &[RepoPath]) -> Result<Option<String>> {
+        let context = self.environment.context;
+        if !context.queue.get(&self.own.id)?.state.is_waiting() {
+            return Ok(None);
+        }
+        let Some(shared) = SharedCheckout::find(context, self.own).await? else {
+            return Ok(None);
+        };
+
+        match shared.ensure_can_follow(paths) {
+            Ok(()) => Ok(None),
+            Err(edits @ LandError::EditsInTheWay { .. }) => Ok(Some(edits.to_string())),
+            Err(error) => Err(error),
         }
     }
 
@@ -111,10 +124,11 @@ impl Waiter<'_> {
     /// the queue count, so that two submissions can never wait for each other.
     fn has_base_ahead(&self, contents: &Contents) -> bool {
         let Self { environment, own } = *self;
-        let bases: Vec<_> = own.bases.iter().filter_map(|base| contents.find_latest(base)).collect();
+        let latest_bases = own.bases.iter().filter_map(|base| contents.find_latest(base));
+        let base_ids: Vec<_> = latest_bases.map(|base| &base.id).collect();
 
         let mut ahead = contents.submissions.iter().take_while(|other| other.id != own.id);
-        ahead.any(|other| bases.iter().any(|base| base.id == other.id) && environment.context.queue.is_active(other))
+        ahead.any(|other| base_ids.contains(&&other.id) && environment.context.queue.is_active(other))
     }
 
     /// Watches the queue and the target, so that the agent hears of an outcome without waiting for its turn.
@@ -195,12 +209,15 @@ impl Waiter<'_> {
 
         let checkout = self.environment.context.checkout;
         let own = self.own;
-        let moved = checkout.git.changed_paths(old, new)?;
-        let overlaps = own
-            .changed_paths(&checkout.git)?
-            .iter()
-            .any(|path| moved.contains(path));
+        let changed_on_target = checkout.git.changed_paths(old, new)?;
+        let changed_on_branch = own.changed_paths(&checkout.git)?;
+        let could_conflict = changed_on_branch.iter().any(|path| changed_on_target.contains(path));
+        let is_stacked = !own.bases.is_empty();
+        if could_conflict || is_stacked {
+            return Ok(true);
+        }
 
-        Ok(overlaps || !own.bases.is_empty() || own.lineage(checkout)? != Lineage::Kept)
+        // The agent may have rewritten or reset the branch since it was submitted.
+        Ok(own.lineage(checkout)? != Lineage::Kept)
     }
 }
