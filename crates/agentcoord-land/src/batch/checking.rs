@@ -54,14 +54,14 @@ impl Checker<'_> {
         };
 
         let result = self.run_in_slot(&subject).await?;
-        self.environment
-            .context
-            .queue
-            .update(|contents| match (&result, contents.find_mut(&top.submission.id)) {
-                (Ok(_), _) => contents.record_pass(top.key.clone()),
-                (Err(failure), Some(stored)) => stored.failures.push(failure.clone()),
-                (Err(_), None) => {}
-            })?;
+        self.environment.context.queue.update(|contents| match &result {
+            Ok(_) => contents.record_pass(top.key.clone()),
+            Err(failure) => {
+                if let Some(stored) = contents.find_mut(&top.submission.id) {
+                    stored.failures.push(failure.clone());
+                }
+            }
+        })?;
         Ok(result.ok())
     }
 
@@ -94,6 +94,7 @@ impl Checker<'_> {
         match &result {
             Ok(_) => context.queue.update(|contents| contents.record_pass(key))?,
             Err(failure) if !is_reported => self.tell_people(failure).await?,
+            // People have already been told that the target is broken.
             Err(_) => {}
         }
         Ok(result.err())

@@ -11,6 +11,10 @@ use crate::error::Result;
 
 /// How the reflog entry starts. It continues with the task's short ID and the token of its claim.
 const REASON: &str = "branch: Created for task ";
+/// Takes the place of the token in the entry for a task that nobody has claimed. No real claim has this token.
+const NO_CLAIM: Token = Token(0);
+/// As the expected old value of a ref, this makes `git update-ref` fail if the ref exists.
+const MUST_NOT_EXIST: &str = "";
 
 /// A branch that was started for a task.
 #[derive(Clone, Debug)]
@@ -19,6 +23,7 @@ pub(crate) struct Binding {
     pub(crate) task: String,
     /// The commit that the branch was created at.
     pub(crate) start: CommitId,
+    /// The token of the claim that the task had at the time.
     claim: Option<Token>,
 }
 
@@ -33,7 +38,7 @@ impl Binding {
 /// Creates a branch, for a task if there is one. It fails if the branch exists.
 pub(super) fn create_branch(git: &Git, branch: &str, start: &CommitId, task: Option<&Task>) -> Result<()> {
     let reason = match task {
-        Some(task) => format!("{REASON}{} {}", task.key, task.token.unwrap_or(Token(0))),
+        Some(task) => format!("{REASON}{} {}", task.key, task.token.unwrap_or(NO_CLAIM)),
         None => format!("branch: Created from {start}"),
     };
 
@@ -44,7 +49,7 @@ pub(super) fn create_branch(git: &Git, branch: &str, start: &CommitId, task: Opt
         &reason,
         &branch_ref(branch),
         start.as_str(),
-        "",
+        MUST_NOT_EXIST,
     ];
     Ok(git.command(create).run().map(drop)?)
 }
@@ -59,19 +64,20 @@ pub(crate) fn list_bindings(git: &Git) -> Result<Vec<Binding>> {
         "--format=%H %gD %gs",
     ];
     let log = git.command(search).arg(format!("--grep-reflog=^{REASON}")).text()?;
+    Ok(log.lines().filter_map(parse_binding).collect())
+}
 
-    // A line looks like `<commit> add-login@{2} branch: Created for task 3223e425 17`.
-    let parse = |line: &str| {
-        let (start, line) = line.split_once(' ')?;
-        let (selector, reason) = line.split_once(' ')?;
-        let (name, _) = selector.rsplit_once("@{")?;
-        let (task, claim) = reason.strip_prefix(REASON)?.split_once(' ')?;
-        Some(Binding {
-            branch: name.strip_prefix("refs/heads/").unwrap_or(name).to_owned(),
-            task: task.to_owned(),
-            start: CommitId::parse(start.as_bytes()).ok()?,
-            claim: claim.parse().ok().map(Token),
-        })
-    };
-    Ok(log.lines().filter_map(parse).collect())
+/// Parses a reflog entry such as `<commit> add-login@{2} branch: Created for task 3223e425 17`.
+fn parse_binding(line: &str) -> Option<Binding> {
+    let (start, entry) = line.split_once(' ')?;
+    let (selector, reason) = entry.split_once(' ')?;
+    let (name, _position) = selector.rsplit_once("@{")?;
+    let (task, claim) = reason.strip_prefix(REASON)?.split_once(' ')?;
+
+    Some(Binding {
+        branch: name.strip_prefix("refs/heads/").unwrap_or(name).to_owned(),
+        task: task.to_owned(),
+        start: CommitId::parse(start.as_bytes()).ok()?,
+        claim: claim.parse().ok().map(Token),
+    })
 }

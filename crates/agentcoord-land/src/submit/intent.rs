@@ -57,6 +57,19 @@ struct Predecessor<'a> {
     is_in_doubt: bool,
 }
 
+impl Predecessor<'_> {
+    /// Returns whether it would do harm to wrongly take the branch for a new version of this submission.
+    /// `has_other_claim` says whether the agent has claimed another task that the branch could be for.
+    fn is_risky_to_assume(&self, has_other_claim: bool) -> bool {
+        let Submission { state, options, .. } = self.submission;
+        let could_drop_submission = state.is_open();
+        let has_unlanded_task = !state.is_landed() && options.task.is_some();
+        let could_complete_wrong_task = has_unlanded_task && has_other_claim;
+
+        self.is_in_doubt && (could_drop_submission || could_complete_wrong_task)
+    }
+}
+
 /// A branch that's about to be submitted.
 pub(super) struct Candidate<'a> {
     pub(super) context: LandContext<'a>,
@@ -88,8 +101,7 @@ impl Candidate<'_> {
             (TaskChoice::Default, _) => self.infer_task(predecessor.as_ref(), &mut intent.notes).await?,
         };
         if let Some(key) = key {
-            let is_named = matches!(choice, TaskChoice::Named(_));
-            self.adopt_task(&key, is_named, &mut intent).await?;
+            self.adopt_task(&key, choice, &mut intent).await?;
         }
 
         self.find_replaced(predecessor.as_ref(), choice, &mut intent);
@@ -139,6 +151,7 @@ impl Candidate<'_> {
         last.bound_task.as_ref() == Some(&binding.task) && !last.is_for(&binding.task)
     }
 
+    /// Searches the branch's earlier submissions, newest first, for one whose work the branch may still have.
     fn find_predecessor(&self) -> Result<Option<Predecessor<'_>>> {
         let checkout = self.context.checkout;
         let git = &checkout.git;
@@ -157,11 +170,8 @@ impl Candidate<'_> {
             // may have unrelated work, and it certainly does if it changes none of the same files.
             let is_in_doubt = submission.lineage(checkout)? == Lineage::Left
                 && git.tree_of(&submission.tip)? != git.tree_of(&self.series.tip)?;
-            if is_in_doubt {
-                let changed = git.paths_touched_by(self.series.ids())?;
-                if !submission.changed_paths(git)?.iter().any(|path| changed.contains(path)) {
-                    continue;
-                }
+            if is_in_doubt && !self.shares_files_with(submission)? {
+                continue;
             }
             return Ok(Some(Predecessor {
                 submission,
@@ -169,6 +179,13 @@ impl Candidate<'_> {
             }));
         }
         Ok(None)
+    }
+
+    /// Returns whether the branch changes any of the files that a submission does.
+    fn shares_files_with(&self, submission: &Submission) -> Result<bool> {
+        let git = &self.context.checkout.git;
+        let changed = git.paths_touched_by(self.series.ids())?;
+        Ok(submission.changed_paths(git)?.iter().any(|path| changed.contains(path)))
     }
 
     /// Lists the caller's claims that have no branch of their own.
@@ -188,10 +205,16 @@ impl Candidate<'_> {
         let is_unlanded = |one: &&Submission| one.state.is_open() || one.state.is_failed();
         let mut submissions = self.contents.submissions.iter().filter(is_unlanded);
 
-        if let Some(earlier) = submissions.find(|one| one.branch == self.branch && one.is_for(key))
-            && earlier.lineage(self.context.checkout)? == Lineage::Left
-            && self.list_unbound_claims().await?.iter().any(|task| task.key != key)
-        {
+        let Some(earlier) = submissions.find(|one| one.branch == self.branch && one.is_for(key)) else {
+            return Ok(());
+        };
+        let was_reset = earlier.lineage(self.context.checkout)? == Lineage::Left;
+        if !was_reset {
+            return Ok(());
+        }
+
+        let claims = self.list_unbound_claims().await?;
+        if claims.iter().any(|task| task.key != key) {
             return Err(LandError::AmbiguousReset {
                 branch: self.branch.to_owned(),
                 task: Some(key.to_owned()),
@@ -212,11 +235,7 @@ impl Candidate<'_> {
             let submission = predecessor.submission;
             let has_other_claim = claims.iter().any(|task| !submission.is_for(&task.key));
 
-            // After a reset, refuse to guess if a wrong guess would do harm.
-            let could_drop_submission = submission.state.is_open();
-            let has_unlanded_task = !submission.state.is_landed() && submission.options.task.is_some();
-            let could_complete_wrong_task = has_unlanded_task && has_other_claim;
-            if predecessor.is_in_doubt && (could_drop_submission || could_complete_wrong_task) {
+            if predecessor.is_risky_to_assume(has_other_claim) {
                 return Err(LandError::AmbiguousReset {
                     branch: self.branch.to_owned(),
                     task: submission.options.task.clone(),
@@ -289,15 +308,17 @@ impl Candidate<'_> {
         }
 
         // Without its commits, it only counts if the agent has just watched it fail.
-        let has_later = all
+        let has_watched = earlier.seen == Seen::Shown && !earlier.options.is_background;
+        let has_submitted_since = all
             .iter()
             .any(|other| other.agent == earlier.agent && other.queued_at > earlier.queued_at);
-        !has_later && earlier.seen == Seen::Shown && !earlier.options.is_background
+        has_watched && !has_submitted_since
     }
 
     /// Makes a task the submission's, provided that the caller has it. If the task is missing or someone else's, that's
     /// an error when the caller has named it, and only a note when we have inferred it.
-    async fn adopt_task(&self, key: &str, is_named: bool, intent: &mut Intent) -> Result<()> {
+    async fn adopt_task(&self, key: &str, choice: &TaskChoice, intent: &mut Intent) -> Result<()> {
+        let is_named = matches!(choice, TaskChoice::Named(_));
         let task = match self.context.find_task(key).await? {
             Some(task) if task.status == TaskStatus::Cancelled => return Err(LandError::TaskCancelled(task.key)),
             Some(task) if task.status != TaskStatus::Completed => task,
@@ -311,16 +332,8 @@ impl Candidate<'_> {
             }
         };
 
-        let is_bound_here = self
-            .bindings
-            .iter()
-            .any(|binding| binding.branch == self.branch && binding.task == task.key);
-        if let Some(binding) = self.bindings.iter().find(|binding| binding.is_for_claim_on(&task))
-            && is_named
-            && !is_bound_here
-        {
-            let branch = binding.branch.clone();
-            return Err(LandError::BoundElsewhere { task: task.key, branch });
+        if is_named {
+            self.ensure_not_bound_elsewhere(&task)?;
         }
 
         // While the queue holds a task, it still belongs to the agent that submitted it.
@@ -330,7 +343,7 @@ impl Candidate<'_> {
             Some(caller) if holding.is_some() => owner.as_ref() == Some(&caller.name),
             Some(caller) => task.session.as_ref() == Some(&caller.session),
             // A person may land a task's own branch for whichever agent has claimed it.
-            None => is_bound_here && task.session.is_some(),
+            None => self.was_started_for(&task) && task.session.is_some(),
         };
 
         if is_ours {
@@ -346,6 +359,26 @@ impl Candidate<'_> {
         Ok(())
     }
 
+    /// Returns whether the branch was started for a task, under its current claim or an earlier one.
+    fn was_started_for(&self, task: &Task) -> bool {
+        let mut bindings = self.bindings.iter();
+        bindings.any(|binding| binding.branch == self.branch && binding.task == task.key)
+    }
+
+    /// Fails if another branch was started for the current claim on a task, and this one was never meant for it.
+    fn ensure_not_bound_elsewhere(&self, task: &Task) -> Result<()> {
+        if self.was_started_for(task) {
+            return Ok(());
+        }
+        match self.bindings.iter().find(|binding| binding.is_for_claim_on(task)) {
+            Some(binding) => Err(LandError::BoundElsewhere {
+                task: task.key.clone(),
+                branch: binding.branch.clone(),
+            }),
+            None => Ok(()),
+        }
+    }
+
     /// Finds the submissions that the new one takes the place of: its older version, and any others for its task.
     fn find_replaced(&self, predecessor: Option<&Predecessor<'_>>, choice: &TaskChoice, intent: &mut Intent) {
         let key = intent.task.as_ref().map(|task| task.key.as_str());
@@ -358,7 +391,8 @@ impl Candidate<'_> {
             if matches!(one.state, State::Landed { .. } | State::Replaced { .. }) {
                 continue;
             }
-            if older_version == Some(&one.id) || key.is_some_and(|key| one.is_for(key)) {
+            let is_for_same_task = key.is_some_and(|key| one.is_for(key));
+            if older_version == Some(&one.id) || is_for_same_task {
                 intent.replaced.push(one.clone());
             }
         }
@@ -370,7 +404,8 @@ impl Candidate<'_> {
 
         // If both have a task, then the tasks decide, unless the agent names a new one for the very same commits.
         let is_relabelled = old.tip == self.series.tip && matches!(choice, TaskChoice::Named(_));
-        if key.is_some() && old.options.task.is_some() && !is_relabelled {
+        let both_have_tasks = key.is_some() && old.options.task.is_some();
+        if both_have_tasks && !is_relabelled {
             return false;
         }
         if !old.state.is_open() {
@@ -400,24 +435,32 @@ impl Candidate<'_> {
                 continue;
             }
 
-            let status = match &base.options.task {
-                Some(key) => self.context.find_task(key).await?.map(|task| task.status),
-                None => None,
-            };
-            let must_not_bring_along = match &base.state {
-                // It has been taken off the target again. Another check decides whether it may come back.
-                State::Landed { .. } => false,
-                // An old version is only harmless if the branch has the latest version too.
-                State::Replaced { .. } => !latest.is_some_and(|latest| self.series.contains(&latest.tip)),
-                State::Failed(LandingFailure::Rewritten) => true,
-                // Commits that failed or were withdrawn belong to their own task, until that's completed.
-                _ => status.is_some_and(|status| status != TaskStatus::Completed),
-            };
-            if must_not_bring_along {
-                return Err(base.stacking_error(status == Some(TaskStatus::Cancelled)));
-            }
+            self.ensure_may_bring_along(base, latest).await?;
         }
         Ok(())
+    }
+
+    /// Fails if the commits of `base`, which is no longer on its way, mustn't land as part of this branch. `latest` is
+    /// the newest version of `base`.
+    async fn ensure_may_bring_along(&self, base: &Submission, latest: Option<&Submission>) -> Result<()> {
+        let status = match &base.options.task {
+            Some(key) => self.context.find_task(key).await?.map(|task| task.status),
+            None => None,
+        };
+
+        let is_allowed = match &base.state {
+            // It has been taken off the target again. Another check decides whether it may come back.
+            State::Landed { .. } => true,
+            // An old version is only harmless if the branch has the latest version too.
+            State::Replaced { .. } => latest.is_some_and(|latest| self.series.contains(&latest.tip)),
+            State::Failed(LandingFailure::Rewritten) => false,
+            // Commits that failed or were withdrawn belong to their own task, until that's completed.
+            _ => matches!(status, None | Some(TaskStatus::Completed)),
+        };
+        if is_allowed {
+            return Ok(());
+        }
+        Err(base.stacking_error(status == Some(TaskStatus::Cancelled)))
     }
 
     /// Fails if the branch was started on commits that were made for another task, which is still being worked on.

@@ -129,10 +129,12 @@ impl LandContext<'_> {
         let is_here = |one: &Submission| Some(one.branch.as_str()) == branch;
 
         // Take the latest submission of the commit at HEAD that came from this branch or this worktree.
-        let mut submissions = self.queue.submissions()?;
-        submissions.retain(|one| Some(&one.tip) == head.as_ref() && (is_here(one) || one.root == self.checkout.root));
-        submissions.retain(|one| !matches!(one.state, State::Replaced { .. }));
-        let Some(existing) = submissions.pop() else {
+        let is_of_head = |one: &Submission| {
+            let is_ours = is_here(one) || one.root == self.checkout.root;
+            let is_replaced = matches!(one.state, State::Replaced { .. });
+            Some(&one.tip) == head.as_ref() && is_ours && !is_replaced
+        };
+        let Some(existing) = self.queue.submissions()?.into_iter().rfind(is_of_head) else {
             return Ok(None);
         };
 

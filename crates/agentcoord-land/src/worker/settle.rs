@@ -11,7 +11,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
 use agentcoord_caller::{CallerError, IfUnknown};
 use agentcoord_commit::{AgentLocks, CommitCredits};
-use agentcoord_git::{Checkout, CommitId, Mode, RepoPath};
+use agentcoord_git::{Checkout, CommitId, Git, Mode, RepoPath};
 use agentcoord_util::text::summarize_paths;
 
 use super::recording::record_finish;
@@ -47,7 +47,8 @@ pub(crate) async fn settle(context: LandContext<'_>, id: &Id, elapsed: Duration)
         if let Err(error) = release_locks(context, worktree, submission, commit).await {
             notes.push(format!("your locks weren't released: {error}"));
         }
-        match tidy_up(context, submission, commit).await {
+        let updated = update_records(context, submission, commit).await;
+        match updated.and_then(|()| describe_differences(context.checkout, submission, commit)) {
             Ok(remarks) => notes.extend(remarks),
             Err(error) => notes.push(format!("could not tidy up: {error}")),
         }
@@ -187,41 +188,64 @@ fn list_unfinished_paths(worktree: &Checkout, tip: &CommitId, landed: &CommitId)
     let head = git.resolve_head()?;
     let mut paths = git.uncommitted_files(&[])?;
 
-    // The agent may have continued on this branch, or started another one before or after the landing.
-    let is_continued = git.is_ancestor(tip, &head)? && !git.is_ancestor(landed, &head)?;
-    let start = if is_continued { tip } else { landed };
+    let start = choose_start_of_new_work(git, &head, tip, landed)?;
     if let Some(fork) = git.merge_base(start, &head)?.filter(|fork| *fork != head) {
         paths.extend(git.changed_paths(fork, &head)?);
     }
     Ok(paths)
 }
 
-/// Updates the records that a landing affects, and returns notes about what landed.
-async fn tidy_up(context: LandContext<'_>, submission: &Submission, landed: &CommitId) -> Result<Vec<String>> {
-    let git = &context.checkout.git;
+/// Chooses the commit that the agent's later work is measured from, now that the submitted `tip` has become `landed`.
+///
+/// - If `head` contains `landed`, the agent has moved on to the result of the landing, so that's `landed`.
+/// - If `head` only contains `tip`, the agent has continued on the submitted branch, so that's `tip`.
+/// - If `head` contains neither, the agent started another branch before the landing. That forks from the target, so
+///   it's `landed` again.
+fn choose_start_of_new_work<'a>(
+    git: &Git,
+    head: &CommitId,
+    tip: &'a CommitId,
+    landed: &'a CommitId,
+) -> Result<&'a CommitId> {
+    let has_continued_branch = git.is_ancestor(tip, head)? && !git.is_ancestor(landed, head)?;
+    Ok(if has_continued_branch { tip } else { landed })
+}
+
+/// Updates the records that a landing affects.
+async fn update_records(context: LandContext<'_>, submission: &Submission, landed: &CommitId) -> Result<()> {
     if submission.options.is_squashed {
         credit_squashed_commit(context, &submission.tip, landed)?;
     }
+    retire_fixed_failures(context, &submission.tip).await?;
+    mark_target_repaired(context, &submission.target.branch).await?;
 
-    // A fix may have landed from another branch, and brought the failed commits along.
+    let git = &context.checkout.git;
+    LandedCommits::load(git)?.prune(git)?;
+    Ok(())
+}
+
+/// Takes failures out of the inbox if their commits have landed as part of `tip`, as when another branch has the fix.
+async fn retire_fixed_failures(context: LandContext<'_>, tip: &CommitId) -> Result<()> {
     for other in context.queue.submissions()? {
-        if other.state.is_failed() && other.thread.is_some() && git.is_ancestor(&other.tip, &submission.tip)? {
+        let is_failure_in_inbox = other.state.is_failed() && other.thread.is_some();
+        if is_failure_in_inbox && context.checkout.git.is_ancestor(&other.tip, tip)? {
             retire(context, &other).await?;
         }
     }
+    Ok(())
+}
 
-    // The target passes its check again.
+/// Withdraws any report that a target fails its check, since a landing shows that it passes again.
+async fn mark_target_repaired(context: LandContext<'_>, branch: &str) -> Result<()> {
     for broken in &context.queue.read()?.broken_targets {
         let (target, thread) = broken;
-        if *target == submission.target.branch {
+        if target == branch {
             resolve_thread(context, thread.clone()).await?;
             let forget = |contents: &mut Contents| contents.broken_targets.retain(|other| other != broken);
             context.queue.update(forget)?;
         }
     }
-
-    LandedCommits::load(git)?.prune(git)?;
-    describe_differences(context.checkout, submission, landed)
+    Ok(())
 }
 
 /// Credits a squashed commit to the agent that made `tip`, the last of the commits that it replaces.
@@ -249,23 +273,33 @@ fn describe_differences(checkout: &Checkout, submission: &Submission, landed: &C
     let Some(start) = start else {
         return Ok(Vec::new());
     };
-    let mut differing = git.changed_paths(tip, landed)?;
+    let differing = git.changed_paths(tip, landed)?;
 
     let mut notes = Vec::new();
-    if git.find_object(landed, &RepoPath::new(".gitmodules"))?.is_some() {
-        let mut moved = git.list_tree(landed)?;
-        moved.retain(|entry| entry.mode == Mode::Submodule && differing.contains(&entry.path));
-        let moved: Vec<RepoPath> = moved.into_iter().map(|entry| entry.path).collect();
-        if !moved.is_empty() {
-            let moved = summarize_paths(&moved);
-            notes.push(format!(
-                "these submodules have moved, so run `git submodule update`: {moved}"
-            ));
-        }
+    let submodules = list_submodules_among(git, landed, &differing)?;
+    if !submodules.is_empty() {
+        let moved = summarize_paths(&submodules);
+        notes.push(format!(
+            "these submodules have moved, so run `git submodule update`: {moved}"
+        ));
     }
 
+    // If the branch changed a file that has landed with other content, its changes were merged with someone else's.
     let own = submission.changed_paths(git)?;
-    differing.retain(|path| own.contains(path) && Some(path) != submission.options.plan_path());
-    notes.extend(warn_of_moved_entries(git, &differing, [start, tip, landed]));
+    let was_merged = |path: &RepoPath| own.contains(path) && Some(path) != submission.options.plan_path();
+    let merged: Vec<RepoPath> = differing.into_iter().filter(was_merged).collect();
+    notes.extend(warn_of_moved_entries(git, &merged, [start, tip, landed]));
     Ok(notes)
+}
+
+/// Lists those of `paths` that are submodules in `commit`.
+fn list_submodules_among(git: &Git, commit: &CommitId, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
+    // Most repositories have no submodules, so don't list their whole tree.
+    if git.find_object(commit, &RepoPath::new(".gitmodules"))?.is_none() {
+        return Ok(Vec::new());
+    }
+
+    let mut entries = git.list_tree(commit)?;
+    entries.retain(|entry| entry.mode == Mode::Submodule && paths.contains(&entry.path));
+    Ok(entries.into_iter().map(|entry| entry.path).collect())
 }
