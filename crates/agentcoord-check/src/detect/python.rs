@@ -100,13 +100,17 @@ pub(super) fn write_pip_steps(project: &Project) -> String {
     arguments += &write_options("--group", &group);
     arguments += &write_options("-r", &requirements);
 
-    let mut packages = Vec::new();
     let has_test_requirements = requirements.iter().any(|name| !REQUIREMENTS.contains(name));
+    let declares_test_packages = extra.is_some() || group.is_some() || has_test_requirements;
+
     // If nothing else says what the tests need, tox may.
-    if extra.is_none() && group.is_none() && !has_test_requirements {
-        packages = list_tox_packages(project);
-    }
-    if suits_pytest(project) && !uses_django(project) && !packages.iter().any(|name| name == "pytest") {
+    let mut packages = if declares_test_packages {
+        Vec::new()
+    } else {
+        list_tox_packages(project)
+    };
+    let needs_pytest = suits_pytest(project) && !uses_django(project);
+    if needs_pytest && !packages.iter().any(|name| name == "pytest") {
         packages.push("pytest".to_owned());
     }
     arguments.extend(packages.iter().map(|package| format!(" {}", shell_quote(package))));
@@ -124,18 +128,27 @@ pub(super) fn write_pip_steps(project: &Project) -> String {
 /// Lists the requirements files, if they're all that pip reads.
 pub(super) fn list_pip_inputs(project: &Project) -> Option<Vec<String>> {
     let requirements = list_requirements(project);
-    // Lines such as `-r base.txt`, `.` and `libs/shared` make pip read other files.
-    let refers_to_files = |name: &&str| {
-        let text = project.read(name);
-        let mut lines = text.lines().map(str::trim);
-        lines.any(|line| !line.starts_with('#') && (line.starts_with(['-', '.']) || line.contains('/')))
-    };
-
-    let has_others = is_package(project) || choose_test_set(project, GROUPS).is_some();
-    if has_others || requirements.is_empty() || requirements.iter().any(refers_to_files) {
+    let reads_project_files = is_package(project) || choose_test_set(project, GROUPS).is_some();
+    if reads_project_files || requirements.is_empty() {
         return None;
     }
+
+    for name in &requirements {
+        if project.read(name).lines().any(refers_to_files) {
+            return None;
+        }
+    }
     Some(requirements.into_iter().map(str::to_owned).collect())
+}
+
+/// Returns whether a line of a requirements file may make pip read other files, as `-r base.txt`, `.` and
+/// `libs/shared` do.
+fn refers_to_files(line: &str) -> bool {
+    let line = line.trim();
+    if line.starts_with('#') {
+        return false;
+    }
+    line.starts_with(['-', '.']) || line.contains('/')
 }
 
 pub(super) fn list_known_requirements() -> impl Iterator<Item = &'static str> {

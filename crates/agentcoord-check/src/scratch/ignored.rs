@@ -167,8 +167,9 @@ impl Classifier<'_> {
         if holds_checkout {
             return Some(Treatment::Skip);
         }
-        if is_build_output(path, source) && !(self.allows_build_output && is_small(source)) {
-            return Some(Treatment::Skip);
+        if is_build_output(path, source) {
+            let is_copied = self.allows_build_output && is_small(source);
+            return Some(if is_copied { Treatment::Copy } else { Treatment::Skip });
         }
 
         if is_small(source) {

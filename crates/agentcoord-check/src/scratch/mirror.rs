@@ -3,9 +3,10 @@
 //! Nothing here writes through a link, because a link in the scratch worktree may lead into a checkout.
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fs::{self, Metadata};
 use std::io::{self, ErrorKind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use agentcoord_git::{Interrupt, RepoPath};
@@ -88,14 +89,17 @@ impl Mirror<'_> {
             fs::create_dir(to)?;
         }
 
+        let names = self.copy_children(from, to)?;
+        self.remove_other_children(to, &names)
+    }
+
+    /// Copies or links what's in the directory `from`, and returns the names that `to` should now have.
+    fn copy_children(&self, from: &Path, to: &Path) -> io::Result<BTreeSet<OsString>> {
         let mut names = BTreeSet::new();
         for child in fs::read_dir(from)? {
             let name = child?.file_name();
             let original = from.join(&name);
-            // A dependency that's a clone needs its repository, but one that's shared would let a check change it.
-            let is_shared_repository =
-                name == ".git" && (self.entry.treatment == Treatment::Link || !original.is_dir());
-            if is_shared_repository || name == "__pycache__" || self.relocator.roots().contains(&original) {
+            if self.is_left_out(&original) {
                 continue;
             }
 
@@ -113,8 +117,21 @@ impl Mirror<'_> {
             }
             names.insert(name);
         }
+        Ok(names)
+    }
 
-        // Remove whatever the original no longer has.
+    /// Returns whether something inside a directory must be missing from its copy.
+    fn is_left_out(&self, original: &Path) -> bool {
+        // A dependency that's a clone needs its repository, but one that's shared would let a check change it.
+        let is_shared_repository =
+            original.ends_with(".git") && (self.entry.treatment == Treatment::Link || !original.is_dir());
+        let is_checkout = self.relocator.roots().iter().any(|root| root.as_path() == original);
+
+        is_shared_repository || is_checkout || original.ends_with("__pycache__")
+    }
+
+    /// Removes whatever an earlier run has left in the directory `to`, unless it's one of `names`.
+    fn remove_other_children(&self, to: &Path, names: &BTreeSet<OsString>) -> io::Result<()> {
         for child in fs::read_dir(to)? {
             let name = child?.file_name();
             // Compiling a whole environment again is slow, and Python notices when a source file has been replaced.
@@ -204,25 +221,27 @@ impl Mirror<'_> {
     }
 
     fn copy_link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let target = from.read_link()?;
-        let resolve = |link: &Path| normalize(&link.parent().unwrap_or(link).join(&target));
-
-        // A relative link that stays inside the scratch worktree is copied as it is. A link into a checkout is
-        // redirected to the scratch worktree, and any other leads to the same place as the original.
-        let stays_inside = target.is_relative() && resolve(to).starts_with(&self.relocator.scratch);
-        let target = if stays_inside {
-            target.clone()
-        } else {
-            self.relocator
-                .relocate_path(&resolve(from))
-                .unwrap_or_else(|| resolve(from))
-        };
-
+        let target = self.choose_link_target(from, to)?;
         if to.read_link().is_ok_and(|existing| existing == target) {
             return Ok(());
         }
         remove(to)?;
         files::copy_link(&target, to)
+    }
+
+    /// Decides where the copy of the link `from` should lead, when it's placed at `to`.
+    fn choose_link_target(&self, from: &Path, to: &Path) -> io::Result<PathBuf> {
+        let target = from.read_link()?;
+        let resolve_at = |link: &Path| normalize(&link.parent().unwrap_or(link).join(&target));
+
+        // A relative link that stays inside the scratch worktree is copied as it is.
+        if target.is_relative() && resolve_at(to).starts_with(&self.relocator.scratch) {
+            return Ok(target);
+        }
+
+        // A link into a checkout is redirected to the scratch worktree. Any other leads where the original does.
+        let destination = resolve_at(from);
+        Ok(self.relocator.relocate_path(&destination).unwrap_or(destination))
     }
 
     fn link(&self, from: &Path, to: &Path) -> io::Result<()> {

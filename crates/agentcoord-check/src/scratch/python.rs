@@ -186,21 +186,28 @@ fn editable_paths(packages: &[PathBuf], relocator: &Relocator) -> Vec<PathBuf> {
         let text = || std::fs::read_to_string(&file).unwrap_or_default();
 
         if name.ends_with(".pth") {
-            // Each line names a directory to import from.
-            paths.extend(
-                text()
-                    .lines()
-                    .filter_map(|line| relocator.relocate_path(Path::new(line.trim()))),
-            );
+            paths.extend(relocate_path_file(&text(), relocator));
         } else if name.contains("editable") && name.ends_with(".py") {
-            // This is an import hook, with a line such as `MAPPING = {'app': '/checkout/src/app'}`.
-            let text = text();
-            let mapping = text.lines().filter(|line| !line.starts_with("NAMESPACES"));
-            let packages = mapping.flat_map(|line| line.split(['\'', '"'])).map(Path::new);
-            paths.extend(packages.filter_map(|package| relocator.relocate_path(package.parent()?)));
+            paths.extend(relocate_import_hook(&text(), relocator));
         }
     }
     paths
+}
+
+/// Lists the relocated directories in a `.pth` file, in which each line names a directory to import from.
+fn relocate_path_file(text: &str, relocator: &Relocator) -> Vec<PathBuf> {
+    let dirs = text.lines().map(|line| Path::new(line.trim()));
+    dirs.filter_map(|dir| relocator.relocate_path(dir)).collect()
+}
+
+/// Lists the relocated directories that contain the packages of an import hook. For example,
+/// `MAPPING = {'app': '/checkout/src/app'}` gives the scratch worktree's `src`.
+fn relocate_import_hook(source: &str, relocator: &Relocator) -> Vec<PathBuf> {
+    let lines = source.lines().filter(|line| !line.starts_with("NAMESPACES"));
+    // There's no need to parse Python, because only the pieces that are paths into a checkout can be relocated.
+    let pieces = lines.flat_map(|line| line.split(['\'', '"']));
+    let parents = pieces.filter_map(|piece| Path::new(piece).parent());
+    parents.filter_map(|dir| relocator.relocate_path(dir)).collect()
 }
 
 /// Lists an environment's package directories, such as `lib/python3.13/site-packages`, or `Lib/site-packages` on

@@ -83,7 +83,8 @@ impl Relocator {
                 copied_up_to = at + root.len();
             }
         }
-        if copied_up_to == 0 {
+        let has_replaced_any = copied_up_to > 0;
+        if !has_replaced_any {
             return None;
         }
 

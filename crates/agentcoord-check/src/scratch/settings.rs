@@ -59,27 +59,31 @@ impl ScratchSettings {
 
 /// Returns whether a pattern matches a path or a directory above it.
 pub(super) fn matches(patterns: impl IntoIterator<Item = impl AsRef<str>>, path: &RepoPath) -> bool {
+    patterns
+        .into_iter()
+        .any(|pattern| matches_pattern(pattern.as_ref(), path))
+}
+
+/// As in `.gitignore`, a pattern with a slash before its end, such as `/data` or `web/*`, is compared with whole paths.
+/// Any other, such as `data/` or `*.db`, is compared with names at any depth.
+fn matches_pattern(pattern: &str, path: &RepoPath) -> bool {
+    let is_anchored = pattern.trim_end_matches('/').contains('/');
+    let pattern = pattern.trim_matches('/');
+
     let options = MatchOptions {
         require_literal_separator: true,
         ..MatchOptions::new()
     };
+    // An invalid pattern, such as `odd[`, still matches literally.
+    let glob = Pattern::new(pattern).ok();
+    let is_match = |text: &str| text == pattern || glob.as_ref().is_some_and(|glob| glob.matches_with(text, options));
 
-    patterns.into_iter().any(|pattern| {
-        let pattern = pattern.as_ref().trim_end_matches('/');
-        let is_anchored = pattern.contains('/');
-        let pattern = pattern.trim_start_matches('/');
-        // An invalid pattern, such as `odd[`, still matches literally.
-        let glob = Pattern::new(pattern).ok();
-
-        path.parents().chain([path.clone()]).any(|path| {
-            let text = if is_anchored {
-                path.to_string()
-            } else {
-                path.file_name()
-            };
-            text == pattern || glob.as_ref().is_some_and(|glob| glob.matches_with(&text, options))
-        })
-    })
+    let mut candidates = path.parents().chain([path.clone()]);
+    if is_anchored {
+        candidates.any(|candidate| is_match(&candidate.to_string()))
+    } else {
+        candidates.any(|candidate| is_match(&candidate.file_name()))
+    }
 }
 
 /// What a scratch worktree is used for. Each purpose has its own pool, and so its own build caches.

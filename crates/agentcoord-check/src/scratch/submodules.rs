@@ -112,16 +112,16 @@ impl Submodules<'_> {
         // A commit that only exists here would break every other clone, so a new one has to come from the remote.
         let must_be_published = is_new && declaration.is_some();
         let may_borrow = !must_be_published || clones.iter().any(|clone| is_published(clone, commit));
-        let is_borrowed = if may_borrow {
-            try_borrow(&git, &dir, &clones, commit)?
-        } else {
-            false
-        };
-        if !is_borrowed {
-            let is_downloaded = self.try_download(&git, path, declaration.as_ref(), commit, is_new)?;
-            if !is_downloaded {
-                return Ok(false);
-            }
+
+        let mut has_commit = false;
+        if may_borrow {
+            has_commit = try_borrow(&git, &dir, &clones, commit)?;
+        }
+        if !has_commit {
+            has_commit = self.try_download(&git, path, declaration.as_ref(), commit, is_new)?;
+        }
+        if !has_commit {
+            return Ok(false);
         }
 
         git.command(["read-tree", "--reset", "-u", "--no-recurse-submodules", commit])
@@ -375,9 +375,14 @@ fn copy_tags(git: &Git, clones: &[PathBuf]) {
                 .command(["fetch", "--quiet", "--no-recurse-submodules"]);
         fetch.arg(clone).arg("+refs/tags/*:refs/tags/*").run().is_ok()
     };
-    if !clones.iter().any(fetch) {
-        tracing::info!("a submodule's tags couldn't be copied");
+
+    for clone in clones {
+        let has_fetched = fetch(clone);
+        if has_fetched {
+            return;
+        }
     }
+    tracing::info!("a submodule's tags couldn't be copied");
 }
 
 fn empty_directory(dir: &Path) -> Result<()> {

@@ -50,6 +50,32 @@ pub(crate) enum Removal {
     Deleted,
 }
 
+/// What `HEAD` has at a path.
+enum Committed<'a> {
+    Missing,
+    /// A file or a link, with its content.
+    Blob(&'a TreeEntry, Vec<u8>),
+    /// A submodule, or a file that's too large to compare.
+    Opaque,
+}
+
+/// What has to match for a file to count as unchanged since it was committed.
+#[derive(Clone, Copy)]
+enum Comparison {
+    ContentAndMode,
+    /// Git ignores the executable bit on disk, as it does when `core.fileMode` is false.
+    ContentOnly,
+}
+
+impl Comparison {
+    fn is_same(self, state: &FileState, committed: &FileState) -> bool {
+        match self {
+            Self::ContentAndMode => state == committed,
+            Self::ContentOnly => state.has_same_content(committed),
+        }
+    }
+}
+
 impl Step {
     pub(crate) fn new(author: Option<&Author>, state: FileState) -> Self {
         Self {
@@ -101,43 +127,56 @@ impl History {
         None
     }
 
-    /// Counts the steps up to the last one that left the file as `committed`. Unless git `reads_modes`, only the content
-    /// has to match.
-    fn count_steps_to(&self, committed: &FileState, reads_modes: bool) -> Option<usize> {
-        let is_match = |step: &Step| {
-            let is_same = if reads_modes {
-                step.state == *committed
-            } else {
-                step.state.has_same_content(committed)
-            };
-            step.staging.is_none() && is_same
+    /// Returns how many of the first steps are settled, given what `HEAD` has at the file's path.
+    fn count_settled(&self, git: &Git, committed: &Committed<'_>, comparison: Comparison) -> Result<usize> {
+        let last_match = match committed {
+            Committed::Missing => self.find_last_match(&FileState::Missing, comparison),
+            Committed::Blob(entry, blob) => self.find_last_match_with_blob(git, entry, blob, comparison)?,
+            Committed::Opaque => None,
         };
-        self.steps.iter().rposition(is_match).map(|index| index + 1)
+
+        Ok(match last_match {
+            // That step is settled, and so is every step before it.
+            Some(index) => index + 1,
+            // If there's no telling whether the file had changes to begin with, assume that it had none.
+            None if self.has_opaque_start() => 1,
+            None => 0,
+        })
     }
 
-    /// Like [`Self::count_steps_to`], for the committed file `entry`, whose content is `blob`.
-    fn count_steps_to_blob(
+    /// Returns the index of the last step that left the file in the `committed` state. Steps that only changed git's
+    /// index don't count.
+    fn find_last_match(&self, committed: &FileState, comparison: Comparison) -> Option<usize> {
+        let is_match = |step: &Step| step.staging.is_none() && comparison.is_same(&step.state, committed);
+        self.steps.iter().rposition(is_match)
+    }
+
+    /// Like [`Self::find_last_match`], but tries each form that the `blob` of `entry` may have on disk.
+    fn find_last_match_with_blob(
         &self,
         git: &Git,
         entry: &TreeEntry,
         blob: &[u8],
-        reads_modes: bool,
+        comparison: Comparison,
     ) -> Result<Option<usize>> {
-        let count_to = |content: &[u8]| self.count_steps_to(&FileState::of_blob(entry.mode, content), reads_modes);
-        let count = count_to(blob);
+        let find = |content: &[u8]| self.find_last_match(&FileState::of_blob(entry.mode, content), comparison);
+        if let Some(index) = find(blob) {
+            return Ok(Some(index));
+        }
+
         // Git never converts a link, and a single step isn't worth starting another process for.
-        if count.is_some() || entry.mode == Mode::Symlink || self.steps.len() <= 1 {
-            return Ok(count);
+        if entry.mode == Mode::Symlink || self.steps.len() <= 1 {
+            return Ok(None);
         }
 
         // The file on disk may differ from its blob because git applies filters when it checks a file out.
-        if let Some(count) = count_to(&git.read_as_checked_out(entry)?) {
-            return Ok(Some(count));
+        if let Some(index) = find(&git.read_as_checked_out(entry)?) {
+            return Ok(Some(index));
         }
 
         // Or it may have CRLF line endings, which git changed to LF when the file was committed.
         let lines: Vec<&[u8]> = blob.split(|byte| *byte == b'\n').collect();
-        Ok(count_to(&lines.join(&b"\r\n"[..])))
+        Ok(find(&lines.join(&b"\r\n"[..])))
     }
 
     /// Returns whether it begins with a state that nobody is known to have made, and that can't be compared with a commit.
@@ -155,31 +194,33 @@ pub(super) fn compare_with_head(git: &Git, histories: &mut Histories) -> Result<
         _ => Vec::new(),
     };
     entries.retain(|entry| histories.contains_key(&entry.path));
-    let blobs = git.read_small_blobs(&entries, MAX_HASHED_BYTES)?;
-    let committed: BTreeMap<&RepoPath, (&TreeEntry, Option<Vec<u8>>)> = entries
-        .iter()
-        .zip(blobs)
-        .map(|(entry, blob)| (&entry.path, (entry, blob)))
-        .collect();
+    let committed_files = read_committed(git, &entries)?;
 
     // Without committed files there are no modes to compare, which saves asking git.
-    let reads_modes = committed.is_empty() || git.reads_modes()?;
+    let comparison = if committed_files.is_empty() || git.reads_modes()? {
+        Comparison::ContentAndMode
+    } else {
+        Comparison::ContentOnly
+    };
 
     for (path, history) in histories {
-        let count = match committed.get(path) {
-            // `HEAD` doesn't have the file.
-            None => history.count_steps_to(&FileState::Missing, reads_modes),
-            Some((entry, Some(blob))) => history.count_steps_to_blob(git, entry, blob, reads_modes)?,
-            // It's too large to compare, or a submodule.
-            Some((_, None)) => None,
-        };
-
-        history.settled = match count {
-            Some(count) => count,
-            // If there's no telling whether the file had changes to begin with, assume that it had none.
-            None if history.has_opaque_start() => 1,
-            None => 0,
-        };
+        let committed = committed_files.get(path).unwrap_or(&Committed::Missing);
+        history.settled = history.count_settled(git, committed, comparison)?;
     }
     Ok(())
+}
+
+/// Reads the content of the `entries` that are small enough to compare.
+fn read_committed<'a>(git: &Git, entries: &'a [TreeEntry]) -> Result<BTreeMap<&'a RepoPath, Committed<'a>>> {
+    let blobs = git.read_small_blobs(entries, MAX_HASHED_BYTES)?;
+
+    let mut files = BTreeMap::new();
+    for (entry, blob) in entries.iter().zip(blobs) {
+        let committed = match blob {
+            Some(blob) => Committed::Blob(entry, blob),
+            None => Committed::Opaque,
+        };
+        files.insert(&entry.path, committed);
+    }
+    Ok(files)
 }

@@ -52,6 +52,28 @@ enum Effect {
     Unchanged,
 }
 
+impl Effect {
+    /// Returns the steps that record this effect. `step` has the call's author and the file's current state.
+    fn into_steps(self, step: Step) -> Vec<Step> {
+        match self {
+            Self::Untracked => vec![Step {
+                staging: Some(Staging::Untracked),
+                ..step
+            }],
+            Self::Staged => vec![Step {
+                staging: Some(Staging::Updated),
+                ..step
+            }],
+            Self::Recreated => {
+                let removal = Step::new(step.author.as_ref(), FileState::Missing);
+                vec![removal, step]
+            }
+            Self::Changed => vec![step],
+            Self::Unchanged => Vec::new(),
+        }
+    }
+}
+
 /// What `git status` says about the index entries of a call's files.
 struct IndexStatus<'a> {
     staged: BTreeSet<&'a RepoPath>,
@@ -158,17 +180,9 @@ impl Journal {
 
         let mut steps = Vec::new();
         for path in list_candidate_paths(call, &status, histories) {
-            let mut step = Step::new(Some(&call.author), self.read_state(path));
-
-            match classify_effect(call, path, &step.state, &index, histories) {
-                Effect::Untracked => step.staging = Some(Staging::Untracked),
-                Effect::Staged => step.staging = Some(Staging::Updated),
-                // This takes two steps: the removal, and then the new file.
-                Effect::Recreated => steps.push((path.clone(), Step::new(Some(&call.author), FileState::Missing))),
-                Effect::Changed => {}
-                Effect::Unchanged => continue,
-            }
-            steps.push((path.clone(), step));
+            let step = Step::new(Some(&call.author), self.read_state(path));
+            let effect = classify_effect(call, path, &step.state, &index, histories);
+            steps.extend(effect.into_steps(step).into_iter().map(|step| (path.clone(), step)));
         }
 
         // A history is in chronological order, and the steps that a moved file brings along happened before this call.
