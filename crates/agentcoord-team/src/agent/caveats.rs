@@ -28,7 +28,8 @@ pub struct Caveat {
 }
 
 impl Caveat {
-    fn parse(line: &str) -> Option<Self> {
+    /// Reads a line such as `CAVEAT: it's slow` or `**Caveat:** it's slow`.
+    pub(super) fn parse(line: &str) -> Option<Self> {
         let (start, rest) = line.split_once(':')?;
         let word = start.trim_matches(|letter: char| !letter.is_alphabetic());
         let is_earlier = word.eq_ignore_ascii_case(EARLIER);

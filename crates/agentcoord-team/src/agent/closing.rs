@@ -4,7 +4,7 @@ use agentcoord::core::redact;
 use agentcoord_util::escape::escape_block;
 use serde::{Deserialize, Serialize};
 
-use super::caveats::{list_marked, mark_as_earlier};
+use super::caveats::{Caveat, list_marked, mark_as_earlier};
 
 /// The word that starts a closing line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,14 +37,12 @@ pub(crate) struct Closing {
 }
 
 impl Closing {
-    /// A question wins, and otherwise the last closing line does.
+    /// Splits a message into its closing line, if it has one, and the rest.
     pub(crate) fn parse(message: &str) -> Self {
         let message = escape_block(&redact::secrets(message).replace("\r\n", "\n"));
         let mut lines: Vec<&str> = message.trim().lines().collect();
 
-        let parse = |(at, line)| Some((at, parse_line(line, at + 1 == lines.len())?));
-        let found = list_prose(&lines).into_iter().filter_map(parse);
-        let Some((at, (keyword, line))) = found.max_by_key(|(_, (keyword, _))| *keyword == Keyword::Question) else {
+        let Some(ClosingLine { at, keyword, line }) = find_closing_line(&lines) else {
             let text = lines.join("\n");
             return Self {
                 text,
@@ -52,8 +50,7 @@ impl Closing {
             };
         };
 
-        let is_afterword = |line: &&str| line.contains(char::is_alphanumeric) && !line.contains("CAVEAT");
-        let is_buried = lines[at + 1..].iter().any(is_afterword);
+        let is_buried = lines[at + 1..].iter().copied().any(is_afterword);
         if keyword == Keyword::Question {
             lines[at] = line;
         } else {
@@ -71,18 +68,19 @@ impl Closing {
     pub(super) fn add_earlier(&mut self, earlier: Self) {
         use Keyword::{Done, NothingNeeded, Question, WaitFor};
 
+        // An unsettled question still stands. An earlier `DONE:` doesn't, because whatever followed may have shown it to
+        // be wrong.
+        if earlier.keyword == Some(Question) && self.keyword.is_none() {
+            self.keyword = Some(Question);
+            self.line = earlier.line;
+        }
+
         let kept = match (earlier.keyword, self.keyword) {
-            // It has settled its own question, so only its caveats still matter.
-            (Some(Question), Some(Done | NothingNeeded | WaitFor)) | (None, _) => {
+            // Of a passing remark, or of a question that the agent has settled itself, only the caveats still matter.
+            (None, _) | (Some(Question), Some(Done | NothingNeeded | WaitFor)) => {
                 let caveats = list_marked(&earlier.text).into_iter();
                 caveats.map(|caveat| caveat.to_line() + "\n").collect()
             }
-            (Some(Question), None) => {
-                self.keyword = earlier.keyword;
-                self.line = earlier.line;
-                earlier.text
-            }
-            // An earlier `DONE:` doesn't stand, because whatever followed may have shown it to be wrong.
             (Some(_), _) => earlier.text,
         };
 
@@ -91,6 +89,37 @@ impl Closing {
             self.text = format!("{}\n\n{}", kept.trim(), self.text).trim().to_owned();
         }
     }
+}
+
+/// A line of a message that starts with a keyword.
+#[derive(Clone, Copy)]
+struct ClosingLine<'a> {
+    /// Its index among the message's lines.
+    at: usize,
+    keyword: Keyword,
+    /// What follows the keyword.
+    line: &'a str,
+}
+
+/// Finds the last question, or else the last closing line.
+fn find_closing_line<'a>(lines: &[&'a str]) -> Option<ClosingLine<'a>> {
+    let mut candidates = Vec::new();
+    for (at, text) in list_prose(lines) {
+        let is_last = at + 1 == lines.len();
+        if let Some((keyword, line)) = parse_line(text, is_last) {
+            candidates.push(ClosingLine { at, keyword, line });
+        }
+    }
+
+    let last_question = candidates.iter().rfind(|found| found.keyword == Keyword::Question);
+    last_question.or(candidates.last()).copied()
+}
+
+/// Returns whether a line after the closing line says more than a caveat.
+fn is_afterword(line: &str) -> bool {
+    // The word in capitals is enough, so that a variation such as `CAVEATS:` passes too.
+    let is_caveat = Caveat::parse(line).is_some() || line.contains("CAVEAT");
+    line.contains(char::is_alphanumeric) && !is_caveat
 }
 
 /// Lists the lines outside code blocks, with their indices. A block of one line may just be a closing line's Markdown.
@@ -108,26 +137,57 @@ fn list_prose<'a>(lines: &[&'a str]) -> Vec<(usize, &'a str)> {
 ///
 /// A summary may have a heading such as `Done:`, so a keyword that isn't in capitals only counts on the last line.
 fn parse_line(line: &str, is_last: bool) -> Option<(Keyword, &str)> {
-    let (start, rest) = line.split_once(':')?;
-    let word = start.trim_matches(|letter: char| !letter.is_alphabetic());
-    let is_match = |known: &str| word == known || is_last && word.eq_ignore_ascii_case(known);
-    let (_, keyword) = KEYWORDS.into_iter().find(|(known, _)| is_match(known))?;
+    // A line that's added in a quoted diff belongs to some file.
+    if line.starts_with('+') {
+        return None;
+    }
 
-    // Emphasis that's still open at the colon ends right after it (`**DONE:** x`), or with the line (`**DONE: x**`).
-    let before = &start[..start.find(word)?];
-    let opened = before.rsplit_once(' ').map_or(before, |(_, last)| last);
-    let open = opened.trim_matches(|mark| !EMPHASIS.contains(&mark));
-    let rest = match rest.strip_prefix(open).or(rest.trim_end().strip_suffix(open)) {
-        Some(inside) if !start.ends_with(EMPHASIS) => inside,
-        _ => rest,
+    let (label, rest) = line.split_once(':')?;
+    let word = label.trim_matches(|letter: char| !letter.is_alphabetic());
+    let keyword = find_keyword(word, is_last)?;
+    let (before_word, after_word) = label.split_once(word)?;
+
+    let is_emphasis_closed = after_word.ends_with(EMPHASIS);
+    let plain = if is_emphasis_closed {
+        rest
+    } else {
+        strip_emphasis(rest, before_word)
     };
-    let rest = rest.trim();
-    let unquoted = rest.strip_prefix('`').and_then(|rest| rest.strip_suffix('`'));
-    let rest = unquoted.filter(|inside| !inside.contains('`')).unwrap_or(rest);
+    let text = strip_code_span(plain.trim());
 
-    let is_diff = line.starts_with('+');
-    let is_no_question = keyword == Keyword::Question && rest.trim_end_matches('.').eq_ignore_ascii_case("none");
-    (!is_diff && !is_no_question).then_some((keyword, rest))
+    // Some agents fill in every keyword like a form, and `QUESTION: none` asks nothing.
+    if keyword == Keyword::Question && text.trim_end_matches('.').eq_ignore_ascii_case("none") {
+        return None;
+    }
+    Some((keyword, text))
+}
+
+fn find_keyword(word: &str, ignores_case: bool) -> Option<Keyword> {
+    let (spelling, keyword) = KEYWORDS
+        .into_iter()
+        .find(|(known, _)| word.eq_ignore_ascii_case(known))?;
+    (ignores_case || word == spelling).then_some(keyword)
+}
+
+/// Removes the marks that close the emphasis that was opened right before the keyword. They either follow the colon
+/// (`**DONE:** x`) or end the line (`**DONE: x**`).
+fn strip_emphasis<'a>(text: &'a str, before_keyword: &str) -> &'a str {
+    // A mark that's followed by a space is a bullet, as in `* DONE: x`.
+    let attached = before_keyword.rsplit_once(' ').map_or(before_keyword, |(_, last)| last);
+    let marks = attached.trim_matches(|mark: char| !EMPHASIS.contains(&mark));
+
+    if let Some(inside) = text.strip_prefix(marks) {
+        return inside;
+    }
+    text.trim_end().strip_suffix(marks).unwrap_or(text)
+}
+
+/// Removes the backticks around a text that's a single code span.
+fn strip_code_span(text: &str) -> &str {
+    match text.strip_prefix('`').and_then(|rest| rest.strip_suffix('`')) {
+        Some(inside) if !inside.contains('`') => inside,
+        _ => text,
+    }
 }
 
 #[cfg(test)]
@@ -162,6 +222,18 @@ mod tests {
                     "{message}"
                 );
             }
+        }
+    }
+
+    #[test]
+    fn caveat_in_any_case_does_not_bury_the_closing_line() {
+        for (afterword, is_buried) in [
+            ("CAVEAT: slow", false),
+            ("**Caveat:** slow", false),
+            ("Half is left.", true),
+        ] {
+            let closing = Closing::parse(&format!("DONE: x\n{afterword}"));
+            assert_eq!(closing.is_buried, is_buried, "{afterword}");
         }
     }
 
