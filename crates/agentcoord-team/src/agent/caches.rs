@@ -86,7 +86,8 @@ impl Caches {
 
         for name in CARGO_SETTINGS {
             let original = users_home.join(name);
-            if !original.exists() || finds_configuration && name.starts_with("config") {
+            let is_read_anyway = finds_configuration && name.starts_with("config");
+            if is_read_anyway || !original.exists() {
                 continue;
             }
             match files::link(&original, &cargo_home.join(name)) {

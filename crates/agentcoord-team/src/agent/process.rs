@@ -129,22 +129,21 @@ impl Process<'_> {
         let transcript = &self.transcript;
 
         if transcript.has_closed() {
-            (self.max_silence.min(MAX_LINGERING_TIME), Ending::Succeeded)
-        } else if transcript.is_held_up {
-            (self.max_silence.min(MAX_HELD_UP_TIME), Ending::Outage(Outage::Limit))
-        } else {
-            // A coding agent that can't reach its model may simply hang.
-            let (exit_code, otherwise) = if transcript.has_ended {
-                (Some(0), Ending::Succeeded)
-            } else {
-                (
-                    None,
-                    Ending::Failed(format!("it printed nothing for {:?}", self.max_silence)),
-                )
-            };
-            let outage = transcript.find_outage(exit_code);
-            (self.max_silence, outage.map_or(otherwise, Ending::Outage))
+            return (self.max_silence.min(MAX_LINGERING_TIME), Ending::Succeeded);
         }
+        if transcript.is_held_up {
+            return (self.max_silence.min(MAX_HELD_UP_TIME), Ending::Outage(Outage::Limit));
+        }
+
+        // An agent that has given its final message is judged as if it had exited normally.
+        let exit_code = if transcript.has_ended { Some(0) } else { None };
+        let ending = match transcript.find_outage(exit_code) {
+            // A coding agent that can't reach its model may simply hang.
+            Some(outage) => Ending::Outage(outage),
+            None if transcript.has_ended => Ending::Succeeded,
+            None => Ending::Failed(format!("it printed nothing for {:?}", self.max_silence)),
+        };
+        (self.max_silence, ending)
     }
 
     fn judge_exit(&self, status: ExitStatus) -> Ending {

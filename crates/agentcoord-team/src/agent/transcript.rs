@@ -115,14 +115,7 @@ impl Transcript {
                 let id = event.pointer(id).and_then(Value::as_str).unwrap_or_default();
                 self.calls.insert(id.to_owned(), describe_call(value, event));
             }
-            Fact::Refusal => match value {
-                Value::Array(calls) => self
-                    .refusals
-                    .extend(calls.iter().map(|call| describe_call(call, event))),
-                call => self
-                    .refusals
-                    .push(self.calls.remove(text).unwrap_or_else(|| describe_call(call, event))),
-            },
+            Fact::Refusal => self.record_refusal(value, event),
             Fact::Cost => self.session_cost = value.as_f64().or(self.session_cost),
             Fact::CostOfStep => {
                 let so_far = self.session_cost.unwrap_or(self.earlier_cost);
@@ -137,6 +130,19 @@ impl Transcript {
             }
             Fact::ResetsAt => self.resets_at = value.as_u64(),
         }
+    }
+
+    /// Agents report a refusal as a list of calls, as the ID of an earlier call, or as the call itself.
+    fn record_refusal(&mut self, value: &Value, event: &Value) {
+        if let Value::Array(calls) = value {
+            self.refusals
+                .extend(calls.iter().map(|call| describe_call(call, event)));
+            return;
+        }
+
+        let id = value.as_str().unwrap_or_default();
+        let description = self.calls.remove(id).unwrap_or_else(|| describe_call(value, event));
+        self.refusals.push(description);
     }
 
     /// The model has answered, so any earlier error has passed.
@@ -181,12 +187,13 @@ impl Transcript {
         let mut is_settled = false;
         for message in self.earlier.iter().rev() {
             let earlier = Closing::parse(message);
-            let keyword = earlier.keyword;
-            if !(is_settled && keyword == Some(Keyword::Question)) {
-                closing.add_earlier(earlier);
+            match earlier.keyword {
+                // A question that the agent has got past stays settled, whatever comes after that.
+                Some(Keyword::Question) if is_settled => continue,
+                Some(Keyword::Question) | None => {}
+                Some(Keyword::Done | Keyword::NothingNeeded | Keyword::WaitFor) => is_settled = true,
             }
-            // A question that the agent has got past stays settled, whatever comes after that.
-            is_settled |= keyword.is_some_and(|keyword| keyword != Keyword::Question);
+            closing.add_earlier(earlier);
         }
         closing
     }
@@ -208,7 +215,9 @@ impl Transcript {
             Some(TOO_MANY_REQUESTS) => Some(Outage::Limit),
             Some(401 | 403) => Some(Outage::Login),
             _ if self.resets_at.is_some() => Some(Outage::Limit),
-            _ => self.product.map(|_| Outage::Error),
+            _ if self.product.is_some() => Some(Outage::Error),
+            // When a plain command fails in any other way, that counts against the task.
+            _ => None,
         }
     }
 

@@ -19,10 +19,23 @@ const MAX_SUBJECT_CHARS: usize = 200;
 /// How many of a task's messages the next agent is shown.
 const MAX_MESSAGES: usize = 3;
 
+/// What comes of a closing line.
+enum Response {
+    Proceed(Next),
+    Object(Objection),
+}
+
 /// Why a turn can't end as it has, for the agent and for the person.
 struct Objection {
     reminder: String,
     reason: &'static str,
+}
+
+impl Response {
+    fn object(reason: &'static str, reminder: impl Into<String>) -> Self {
+        let reminder = reminder.into();
+        Self::Object(Objection { reminder, reason })
+    }
 }
 
 impl Job<'_> {
@@ -36,26 +49,25 @@ impl Job<'_> {
         self.record.reminder = None;
         self.remember_message(&closing);
 
-        let answer = match closing.keyword {
-            Some(Keyword::Question) => Ok(self.ask(&closing.text).await?),
+        // A plain command can't be asked again, and an agent that says the same twice is taken at its word.
+        let can_be_questioned = !is_plain && !is_repeated;
+        let response = match closing.keyword {
+            Some(Keyword::Question) => Response::Proceed(self.ask(&closing.text).await?),
             Some(Keyword::WaitFor) => self.wait_for(&closing.line).await?,
-            None if !is_plain => Err(Objection {
-                reminder: "Your turn ended without a closing line. Finish whatever is left, and end with one."
-                    .to_owned(),
-                reason: "its agent stopped without saying that it was done",
-            }),
-            Some(Keyword::Done) if closing.is_buried && !is_plain && !is_repeated => Err(Objection {
-                reminder:
-                    "Your message continues after `DONE:`. If the whole task is finished, say so on the last line. \
-                    Otherwise finish it, or ask a question."
-                        .to_owned(),
-                reason: "its agent had more to say after `DONE:`",
-            }),
+            None if !is_plain => Response::object(
+                "its agent stopped without saying that it was done",
+                "Your turn ended without a closing line. Finish whatever is left, and end with one.",
+            ),
+            Some(Keyword::Done) if closing.is_buried && can_be_questioned => Response::object(
+                "its agent had more to say after `DONE:`",
+                "Your message continues after `DONE:`. If the whole task is finished, say so on the last line. \
+                Otherwise finish it, or ask a question.",
+            ),
             Some(Keyword::Done | Keyword::NothingNeeded) | None => self.accept(&closing, is_plain, is_repeated).await?,
         };
-        let Objection { mut reminder, reason } = match answer {
-            Ok(next) => return Ok(next),
-            Err(objection) => objection,
+        let Objection { mut reminder, reason } = match response {
+            Response::Proceed(next) => return Ok(next),
+            Response::Object(objection) => objection,
         };
 
         if !transcript.refusals.is_empty() {
@@ -131,7 +143,7 @@ impl Job<'_> {
     }
 
     /// Puts the task back until the tasks that `line` names are done, unless waiting for them would get it nowhere.
-    async fn wait_for(&mut self, line: &str) -> Result<Result<Next, Objection>> {
+    async fn wait_for(&mut self, line: &str) -> Result<Response> {
         let run = self.run;
         let mut others = find_named(line, run.list_tasks(&[]).await?);
         others.retain(|other| Mark::of_task(other) != self.mark);
@@ -151,70 +163,63 @@ impl Job<'_> {
             let reason = format!("waiting for {}", summarize(others.iter().map(|other| &other.key), 10));
             let task = self.task.clone();
             run.report(Event::PutBack { task, reason });
-            return Ok(Ok(Next::Release(until_others_are_done())));
+            return Ok(Response::Proceed(Next::Release(until_others_are_done())));
         };
-        Ok(Err(Objection {
-            reminder: format!("Your `WAIT FOR:` line can't be followed, because {problem}."),
-            reason: "its agent asked for a wait that isn't possible",
-        }))
+        Ok(Response::object(
+            "its agent asked for a wait that isn't possible",
+            format!("Your `WAIT FOR:` line can't be followed, because {problem}."),
+        ))
     }
 
     /// Takes the agent's word that the task is finished, unless the worktree says otherwise.
-    async fn accept(
-        &mut self,
-        closing: &Closing,
-        is_plain: bool,
-        is_repeated: bool,
-    ) -> Result<Result<Next, Objection>> {
+    async fn accept(&mut self, closing: &Closing, is_plain: bool, is_repeated: bool) -> Result<Response> {
         let target = self.run.find_target()?;
         let is_midway = self.is_midway();
         let has_work = is_midway || self.branch(&target).has_work()?;
         let is_needless = closing.keyword == Some(Keyword::NothingNeeded);
 
         if let Some(submodule) = self.branch(&target).find_edited_submodule()? {
-            return Ok(Err(Objection {
-                reminder: format!(
+            return Ok(Response::object(
+                "its agent changed files inside a submodule",
+                format!(
                     "Your changes in {submodule} can't land, because that's a submodule. Move them elsewhere, or undo \
                     them. If the task needs them there, ask a question."
                 ),
-                reason: "its agent changed files inside a submodule",
-            }));
+            ));
         }
         if is_needless && !has_work {
-            return self.finish_as_needless(closing).await.map(Ok);
+            return self.finish_as_needless(closing).await.map(Response::Proceed);
         }
         // A plain command's changes land whatever it says, and so does work whose conflict needed nothing more.
-        if is_needless && !is_plain && !is_midway {
+        let lands_anyway = is_plain || is_midway;
+        if is_needless && !lands_anyway {
             // The agent may mean that nothing *more* is needed, so its changes are only dropped if it insists.
             let insists = is_repeated && self.state() == State::Unclear;
             if !insists {
-                return Ok(Err(Objection {
-                    reminder:
-                        "You said that nothing is needed, but the worktree has changes. If they should land, end \
-                        with `DONE:`. If you say `NOTHING NEEDED:` again, none of them will."
-                            .to_owned(),
-                    reason: "its agent made changes, but called them needless",
-                }));
+                return Ok(Response::object(
+                    "its agent made changes, but called them needless",
+                    "You said that nothing is needed, but the worktree has changes. If they should land, end \
+                    with `DONE:`. If you say `NOTHING NEEDED:` again, none of them will.",
+                ));
             }
             self.branch(&target).keep_copy()?;
-            return self.finish_as_needless(closing).await.map(Ok);
+            return self.finish_as_needless(closing).await.map(Response::Proceed);
         }
         if !has_work {
-            return Ok(Err(Objection {
-                reminder:
-                    "Your turn ended without a change that git can see in the current directory. Make your changes \
-                    there, or say why none is needed."
-                        .to_owned(),
-                reason: "it changed nothing",
-            }));
+            return Ok(Response::object(
+                "it changed nothing",
+                "Your turn ended without a change that git can see in the current directory. Make your changes \
+                there, or say why none is needed.",
+            ));
         }
         // The merge queue looks for markers itself, but only while the agent leaves git to it.
         let has_had_conflict = self.record.progress.conflicts > 0 || !self.record.marked.is_empty();
-        if has_had_conflict && !is_midway && self.branch(&target).has_new_markers()? {
-            return Ok(Err(Objection {
-                reminder: "Some files still have conflict markers.".to_owned(),
-                reason: "its agent left conflict markers",
-            }));
+        let may_have_markers = has_had_conflict && !is_midway;
+        if may_have_markers && self.branch(&target).has_new_markers()? {
+            return Ok(Response::object(
+                "its agent left conflict markers",
+                "Some files still have conflict markers.",
+            ));
         }
 
         self.record.summary = Some(self.write_summary(is_midway));
@@ -226,7 +231,7 @@ impl Job<'_> {
         self.record.marked.clear();
         self.set_feedback(None, None);
         self.apply(Change::Finish)?;
-        Ok(Ok(Next::Work))
+        Ok(Response::Proceed(Next::Work))
     }
 
     async fn finish_as_needless(&self, closing: &Closing) -> Result<Next> {

@@ -142,12 +142,12 @@ impl Branch<'_> {
                 .any(|line| line.starts_with(b"<<<<<<<") || line.starts_with(b">>>>>>>"))
         };
         let conflicted = git.unmerged_files()?.into_iter().map(|file| file.path);
-        let conflicted: Vec<RepoPath> = conflicted.filter(|path| !is_sure || has_markers(path)).collect();
+        let unresolved: Vec<RepoPath> = conflicted.filter(|path| !is_sure || has_markers(path)).collect();
         let changes = git.status(&["--untracked-files=all", "--ignore-submodules=dirty"], &[])?;
 
         let mut own = Vec::new();
         let mut provided = Vec::new();
-        for change in changes.into_iter().filter(|change| !conflicted.contains(&change.path)) {
+        for change in changes.into_iter().filter(|change| !unresolved.contains(&change.path)) {
             if self.is_provided(&change.path) {
                 if change.is_staged() {
                     provided.push(change.path);
@@ -334,9 +334,10 @@ impl Branch<'_> {
         let originals = &self.team.refs.checkout.root;
         let is_new_in =
             |dir: &RepoPath| dir.under(originals).is_dir() && path.under(originals).symlink_metadata().is_err();
+        let is_copied = |prefix: &RepoPath| self.provided.contains(prefix) && !is_new_in(prefix);
+
         let mut prefixes = path.parents().chain([path.clone()]);
-        prefixes
-            .any(|prefix| self.installed.contains(&prefix) || self.provided.contains(&prefix) && !is_new_in(&prefix))
+        prefixes.any(|prefix| self.installed.contains(&prefix) || is_copied(&prefix))
     }
 
     fn git(&self) -> Git {

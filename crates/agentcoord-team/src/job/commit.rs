@@ -19,8 +19,7 @@ impl Job<'_> {
         let mut refusal = None;
         let mut refused_tree = None;
 
-        // Hooks can change files, so this commits until nothing is left, or a hook refuses for good. The last round
-        // runs no hooks.
+        // Hooks can change files, so this commits until nothing is left, or a hook refuses for good.
         for runs in 0..=MAX_HOOK_RUNS {
             let tree = self.branch(target).snapshot()?;
             // A refusal only deserves another run if the hook has changed the files.
@@ -34,29 +33,38 @@ impl Job<'_> {
                 refusal = None;
                 break;
             }
-            // A hook that passes, but stages everything each time, would commit files that have to stay out.
-            refusal = self.commit_staged(target, runs < MAX_HOOK_RUNS)?;
+            // A hook that passes, but stages everything each time, would commit files that have to stay out. So the last
+            // round does without hooks.
+            let runs_hooks = runs < MAX_HOOK_RUNS;
+            refusal = self.commit_staged(target, runs_hooks)?;
             refused_tree = if refusal.is_some() { Some(tree) } else { None };
         }
 
         // The agent has made the last commit itself, so that still needs the trailer.
         if refusal.is_none() && self.branch(target).has_changes()? && !self.has_trailer()? {
-            let git = self.worktree.git.without_hooks();
-            let amend = git.command([
-                "commit",
-                "--quiet",
-                "--amend",
-                "--no-edit",
-                "--allow-empty",
-                "--cleanup=whitespace",
-            ]);
-            amend
-                .args(["--trailer", &self.mark.to_trailer()])
-                .until(&self.run.time_limit())
-                .run()?;
+            self.add_trailer()?;
             self.record.has_own_commit = false;
         }
-        self.save().map(|()| refusal)
+        self.save()?;
+        Ok(refusal)
+    }
+
+    /// Amends the last commit, so that it's marked as the task's.
+    fn add_trailer(&self) -> Result<()> {
+        let git = self.worktree.git.without_hooks();
+        let amend = git.command([
+            "commit",
+            "--quiet",
+            "--amend",
+            "--no-edit",
+            "--allow-empty",
+            "--cleanup=whitespace",
+        ]);
+        amend
+            .args(["--trailer", &self.mark.to_trailer()])
+            .until(&self.run.time_limit())
+            .run()?;
+        Ok(())
     }
 
     /// Makes one attempt at a commit. Returns what a hook has said if it refuses.

@@ -29,11 +29,13 @@ impl Job<'_> {
                 }
             }
         }
-        let is_new = !has_branch && kind != EntryKind::CatchUp;
+        let is_catch_up = kind == EntryKind::CatchUp;
+        let is_new = !has_branch && !is_catch_up;
+        let is_resumed = has_branch && !is_catch_up;
 
         // What has landed in the meantime may have other dependencies.
         let mut prepared = self.prepare_worktree()?;
-        if has_branch && kind != EntryKind::CatchUp && self.state() != State::Ready {
+        if is_resumed && self.state() != State::Ready {
             self.record_foreign_files(&prepared)?;
             if self.bring_up_to_date(target)? {
                 drop(prepared);

@@ -239,14 +239,14 @@ impl Job<'_> {
 /// Recognizes `src/build` and the files right inside it, which a pattern such as `build/` ignores by accident.
 fn is_among_sources(path: &RepoPath) -> bool {
     let text = path.to_string();
-    let mut names: Vec<&str> = text.trim_end_matches('/').split('/').collect();
-    let is_ambiguous = |names: &[&str]| matches!(names, [.., "src", name] if AMBIGUOUS_DIRS.contains(name));
+    let names: Vec<&str> = text.trim_end_matches('/').split('/').collect();
 
-    if is_ambiguous(&names) {
-        return true;
+    match names.as_slice() {
+        [.., "__pycache__"] => false,
+        [.., "src", dir] if AMBIGUOUS_DIRS.contains(dir) => true,
+        [.., "src", dir, _] => AMBIGUOUS_DIRS.contains(dir),
+        _ => false,
     }
-    let is_cache = names.pop() == Some("__pycache__");
-    !is_cache && is_ambiguous(&names)
 }
 
 fn move_file(from: &Path, to: &Path) -> io::Result<()> {

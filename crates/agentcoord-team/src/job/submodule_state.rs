@@ -63,8 +63,12 @@ pub(super) fn has_own_commit(dir: &Path) -> Result<bool> {
 /// A sparse checkout may not have the directory.
 fn list_files(dir: &Path) -> Result<Vec<RepoPath>> {
     let mut files = Vec::new();
-    let mut pending = Vec::from_iter(dir.exists().then(RepoPath::default));
+    if !dir.exists() {
+        return Ok(files);
+    }
 
+    // The paths are relative to `dir`, so the empty one stands for `dir` itself.
+    let mut pending = vec![RepoPath::default()];
     while let Some(path) = pending.pop() {
         let place = path.under(dir);
         if place.is_symlink() || !place.is_dir() {

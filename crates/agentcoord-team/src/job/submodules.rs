@@ -18,9 +18,9 @@ impl Job<'_> {
     pub(super) fn record_submodule_commits(&mut self, target: &CommitId) -> Result<()> {
         for (path, staged) in self.branch(target).list_staged_submodules()? {
             // One that the agent has added is all its own work.
-            if !self.record.submodules.contains_key(&path)
-                && !self.branch(target).is_from_target(&path, Some(&staged))?
-            {
+            let is_known = self.record.submodules.contains_key(&path);
+            let is_added_by_agent = !is_known && !self.branch(target).is_from_target(&path, Some(&staged))?;
+            if is_added_by_agent {
                 continue;
             }
             let commit = read_commit(&path.under(&self.worktree.root))?;

@@ -104,7 +104,8 @@ impl Turn<'_, '_> {
             job.record.errors = 0;
         }
         // The session may be full or gone, and a new one gets everything that it needs from the prompt.
-        if is_task_suspect || outage == Outage::Error && finished.transcript.session.is_none() {
+        let has_failed_to_open_session = outage == Outage::Error && finished.transcript.session.is_none();
+        if is_task_suspect || has_failed_to_open_session {
             job.record.session = None;
         }
 

@@ -29,8 +29,11 @@ pub(crate) fn read_siblings(checkout: &Checkout, plan: &RepoPath) -> Result<Vec<
     let mut siblings = Vec::new();
     let mut room = MAX_TOTAL_BYTES;
     for entry in status {
+        if siblings.len() == MAX_FILES {
+            break;
+        }
         let is_edited_plan = entry.path == *plan && !entry.is_untracked();
-        if is_edited_plan || !belongs_to_plan(&entry.path, dir.as_ref()) || siblings.len() == MAX_FILES {
+        if is_edited_plan || !belongs_to_plan(&entry.path, dir.as_ref()) {
             continue;
         }
 
@@ -56,8 +59,13 @@ fn belongs_to_plan(path: &RepoPath, dir: Option<&RepoPath>) -> bool {
     if relative.split('/').any(|name| name.starts_with('.')) {
         return false;
     }
-    // A plan's own directory is all about the plan, but the root has the whole project.
+    // A plan's own directory is all about the plan.
+    if dir.is_some() {
+        return true;
+    }
+
+    // The root has the whole project, so only the documents right beside the plan count.
     let extension = relative.rsplit_once('.').map(|(_, extension)| extension.to_lowercase());
     let is_document = extension.is_some_and(|extension| DOCUMENT_EXTENSIONS.contains(&extension.as_str()));
-    dir.is_some() || is_document && !relative.contains('/')
+    is_document && !relative.contains('/')
 }

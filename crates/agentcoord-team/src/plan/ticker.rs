@@ -13,8 +13,11 @@ use crate::record::{Entry, RunRecord};
 ///
 /// People also reword and remove items, so most of the plan has to be different. One changed item is always an edit.
 pub(crate) fn is_replaced(kept: usize, removed: usize, added: usize) -> bool {
+    if removed < kept || added < kept {
+        return false;
+    }
     let is_tie = removed == kept && added == kept;
-    removed >= kept && added >= kept && (!is_tie || removed >= 2)
+    if is_tie { removed >= 2 } else { true }
 }
 
 /// Ticks any version of a run's plan.

@@ -198,6 +198,7 @@ impl<'a> TrackedPlan<'a> {
             _ => return Ok(false),
         };
 
+        // Any edit is harmless that changes neither the number of ticks nor which of the run's items can be found.
         let describe = |bytes| {
             let version = parse(bytes, self.name)?;
             let is_there: Vec<bool> = record

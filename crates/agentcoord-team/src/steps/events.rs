@@ -40,6 +40,9 @@ const TRANSLATIONS: [(&str, Translation); 5] = [
 ];
 
 /// Translates an event of `program`, or of whichever coding agent makes sense of it.
+///
+/// Several agents use types such as `result`. The translation that finds the most facts wins, and in a tie, the one
+/// that comes last in [`TRANSLATIONS`].
 pub(super) fn translate(program: Option<&str>, event: &Value) -> Option<Vec<Fact>> {
     let candidates = TRANSLATIONS
         .iter()

@@ -82,10 +82,13 @@ impl Parser {
         }
     }
 
+    /// Returns `None` if the line isn't an event of a coding agent, and should be shown as text.
     fn translate(&self, line: &str) -> Option<Vec<Fact>> {
         let program = match &self.header {
             // Whatever a plain command prints is text.
-            Some(header) => Some(header.program.as_deref()?),
+            Some(TurnHeader { program: None, .. }) => return None,
+            Some(header) => header.program.as_deref(),
+            // Without a header, it may come from any coding agent.
             None => None,
         };
         translate(program, &serde_json::from_str::<Value>(line).ok()?)
@@ -156,8 +159,13 @@ impl Parser {
         if !self.is_in_private_key {
             self.add(StepKind::Text, line, None);
         }
-        self.is_in_private_key |= has_key_marker("-----BEGIN");
-        self.is_in_private_key &= !has_key_marker("-----END") && !line.trim().is_empty();
+
+        // A blank line ends a key too, so that one that was cut short doesn't hide the rest of the turn.
+        if has_key_marker("-----END") || line.trim().is_empty() {
+            self.is_in_private_key = false;
+        } else if has_key_marker("-----BEGIN") {
+            self.is_in_private_key = true;
+        }
     }
 
     fn end_message(&mut self) {
@@ -165,6 +173,7 @@ impl Parser {
         self.add(StepKind::Said, &message, None);
     }
 
+    /// Adds a step, once its text has been cleaned and shortened.
     fn add(&mut self, kind: StepKind, text: &str, cause: Option<u64>) {
         if text.trim().is_empty() {
             return;
@@ -180,6 +189,7 @@ impl Parser {
         text.clone_into(&mut self.last_text);
     }
 
+    /// Adds a step whose text is already safe to show.
     fn push(&mut self, kind: StepKind, text: String, cause: Option<u64>) {
         if text.is_empty() {
             return;
