@@ -1,6 +1,6 @@
 //! Takes a branch that no agent has checked out through the merge queue, from a worktree in the run's directory.
 
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::path::Path;
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use agentcoord_system::files;
 use agentcoord_system::locks::{self, LockFile};
 
 use crate::error::{Result, TeamError};
-use crate::team::LANDING_DIR;
+use crate::team::{LANDING_DIR, RUNS_DIR};
 
 /// What has come of landing a branch.
 #[derive(Debug)]
@@ -71,19 +71,34 @@ impl SideLanding<'_> {
         };
 
         let landing = submit(context, request, explain, stop).await;
-        // Nobody can fix a failed submission in a worktree that's gone.
-        for failed in context.queue.submissions()? {
-            if failed.branch == self.branch && failed.state.is_failed() {
-                context.withdraw(&failed.id, Withdrawal::Cancelled).await?;
-            }
+
+        // The caller needs to know how the landing went, even if cleaning up after it fails.
+        if let Err(error) = self.withdraw_failed(context).await {
+            tracing::warn!(%error, "could not withdraw the failed submissions of {}", self.branch);
         }
         remove_worktree(&self.context.checkout.git, self.dir);
         landing
     }
 
+    /// Withdraws the branch's failed submissions, because nobody can fix them once the worktree is gone.
+    async fn withdraw_failed(&self, context: LandContext<'_>) -> Result<()> {
+        for submission in context.queue.submissions()? {
+            if submission.branch == self.branch && submission.state.is_failed() {
+                context.withdraw(&submission.id, Withdrawal::Cancelled).await?;
+            }
+        }
+        Ok(())
+    }
+
     fn add_worktree(&self) -> Result<Checkout> {
         let checkout = self.context.checkout;
-        remove_worktree(&checkout.git, self.dir);
+        let root = self.dir.join(LANDING_DIR);
+
+        // A command that was killed may have left the worktree. Even if someone has deleted its directory since, git
+        // reserves the path and the branch until it's told to remove the worktree.
+        if root.exists() || self.is_worktree_registered() {
+            force_remove_worktree(&checkout.git, &root);
+        }
         if let Some(holder) = checkout.checkouts_of(self.branch)?.pop() {
             return Err(TeamError::BranchInUse {
                 branch: self.branch.to_owned(),
@@ -91,13 +106,28 @@ impl SideLanding<'_> {
             });
         }
 
-        let root = self.dir.join(LANDING_DIR);
         let git = checkout.git.without_hooks().with_env("GIT_LFS_SKIP_SMUDGE", "1");
         git.command(["worktree", "add", "--quiet"])
             .arg(&root)
             .arg(self.branch)
             .run()?;
         Ok(Checkout::discover(&root)?)
+    }
+
+    /// Returns whether git has a record of the run's worktree, without starting a git process.
+    ///
+    /// For each worktree, `.git/worktrees/<id>/gitdir` has the absolute or relative path of its `.git` file. A record
+    /// that we can't read is skipped, because git can't read it either.
+    fn is_worktree_registered(&self) -> bool {
+        let Ok(records) = std::fs::read_dir(self.context.checkout.common_dir.join("worktrees")) else {
+            return false;
+        };
+        let own_git_file = Path::new(RUNS_DIR).join(self.run).join(LANDING_DIR).join(".git");
+
+        records
+            .flatten()
+            .filter_map(|record| std::fs::read_to_string(record.path().join("gitdir")).ok())
+            .any(|git_file| Path::new(git_file.trim_end()).ends_with(&own_git_file))
     }
 }
 
@@ -131,20 +161,28 @@ pub(crate) fn lock_branch(dir: &Path, branch: &str) -> Result<LockFile> {
     files::create_private_directories(dir).map_err(TeamError::io("create", dir))?;
     let path = dir.join("branch.lock");
     let lock = LockFile::open(|| File::create(&path)).map_err(TeamError::io("create", &path))?;
-    locks::try_lock(&lock).map_err(|_| TeamError::BranchBusy(branch.to_owned()))?;
-    Ok(lock)
+    match locks::try_lock(&lock) {
+        Ok(()) => Ok(lock),
+        Err(TryLockError::WouldBlock) => Err(TeamError::BranchBusy(branch.to_owned())),
+        Err(TryLockError::Error(error)) => Err(TeamError::io("lock", &path)(error)),
+    }
 }
 
 /// Removes the worktree from which the run in `dir` is landed. One may be left from a command that was killed.
 pub(crate) fn remove_worktree(git: &Git, dir: &Path) {
     let root = dir.join(LANDING_DIR);
     if root.exists() {
-        let removed = git
-            .command(["worktree", "remove", "--force", "--force"])
-            .arg(root)
-            .run();
-        tracing::debug!(?removed, "removed the worktree for landing a run");
+        force_remove_worktree(git, &root);
     }
+}
+
+/// A failure is only logged. If the worktree is still in the way, the next attempt to add it reports that.
+fn force_remove_worktree(git: &Git, root: &Path) {
+    let removed = git
+        .command(["worktree", "remove", "--force", "--force"])
+        .arg(root)
+        .run();
+    tracing::debug!(?removed, "removed the worktree for landing a run");
 }
 
 async fn submit(
@@ -186,15 +224,20 @@ pub(crate) async fn work_on(
     let withdraw_on_stop = async {
         stop.await;
         context.withdraw(id, Withdrawal::Cancelled).await?;
+        // The worker has to keep running after the withdrawal, so that it can wind down, or finish a landing that's too
+        // far along to stop. Returning would cancel it, so this future only ever resolves with an error.
         std::future::pending().await
     };
 
     let worker = LandingWorker::start(context, id.clone())?;
     tokio::select! {
+        // If `stop` has resolved already, the withdrawal starts before the worker does.
         biased;
         result = withdraw_on_stop => result,
         result = worker.run(explain) => result,
     }?;
+
+    // This releases the worker's lock, which other commands may be waiting for.
     drop(worker);
     Ok(context.queue.get(id)?)
 }
