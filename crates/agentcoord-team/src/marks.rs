@@ -157,20 +157,25 @@ impl Trailers {
                 continue;
             };
             let commit = CommitId::parse(commit.as_bytes())?;
-            let marks = message.lines().filter_map(|line| line.trim().strip_prefix(TRAILER));
-            self.commits.extend(marks.map(|mark| (Mark::new(mark), commit.clone())));
-            let dropped = message
-                .lines()
-                .filter_map(|line| line.trim().strip_prefix(DROP_TRAILER));
-            self.dropped.extend(dropped.map(Mark::new));
-
-            let reverted = message
-                .lines()
-                .filter_map(|line| line.strip_prefix(REVERT)?.split(['.', ',']).next());
-            self.reverts.extend(reverted.map(|id| (id.to_owned(), commit.clone())));
+            for line in message.lines() {
+                self.read_line(line, &commit);
+            }
         }
         self.scanned = Some(tip.clone());
         Ok(self)
+    }
+
+    /// Records what a line of a commit's message says, if anything. Commits are read oldest first, so the latest wins.
+    fn read_line(&mut self, line: &str, commit: &CommitId) {
+        if let Some(mark) = line.trim().strip_prefix(TRAILER) {
+            self.commits.insert(Mark::new(mark), commit.clone());
+        } else if let Some(mark) = line.trim().strip_prefix(DROP_TRAILER) {
+            self.dropped.insert(Mark::new(mark));
+        } else if let Some(rest) = line.strip_prefix(REVERT) {
+            // The line is "This reverts commit <id>.", or "This reverts commit <id>, reversing" for a merge.
+            let reverted = rest.split_once(['.', ',']).map_or(rest, |(id, _)| id);
+            self.reverts.insert(reverted.to_owned(), commit.clone());
+        }
     }
 
     /// Finds the commit with which a task has landed.

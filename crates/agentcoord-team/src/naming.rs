@@ -73,6 +73,7 @@ fn find_continued<'a>(
     };
 
     let candidates = records.iter().filter(|record| record.plan.as_deref() == Some(path));
+    // Arrays compare element by element, and `true` beats `false`. In a tie, the last record wins.
     let best = candidates.max_by_key(|record| compare(record))?;
     compare(best).contains(&true).then_some(best)
 }
@@ -97,6 +98,10 @@ pub(crate) fn name_queue(onto: Option<&str>, queued: &[Task]) -> (String, String
     (to_name(target.trim_start_matches("team/")), target.to_owned())
 }
 
+/// Turns text into lowercase words with dashes between them: `specs/001 Login` becomes `specs-001-login`.
+///
+/// If the name would be empty or too long, or would lose non-ASCII characters, it's made of the end of those words and
+/// a hash of the text, so that different texts still get different names.
 fn to_name(text: &str) -> String {
     let text = text.to_lowercase();
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric());

@@ -80,9 +80,7 @@ impl Refs {
                 break;
             };
 
-            // A scheme, a host and a drive all end with a colon.
-            let first = url.split('/').next().unwrap_or_default();
-            if !(first.is_empty() || first.starts_with(['~', '\\']) || first.contains(':')) {
+            if is_relative_path(&url) {
                 let path = self.checkout.root.join(&url);
                 return Err(TeamError::RelativeRemote {
                     remote: remote.clone(),
@@ -326,6 +324,15 @@ impl Refs {
         let tree = attributes.replace_in_tree(&self.git().tree_of(parent)?, &[file])?;
         self.commit(&tree, &[parent], message)
     }
+}
+
+/// Returns whether a remote's URL is a relative path, such as `../origin.git`.
+fn is_relative_path(url: &str) -> bool {
+    let first_component = url.split('/').next().unwrap_or_default();
+    let is_absolute = first_component.is_empty() || first_component.starts_with(['~', '\\']);
+    // A scheme, a host and a drive all end with a colon, as in `https:`, `git@example.com:` and `C:`.
+    let has_prefix = first_component.contains(':');
+    !is_absolute && !has_prefix
 }
 
 fn to_target(branch: &str, remote: &str) -> Target {

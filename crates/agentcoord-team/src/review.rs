@@ -1,6 +1,6 @@
 //! Keeps a run's summary for later, and its branch in the inbox until that's merged or deleted.
 
-use std::fs::DirEntry;
+use std::io::ErrorKind;
 use std::path::Path;
 
 use agentcoord::Connection;
@@ -45,17 +45,37 @@ pub fn find_reviewed_branch(thread: &Thread) -> Option<&str> {
 }
 
 /// Lists the latest summary of each run in a repository, newest first.
+///
+/// Any that can't be read are logged and left out. That's safe, because the run writes another when it next stops.
 pub fn list_summaries(common_dir: &Path) -> Vec<Summary> {
-    let runs = std::fs::read_dir(common_dir.join(RUNS_DIR))
-        .into_iter()
-        .flatten()
-        .flatten();
-    // A summary that can't be read is as good as none, since the next start writes another.
-    let read = |run: DirEntry| DurableFile::new(run.path().join(SUMMARY_FILE)).read().ok()?;
+    let dir = common_dir.join(RUNS_DIR);
+    let runs = match std::fs::read_dir(&dir) {
+        Ok(runs) => runs,
+        // No team has been started in this clone.
+        Err(error) if error.kind() == ErrorKind::NotFound => return Vec::new(),
+        Err(error) => {
+            tracing::debug!(%error, "could not list the runs in {}", dir.display());
+            return Vec::new();
+        }
+    };
 
-    let mut summaries: Vec<Summary> = runs.filter_map(read).collect();
+    let mut summaries: Vec<Summary> = Vec::new();
+    for run in runs {
+        match run {
+            Ok(run) => summaries.extend(read_summary(&run.path())),
+            Err(error) => tracing::debug!(%error, "could not list a run in {}", dir.display()),
+        }
+    }
     summaries.sort_by_key(|summary| std::cmp::Reverse(summary.finished_at));
     summaries
+}
+
+fn read_summary(run_dir: &Path) -> Option<Summary> {
+    let file: DurableFile<Summary> = DurableFile::new(run_dir.join(SUMMARY_FILE));
+    file.read().unwrap_or_else(|error| {
+        tracing::debug!(%error, "could not read the summary in {}", run_dir.display());
+        None
+    })
 }
 
 /// Returns whether a run's branch has yet to be merged or deleted, or `None` if this clone doesn't know the run.
@@ -81,6 +101,8 @@ pub async fn close_review(connection: &Connection, branch: &str) -> Result<()> {
 }
 
 impl Refs {
+    /// Returns whether the run's branch exists, and has work that its base lacks.
+    ///
     /// This doesn't fetch, because it's asked whenever someone looks at the inbox.
     pub(crate) fn awaits_review(&self, record: &RunRecord) -> Result<bool> {
         match self.git().find_commit(&branch_ref(&record.target))? {
@@ -104,10 +126,18 @@ impl Refs {
         Ok(false)
     }
 
-    /// A review may have changed the commits, but not their trailers.
+    /// Returns whether `base` has either every task that the run has landed, or all the changes of `tip`.
     fn has_work_of(&self, record: &RunRecord, tip: &CommitId, base: &CommitId) -> Result<bool> {
         let landed: Vec<_> = record.list_landed().collect();
-        Ok(!landed.is_empty() && self.list_absent(landed, base)?.is_empty() || self.is_merged(tip, base)?)
+
+        // A review may have changed the tasks' commits, but their trailers still identify them.
+        if !landed.is_empty() {
+            let absent = self.list_absent(landed, base)?;
+            if absent.is_empty() {
+                return Ok(true);
+            }
+        }
+        self.is_merged(tip, base)
     }
 }
 
@@ -152,15 +182,27 @@ impl Run {
 
 /// Says why a run has left work undone. Failed tasks and questions are in the inbox already.
 fn explain_early_stop(summary: &Summary) -> Option<String> {
-    let has = |is_wanted: fn(&TaskState) -> bool| summary.tasks.iter().any(|task| is_wanted(&task.state));
+    let states = || summary.tasks.iter().map(|task| &task.state);
 
-    match summary.describe_stop() {
-        Some(stop) if has(|state| matches!(state, TaskState::Unfinished | TaskState::Blocked | TaskState::Lost)) => {
-            Some([vec![stop], summary.describe_retired_agents()].concat().join("\n"))
-        }
-        _ if has(|state| matches!(state, TaskState::Lost | TaskState::Missing { .. })) => {
-            Some("Some of its tasks have gone missing.".to_owned())
-        }
-        _ => None,
+    // If the run was stopped with work left, the reason for the stop is the best explanation, even for a lost task.
+    if let Some(stop) = summary.describe_stop()
+        && states().any(is_left_to_do)
+    {
+        let mut lines = vec![stop];
+        lines.extend(summary.describe_retired_agents());
+        return Some(lines.join("\n"));
     }
+    if states().any(has_gone_missing) {
+        return Some("Some of its tasks have gone missing.".to_owned());
+    }
+    None
+}
+
+fn is_left_to_do(state: &TaskState) -> bool {
+    matches!(state, TaskState::Unfinished | TaskState::Blocked | TaskState::Lost)
+}
+
+/// Returns whether a task has disappeared from the queue, or its commit from the target.
+fn has_gone_missing(state: &TaskState) -> bool {
+    matches!(state, TaskState::Lost | TaskState::Missing { .. })
 }

@@ -21,6 +21,16 @@ pub(super) struct CatchUp {
     overrides_plan: bool,
 }
 
+/// How the target stands to the base, which determines where the agents start from.
+enum Situation<'a> {
+    /// The run continues, and the base has commits that the target lacks.
+    BaseHasMoved { base: &'a Base, tip: &'a CommitId },
+    /// The target stays at this commit, because it's ahead of the base or there's no base.
+    KeepTarget(&'a CommitId),
+    /// The target is new, has no work of its own, or starts over.
+    StartFromBase(&'a Base),
+}
+
 /// Why git can't bring the base into the target by itself.
 #[derive(Clone, Copy, Debug)]
 enum Obstacle {
@@ -51,11 +61,11 @@ struct PlanMerge {
 
 impl PlanMerge {
     /// Takes one version as it is, without combining it with another.
-    fn take(file: TreeEntry, had_conflict: bool) -> Self {
+    fn take(file: TreeEntry) -> Self {
         Self {
             stand_in: file.clone(),
             result: file,
-            had_conflict,
+            had_conflict: false,
         }
     }
 
@@ -68,23 +78,11 @@ impl PlanMerge {
 impl LockedTeam {
     /// Creates any commits that it takes, and runs the check, but moves no branch.
     pub(super) async fn plan_catch_up(&mut self, survey: &Survey) -> Result<CatchUp> {
-        let team = &self.team;
-        let continues = survey.merge == Merge::Unmerged && !team.options.starts_over;
-        if continues && let (Some(base), Some(tip)) = (&survey.base, &survey.target.tip) {
-            team.refs
-                .ensure_base_is_intact(&team.target, tip, &base.branch, &base.commit)?;
-        }
-
-        let (branch, commit) = match (&survey.base, &survey.target.tip) {
-            // The base has new commits.
-            (Some(base), Some(tip)) if continues && !team.refs.git().is_ancestor(&base.commit, tip)? => {
-                return self.plan_merge(survey, base, tip).await;
-            }
-            // The target is ahead.
-            (Some(base), Some(tip)) if continues && base.commit != *tip => (&survey.target.branch, tip),
-            // The target is new, has no work yet, or starts over.
-            (Some(base), _) => (&base.branch, &base.commit),
-            (None, tip) => (&survey.target.branch, tip.as_ref().ok_or(TeamError::NoBase)?),
+        let situation = self.team.classify_target(survey)?;
+        let (branch, commit) = match situation {
+            Situation::BaseHasMoved { base, tip } => return self.plan_merge(survey, base, tip).await,
+            Situation::KeepTarget(tip) => (&survey.target.branch, tip),
+            Situation::StartFromBase(base) => (&base.branch, &base.commit),
         };
 
         self.require_pass_on(branch, commit).await?;
@@ -154,6 +152,29 @@ impl LockedTeam {
 }
 
 impl Team {
+    /// Fails if there's nothing to start from, or if the run continues and its base has been rewritten.
+    fn classify_target<'a>(&self, survey: &'a Survey) -> Result<Situation<'a>> {
+        let (base, tip) = match (&survey.base, &survey.target.tip) {
+            (None, None) => return Err(TeamError::NoBase),
+            (None, Some(tip)) => return Ok(Situation::KeepTarget(tip)),
+            (Some(base), None) => return Ok(Situation::StartFromBase(base)),
+            (Some(base), Some(tip)) => (base, tip),
+        };
+        if survey.merge != Merge::Unmerged || self.options.starts_over {
+            return Ok(Situation::StartFromBase(base));
+        }
+
+        self.refs
+            .ensure_base_is_intact(&self.target, tip, &base.branch, &base.commit)?;
+        if !self.refs.git().is_ancestor(&base.commit, tip)? {
+            Ok(Situation::BaseHasMoved { base, tip })
+        } else if base.commit == *tip {
+            Ok(Situation::StartFromBase(base))
+        } else {
+            Ok(Situation::KeepTarget(tip))
+        }
+    }
+
     fn try_merge(&self, survey: &Survey, base: &Base, tip: &CommitId) -> Result<TrialMerge> {
         let Some(fork) = self.refs.git().merge_base(tip, &base.commit)? else {
             return Err(TeamError::UnrelatedBase {
@@ -209,7 +230,8 @@ impl Team {
         let ancestor = self.refs.find_file(fork, &plan.path)?;
         let on_target = self.refs.find_file(tip, &plan.path)?;
         let on_base = self.refs.find_file(base, &plan.path)?;
-        if on_target == ancestor || on_base == ancestor || on_target == on_base {
+        let have_both_changed = on_target != ancestor && on_base != ancestor;
+        if !have_both_changed || on_target == on_base {
             return Ok(None);
         }
 
@@ -218,12 +240,15 @@ impl Team {
             // Both have added the plan, so there's no ancestor to merge their texts by.
             (None, Some(on_target), Some(on_base)) => {
                 let had_conflict = !self.has_same_wording(plan.name, &on_target, &on_base)?;
-                return Ok(Some(PlanMerge::take(on_base, had_conflict)));
+                return Ok(Some(PlanMerge {
+                    had_conflict,
+                    ..PlanMerge::take(on_base)
+                }));
             }
             // The target has deleted a plan that the base has edited, so it comes back.
-            (_, None, Some(on_base)) => return Ok(Some(PlanMerge::take(on_base, false))),
+            (_, None, Some(on_base)) => return Ok(Some(PlanMerge::take(on_base))),
             // The base has deleted the plan. Once the target's changes to it are undone, git deletes it too.
-            (ancestor, _, None) => return Ok(ancestor.map(|file| PlanMerge::take(file, false))),
+            (ancestor, _, None) => return Ok(ancestor.map(PlanMerge::take)),
         };
 
         let git = self.refs.git();
@@ -266,26 +291,12 @@ impl Team {
         catch_up: CatchUp,
         record: &mut RunRecord,
     ) -> Result<Vec<String>> {
-        let position = &survey.target;
         let target = &self.target;
-        let mut notes = Vec::new();
-
-        let is_chosen_remote_branch = self.options.onto.is_some() && position.remote.is_some();
-        let is_in_place = position.tip.as_ref() == Some(&catch_up.commit);
-        if is_chosen_remote_branch && is_in_place {
-            // The person's own branch is never forced. If it can't follow the remote, the merge queue says why.
-            drop(self.refs.pull(position));
-        } else {
-            for old in self.list_old_tips(survey, &catch_up.commit)? {
-                let kept = self.refs.leave_behind(target, old, &catch_up.commit)?;
-                notes.extend(kept.map(|name| format!("{target} starts over, and what it had is now on {name}")));
-            }
-            self.refs.move_branch(position, &catch_up.commit)?;
-        }
+        let mut notes = self.move_target(survey, &catch_up.commit)?;
         record.tip = Some(catch_up.commit);
 
         if catch_up.overrides_plan
-            && let (Some(old), Some(plan)) = (&position.tip, &record.plan)
+            && let (Some(old), Some(plan)) = (&survey.target.tip, &record.plan)
         {
             notes.push(format!(
                 "your version of {plan} replaces edits that were made on {target}; commit {} still has those",
@@ -296,14 +307,7 @@ impl Team {
         if let Some(obstacle) = catch_up.obstacle
             && let Some(base) = &survey.base
         {
-            let mut entry = Entry::catch_up(&base.branch, target, survey.record.find_catch_up());
-            if self.options.retries {
-                entry.outcome = None;
-            }
-
-            record.retired.retain(|retired| retired.mark != entry.mark);
-            record.entries.insert(0, entry);
-
+            self.add_merge_task(survey, base, record);
             let problem = match obstacle {
                 Obstacle::Conflict => "don't merge cleanly",
                 Obstacle::FailedCheck => "fail the check together",
@@ -314,6 +318,42 @@ impl Team {
             ));
         }
         Ok(notes)
+    }
+
+    /// Moves the target to `commit`. Returns a note for each branch that was created to keep the target's old work.
+    fn move_target(&self, survey: &Survey, commit: &CommitId) -> Result<Vec<String>> {
+        let position = &survey.target;
+        let target = &self.target;
+
+        let is_chosen_remote_branch = self.options.onto.is_some() && position.remote.is_some();
+        let is_in_place = position.tip.as_ref() == Some(commit);
+        if is_chosen_remote_branch && is_in_place {
+            // The person's own branch is never forced. If it can't follow the remote, the merge queue says why.
+            if let Err(error) = self.refs.pull(position) {
+                tracing::debug!(%error, "could not bring {target} up to the remote");
+            }
+            return Ok(Vec::new());
+        }
+
+        let mut notes = Vec::new();
+        for old in self.list_old_tips(survey, commit)? {
+            if let Some(name) = self.refs.leave_behind(target, old, commit)? {
+                notes.push(format!("{target} starts over, and what it had is now on {name}"));
+            }
+        }
+        self.refs.move_branch(position, commit)?;
+        Ok(notes)
+    }
+
+    /// Puts the task that merges the base into the target at the front of the record.
+    fn add_merge_task(&self, survey: &Survey, base: &Base, record: &mut RunRecord) {
+        let mut entry = Entry::catch_up(&base.branch, &self.target, survey.record.find_catch_up());
+        if self.options.retries {
+            entry.outcome = None;
+        }
+
+        record.retired.retain(|retired| retired.mark != entry.mark);
+        record.entries.insert(0, entry);
     }
 
     /// Lists where the target has been, here and on the remote, or before it was merged and deleted.

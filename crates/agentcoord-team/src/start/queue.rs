@@ -69,29 +69,17 @@ pub(super) async fn queue_tasks(context: LandContext<'_>, revision: &Revision) -
         }
     }
 
-    // A task needs the IDs of those that it waits for, so each pass places the entries that have nothing left before them.
-    let mut unplaced: BTreeSet<&PartKey> = open.iter().map(|entry| &entry.part.key).collect();
     let mut unqueued = BTreeSet::new();
-    loop {
-        let count = unplaced.len();
-        for entry in &open {
-            let after = &entry.part.after;
-            if after.iter().any(|key| unplaced.contains(key)) || !unplaced.remove(&entry.part.key) {
-                continue;
-            }
+    for entry in sort_by_dependencies(&open) {
+        // This is `None` if any entry that it has to wait for has no task.
+        let after = &entry.part.after;
+        let depends_on: Option<BTreeSet<String>> = after.iter().filter_map(|key| awaited.get(key).cloned()).collect();
 
-            // This is `None` if any entry that it has to wait for has no task.
-            let depends_on: Option<BTreeSet<String>> =
-                after.iter().filter_map(|key| awaited.get(key).cloned()).collect();
-            let id = writer.place(entry, tasks.get(&entry.mark), depends_on).await?;
-            if id.is_none() && entry.part.task.is_some() {
-                unqueued.insert(entry.mark.clone());
-            }
-            awaited.insert(&entry.part.key, id);
+        let id = writer.place(entry, tasks.get(&entry.mark), depends_on).await?;
+        if id.is_none() && entry.part.task.is_some() {
+            unqueued.insert(entry.mark.clone());
         }
-        if unplaced.len() == count {
-            break;
-        }
+        awaited.insert(&entry.part.key, id);
     }
 
     while !writer.new.is_empty() {
@@ -100,6 +88,26 @@ pub(super) async fn queue_tasks(context: LandContext<'_>, revision: &Revision) -
         writer.connection.run(&writer.actor, request).await?;
     }
     Ok(unqueued)
+}
+
+/// Puts each entry after those that it waits for, because its task needs their IDs. Any that are held up by a cycle are
+/// left out.
+fn sort_by_dependencies<'a>(entries: &[&'a Entry]) -> Vec<&'a Entry> {
+    let mut remaining: BTreeSet<&PartKey> = entries.iter().map(|entry| &entry.part.key).collect();
+    let mut sorted = Vec::new();
+    loop {
+        let count_before_pass = sorted.len();
+        for &entry in entries {
+            let is_waiting = entry.part.after.iter().any(|key| remaining.contains(key));
+            if remaining.contains(&entry.part.key) && !is_waiting {
+                remaining.remove(&entry.part.key);
+                sorted.push(entry);
+            }
+        }
+        if sorted.len() == count_before_pass {
+            return sorted;
+        }
+    }
 }
 
 impl Writer<'_> {

@@ -58,7 +58,7 @@ impl Team {
         let unheard = survey.record.pass_on_messages(&mut entries);
 
         // An adopted task may be finished already, so only now is it clear whether there's anything to do.
-        let is_settled = |entry: &Entry| entry.is_finished() && !(entry.is_done() && entry.is_owed_a_turn());
+        let is_settled = |entry: &Entry| entry.is_finished() && !needs_another_turn(entry);
         let is_over = decision.has_ended && !is_provisional && entries.iter().all(is_settled);
         if !is_over {
             set_earlier_work_aside(&mut entries, decision.has_ended, &survey.absent);
@@ -224,9 +224,21 @@ fn set_earlier_work_aside(entries: &mut Vec<Entry>, has_ended: bool, absent: &BT
             entry.is_earlier = true;
         }
     }
-    // Once such work is ticked, the plan itself says that it's done. And nothing would ask for a follow-up again.
-    let is_needless = |entry: &Entry| entry.part.is_ticked || entry.kind() == EntryKind::FollowUp;
-    entries.retain(|entry| !entry.is_earlier || !is_needless(entry) || entry.is_done() && entry.is_owed_a_turn());
+    entries.retain(|entry| !can_be_forgotten(entry));
+}
+
+/// Returns whether an entry is from an earlier run, and the record no longer needs it to prevent a repeat.
+fn can_be_forgotten(entry: &Entry) -> bool {
+    if !entry.is_earlier || needs_another_turn(entry) {
+        return false;
+    }
+    // Once an item is ticked, the plan itself says that it's done. And nothing would ask for a follow-up again.
+    entry.part.is_ticked || entry.kind() == EntryKind::FollowUp
+}
+
+/// Returns whether an entry is done, but its agent is still owed a turn.
+fn needs_another_turn(entry: &Entry) -> bool {
+    entry.is_done() && entry.is_owed_a_turn()
 }
 
 /// Lists the latest retired entries, including any that `old` has and `entries` lacks.
