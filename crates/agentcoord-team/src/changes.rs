@@ -45,6 +45,8 @@ impl Changes {
         let output = diff.args([from, to]).run()?;
         let output = String::from_utf8_lossy(&output);
 
+        // `--numstat` prints "3<tab>1<tab>src/a.rs" for each file, and `--summary` adds " delete mode 100644 src/a.rs"
+        // for each one that's gone.
         let deletions = output
             .lines()
             .filter_map(|line| line.strip_prefix(" delete mode ")?.split_once(' '));
@@ -75,6 +77,7 @@ impl Changes {
     /// Lists the test files that were deleted or got shorter, which may be how the check came to pass.
     pub fn list_weakened_tests(&self) -> impl Iterator<Item = &FileChange> {
         let tests = || self.files.iter().filter(|file| is_test(&file.path));
+        // Renames aren't detected, so a deleted test counts as moved if another has gained exactly as many lines.
         let has_moved = move |file: &FileChange| {
             file.deleted && tests().any(|new| !new.deleted && (new.added, new.removed) == (file.removed, 0))
         };

@@ -268,6 +268,7 @@ impl Subject<'_> {
             }
         }
 
+        // The recorded start still holds if none of the commits since then belongs to another task or to the base.
         if let Some(start) = &entry.landed_on
             && self.refs.contains(commit, start)?
         {
@@ -278,6 +279,7 @@ impl Subject<'_> {
             }
         }
 
+        // Otherwise, we can only be certain if the task has a single commit, because its parent is someone else's.
         let parent = git.parent_of(commit)?;
         let is_tick = git.messages([&parent])?.trim() == TICK_SUBJECT;
         let is_foreign = is_tick || git.rev_list(&parent, &earlier)?.is_empty();

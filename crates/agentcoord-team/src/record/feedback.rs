@@ -270,9 +270,14 @@ impl RunRecord {
     /// That has a new mark, because the old one's trailer stays on the target. So it can be retried like any other.
     pub(crate) fn drop_work(&mut self, mark: &Mark) {
         let Some(old) = self.find_undropped(mark) else { return };
-        let family = self.list_family(old).into_iter();
-        let undone = family.filter(|one| one.mark == *mark || one.is_done() && !one.is_revert());
-        let undone: Vec<Mark> = undone.map(|one| one.mark.clone()).collect();
+        let mut undone: Vec<Mark> = Vec::new();
+        for member in self.list_family(old) {
+            // A revert stays in the run, because it's what has undone the others.
+            let has_added_work = member.is_done() && !member.is_revert();
+            if member.mark == *mark || has_added_work {
+                undone.push(member.mark.clone());
+            }
+        }
 
         // An item that has left the plan needs no successor.
         if let Some(position) = self.entries.iter().position(|entry| entry.mark == *mark) {
@@ -308,8 +313,9 @@ impl RunRecord {
             }
             let is_heir = |new: &&mut Entry| {
                 let has_label = old.find_label().is_some_and(|(_, label)| label.starts(&new.part.title));
-                self.find_entry(&new.mark).is_none()
-                    && (new.part.key == old.part.key || new.part.title == old.part.title || has_label)
+                let is_new = self.find_entry(&new.mark).is_none();
+                let is_same_item = new.part.key == old.part.key || new.part.title == old.part.title;
+                is_new && (is_same_item || has_label)
             };
             let is_unanswered = old.request.is_some() && old.outcome.is_none();
 

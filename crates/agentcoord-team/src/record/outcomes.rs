@@ -62,15 +62,7 @@ impl Entry {
     pub(crate) async fn copy_outcome(&mut self, store: &Store, task: &Task) -> Result<()> {
         self.id.clone_from(&task.key);
         if self.is_done() {
-            // Its trailer may have been seen before its task was completed, but only the result has the details.
-            if task.status == TaskStatus::Completed
-                && let Some(Outcome::Landed { commit, summary: None }) = self.outcome.clone()
-                && self.landed_on.is_none()
-                && let Outcome::Landed { summary, .. } = self.read_result(store, task).await?
-            {
-                self.outcome = Some(Outcome::Landed { commit, summary });
-            }
-            return Ok(());
+            return self.add_missing_details(store, task).await;
         }
 
         self.outcome = match task.status {
@@ -87,6 +79,23 @@ impl Entry {
         Ok(())
     }
 
+    /// An entry's trailer may have been seen before its task was completed, but only the task's result has the summary,
+    /// and the commit that it has landed on.
+    async fn add_missing_details(&mut self, store: &Store, task: &Task) -> Result<()> {
+        let Some(Outcome::Landed { commit, summary: None }) = self.outcome.clone() else {
+            return Ok(());
+        };
+        if task.status != TaskStatus::Completed || self.landed_on.is_some() {
+            return Ok(());
+        }
+
+        if let Outcome::Landed { summary, .. } = self.read_result(store, task).await? {
+            self.outcome = Some(Outcome::Landed { commit, summary });
+        }
+        Ok(())
+    }
+
+    /// Returns the outcome in a completed task's result, and also sets `landed_on` from that.
     async fn read_result(&mut self, store: &Store, task: &Task) -> Result<Outcome> {
         let detail = store.tasks().show(&IdPrefix::from(&task.id)).await?;
         // Someone who completes a task by hand can give it any result, or none.
@@ -129,7 +138,12 @@ impl Refs {
             // An agent that was started by hand adds no trailer.
             let copy = trailers.find(&entry.mark);
             let is_reverted = trailers.find_revert(copy.unwrap_or(commit)).is_some();
-            if is_reverted || copy.is_none() && !self.contains(tip, commit)? {
+            let is_present = match copy {
+                _ if is_reverted => false,
+                Some(_) => true,
+                None => self.contains(tip, commit)?,
+            };
+            if !is_present {
                 absent.push((entry, commit));
             }
         }
@@ -211,6 +225,7 @@ pub async fn list_tracked_parts(context: LandContext<'_>) -> Result<BTreeMap<Str
     let refs = Refs::new(context);
     let branch = refs.git().current_branch()?;
     let mut records = Records(&refs).list()?;
+    // The runs of the current branch are sorted last, so that they replace the others in `plans`.
     records.sort_by_key(|record| record.base == branch || Some(&record.target) == branch.as_ref());
 
     let mut plans = BTreeMap::new();

@@ -86,11 +86,14 @@ pub(super) fn decide<'a>(facts: &Facts<'a>) -> Decision<'a> {
     let entries: HashMap<&PartKey, &Entry> = matches.iter().map(|&(part, entry)| (&part.key, entry)).collect();
 
     let mut verdicts = Vec::new();
-    let mut continued = BTreeSet::new();
+    let mut continued: BTreeSet<Mark> = BTreeSet::new();
     for part in facts.parts {
         let verdict = match entries.get(&part.key) {
             // An entry can only stand for one part.
-            Some(entry) if facts.still_counts(part, entry, &missing, is_new_plan) && continued.insert(&entry.mark) => {
+            Some(entry)
+                if !continued.contains(&entry.mark) && facts.still_counts(part, entry, &missing, is_new_plan) =>
+            {
+                continued.insert(entry.mark.clone());
                 facts.carry_over(entry, part, is_new_plan)
             }
             _ if part.is_ticked => Verdict::Skip,
