@@ -101,28 +101,23 @@ impl Stop {
             let is_edited = fingerprint.is_some() && fingerprint != file.fingerprint;
             let is_unmerged = unmerged.contains(&file.path);
 
-            if file.has_markers(checkout) || (is_unmerged && !is_edited) {
+            let is_untouched_conflict = is_unmerged && !is_edited;
+            // The agent may have staged a file while it still had markers, and only then fixed it.
+            let has_removed_markers = is_edited && file.kind == ConflictKind::Markers;
+
+            if file.has_markers(checkout) || is_untouched_conflict {
                 let last_change = git.describe_last_change(onto, &file.path)?;
                 unresolved.push(ConflictedFile {
                     path: file.path.clone(),
                     kind: file.kind,
                     last_change,
                 });
-            } else if is_unmerged || (is_edited && file.kind == ConflictKind::Markers) {
-                // This includes a file that was staged while it still had markers, and then fixed.
+            } else if is_unmerged || has_removed_markers {
                 resolved.push(file.path.clone());
             }
         }
 
-        if !resolved.is_empty() {
-            let tracked = list_in_batches(&resolved, || git.command(["ls-files", "-z"]))?;
-            resolved.retain(|path| tracked.contains(path));
-        }
-        if !resolved.is_empty() {
-            git.command(["add", "--update", "--sparse"])
-                .many_paths(&resolved)
-                .run()?;
-        }
+        stage_tracked(checkout, resolved)?;
         if unresolved.is_empty() {
             self.find_staged_markers(checkout, onto)
         } else {
@@ -239,6 +234,21 @@ impl StoppedFile {
                 self.markers.contains(line) || line.ends_with("<<<<<<< ours") || line.ends_with(">>>>>>> theirs")
             })
     }
+}
+
+/// Stages those of `paths` that are still in the index. The agent may have removed the others with `git rm`.
+fn stage_tracked(checkout: &Checkout, mut paths: Vec<RepoPath>) -> Result<()> {
+    if paths.is_empty() {
+        return Ok(());
+    }
+
+    let git = &checkout.git;
+    let tracked = list_in_batches(&paths, || git.command(["ls-files", "-z"]))?;
+    paths.retain(|path| tracked.contains(path));
+    if !paths.is_empty() {
+        git.command(["add", "--update", "--sparse"]).many_paths(&paths).run()?;
+    }
+    Ok(())
 }
 
 /// Returns what git wrote into a conflicted text file, if the file has been changed since.

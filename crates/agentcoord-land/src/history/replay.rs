@@ -34,6 +34,12 @@ pub(crate) struct ReplayOptions<'a> {
     pub(crate) plan: Option<&'a PlanUpdate>,
 }
 
+/// Rebuilds `series` on its target, in the first of these ways that applies:
+///
+/// 1. An empty series leaves the target as it is.
+/// 2. A branch that already contains the target is fast-forwarded, unless it's to be squashed.
+/// 3. A branch that's to be squashed, or isn't linear, is merged as a whole.
+/// 4. Otherwise, its commits are cherry-picked one by one.
 pub(crate) fn replay(checkout: &Checkout, series: &Series, branch: &str, options: ReplayOptions<'_>) -> Result<Replay> {
     let git = &checkout.git;
     let unchanged = |commit: &CommitId| -> Result<Replay> {
@@ -85,23 +91,34 @@ fn ensure_nothing_returns(checkout: &Checkout, series: &Series) -> Result<()> {
         return Ok(());
     };
 
+    // The two merges differ only in their base. The strict one knows that the branch's landed commits are on the
+    // target, so if the target has since undone one of them, it stays undone. The usual one takes that change for new
+    // work by the branch, and keeps it. So wherever the results differ, an undone change is coming back.
     let attributes = Attributes::load(checkout, &series.onto)?;
     let usual = attributes.merge(&series.merge_partner(git)?, &series.tip)?;
     let strict = attributes.merge(&strict_partner, &series.tip)?;
 
+    // Conflicted files prove nothing, because their markers can differ between the two merges.
+    let conflicted: Vec<&RepoPath> = usual
+        .conflicts
+        .iter()
+        .chain(&strict.conflicts)
+        .map(|file| &file.path)
+        .collect();
     let mut returning = git.changed_paths(&usual.tree, &strict.tree)?;
-    returning.retain(|path| {
-        !usual
-            .conflicts
-            .iter()
-            .chain(&strict.conflicts)
-            .any(|file| file.path == *path)
-    });
+    returning.retain(|path| !conflicted.contains(&path));
     if returning.is_empty() {
         Ok(())
     } else {
         Err(LandError::UndoneChangeReturns(returning))
     }
+}
+
+/// What's left of a merge after auto-merging.
+enum Resolution {
+    Clean(TreeId),
+    /// The files that the agent has to resolve.
+    Conflict(Vec<RepoPath>),
 }
 
 struct Replayer<'a> {
@@ -130,8 +147,8 @@ impl Replayer<'_> {
             let picked = self.hold_back_plan(&revision.id, parent, &head_tree)?;
             let merged = self.attributes.merge_from(parent, &head_tree, &picked)?;
             let tree = match self.resolve(merged, &head)? {
-                Ok(tree) => tree,
-                Err(conflicts) => return Ok(Replay::Conflict(conflicts)),
+                Resolution::Clean(tree) => tree,
+                Resolution::Conflict(conflicts) => return Ok(Replay::Conflict(conflicts)),
             };
 
             // A commit whose changes are already there is dropped, but one that was empty to begin with stays.
@@ -181,29 +198,15 @@ impl Replayer<'_> {
         }
     }
 
+    /// Lands the whole branch as one commit, which is either a squash or a merge.
     fn merge_whole(mut self, branch: &str) -> Result<Replay> {
-        let is_squashed = self.options.is_squashed;
         let git = &self.checkout.git;
-        let Series {
-            tip,
-            onto,
-            published,
-            commits,
-            ..
-        } = self.series;
+        let Series { tip, onto, .. } = self.series;
 
-        let partner = self.series.merge_partner(git)?;
-        let theirs = match self.edited_plan {
-            Some(_) => {
-                let ancestor = git.merge_base(&partner, tip)?.ok_or(LandError::UnrelatedHistory)?;
-                self.hold_back_plan(tip, &ancestor, &git.tree_of(onto)?)?
-            }
-            None => tip.clone(),
-        };
-        let merged = self.attributes.merge(&partner, &theirs)?;
+        let merged = self.merge_tip()?;
         let tree = match self.resolve(merged, onto)? {
-            Ok(tree) => self.update_plan(&tree)?,
-            Err(conflicts) => return Ok(Replay::Conflict(conflicts)),
+            Resolution::Clean(tree) => self.update_plan(&tree)?,
+            Resolution::Conflict(conflicts) => return Ok(Replay::Conflict(conflicts)),
         };
         if tree == git.tree_of(onto)? {
             return Ok(Replay::Done(Replayed {
@@ -213,31 +216,10 @@ impl Replayer<'_> {
             }));
         }
 
-        let own: Vec<&CommitId> = commits
-            .iter()
-            .filter(|one| one.parents.len() < 2)
-            .map(|one| &one.id)
-            .collect();
         let mut commit = git.read_commit(tip)?;
         commit.tree = tree.clone();
-        commit.parents = vec![onto.clone()];
-        if is_squashed {
-            // Commits that are already public stay in the history, even when the branch's own are squashed.
-            commit.parents.extend(published.clone());
-        } else {
-            commit.parents.push(tip.clone());
-        }
-
-        if is_squashed && !own.is_empty() {
-            let messages = git.messages(own)?;
-            commit.set_message(&match self.options.title {
-                Some(title) => format!("{title}\n\n{messages}"),
-                None => messages,
-            });
-        } else {
-            commit.set_message(&format!("Merge branch '{branch}'"));
-        }
-
+        commit.parents = self.choose_parents();
+        commit.set_message(&self.compose_message(branch)?);
         Ok(Replay::Done(Replayed {
             commit: git.write_commit(&commit)?,
             tree,
@@ -245,14 +227,63 @@ impl Replayer<'_> {
         }))
     }
 
-    /// Auto-merges the conflicts of a merge onto `head`. Returns the final tree, or the conflicted files if any of them needs
-    /// the agent.
-    fn resolve(&mut self, merged: MergedTree, head: &CommitId) -> Result<Result<TreeId, Vec<RepoPath>>> {
+    /// Merges the files of the branch's tip with the target's, without making a commit.
+    fn merge_tip(&self) -> Result<MergedTree> {
+        let git = &self.checkout.git;
+        let Series { tip, onto, .. } = self.series;
+
+        let partner = self.series.merge_partner(git)?;
+        let theirs = match self.edited_plan {
+            Some(_) => {
+                let ancestor = git.merge_base(&partner, tip)?.ok_or(LandError::UnrelatedHistory)?;
+                self.hold_back_plan(tip, &ancestor, &git.tree_of(onto)?)?
+            }
+            None => tip.clone(),
+        };
+        Ok(self.attributes.merge(&partner, &theirs)?)
+    }
+
+    /// Returns the parents of the commit that lands the whole branch.
+    fn choose_parents(&self) -> Vec<CommitId> {
+        let mut parents = vec![self.series.onto.clone()];
+        if self.options.is_squashed {
+            // Commits that are already public stay in the history, even when the branch's own are squashed.
+            parents.extend(self.series.published.clone());
+        } else {
+            parents.push(self.series.tip.clone());
+        }
+        parents
+    }
+
+    /// Returns the message of the commit that lands the whole branch. A squash repeats the messages of the branch's
+    /// commits, except for its merges.
+    fn compose_message(&self, branch: &str) -> Result<String> {
+        let non_merges: Vec<&CommitId> = self
+            .series
+            .commits
+            .iter()
+            .filter(|commit| commit.parents.len() < 2)
+            .map(|commit| &commit.id)
+            .collect();
+        if !self.options.is_squashed || non_merges.is_empty() {
+            return Ok(format!("Merge branch '{branch}'"));
+        }
+
+        let messages = self.checkout.git.messages(non_merges)?;
+        Ok(match self.options.title {
+            Some(title) => format!("{title}\n\n{messages}"),
+            None => messages,
+        })
+    }
+
+    /// Auto-merges the conflicts of a merge onto `head`.
+    fn resolve(&mut self, merged: MergedTree, head: &CommitId) -> Result<Resolution> {
         if merged.has_structural_conflict {
-            return Ok(Err(merged.conflicts.into_iter().map(|file| file.path).collect()));
+            let paths = merged.conflicts.into_iter().map(|file| file.path).collect();
+            return Ok(Resolution::Conflict(paths));
         }
         if merged.conflicts.is_empty() {
-            return Ok(Ok(merged.tree));
+            return Ok(Resolution::Clean(merged.tree));
         }
 
         // Either side can forbid line merges.
@@ -272,8 +303,9 @@ impl Replayer<'_> {
         }
 
         if !unresolved.is_empty() {
-            return Ok(Err(unresolved));
+            return Ok(Resolution::Conflict(unresolved));
         }
-        Ok(Ok(self.attributes.replace_in_tree(&merged.tree, &entries)?))
+        let tree = self.attributes.replace_in_tree(&merged.tree, &entries)?;
+        Ok(Resolution::Clean(tree))
     }
 }

@@ -123,6 +123,8 @@ impl Suspect<'_> {
         let moves = list_moves(self.git, self.target, began)?;
         let mut missed = Vec::new();
         for commit in &missed_commits {
+            // The target may have reached a commit from several others, for example locally and on the remote. Such
+            // moves are taken in descending order of `before`, which is arbitrary but gives the same answer each time.
             missed.extend(moves.iter().rev().filter(|one| one.after == *commit).cloned());
         }
 
@@ -191,13 +193,14 @@ struct Move {
 
 /// Lists the target's moves, here and on the remote.
 fn list_moves(git: &Git, target: &Target, start: &CommitId) -> Result<BTreeSet<Move>> {
-    let read = |name: &str| Ok::<_, LandError>(git.former_commits(name)?.into_iter().map(|(commit, _)| commit));
-    let mut histories = vec![read(&branch_ref(&target.branch))?.collect::<Vec<_>>()];
+    let mut histories = vec![read_history(git, &branch_ref(&target.branch))?];
 
     let tracking_ref = target.tracking_ref(target.remote().unwrap_or("origin"));
     if git.find_commit(&tracking_ref)?.is_some() {
         // A clone doesn't log where a remote-tracking branch began, so `start` stands in for that commit.
-        histories.push(read(&tracking_ref)?.chain([start.clone()]).collect());
+        let mut history = read_history(git, &tracking_ref)?;
+        history.push(start.clone());
+        histories.push(history);
     }
 
     // Each history has its newest commit first.
@@ -213,6 +216,12 @@ fn list_moves(git: &Git, target: &Target, start: &CommitId) -> Result<BTreeSet<M
         }
     }
     Ok(moves)
+}
+
+/// Lists the commits that a ref has pointed at, newest first.
+fn read_history(git: &Git, name: &str) -> Result<Vec<CommitId>> {
+    let entries = git.former_commits(name)?;
+    Ok(entries.into_iter().map(|(commit, _)| commit).collect())
 }
 
 /// Recognizes what `git revert` writes, and subjects such as `revert: drop the cache`.
@@ -293,12 +302,17 @@ impl<'a> Landing<'a> {
     /// Returns whether one of the landing's files lives on under a new name.
     fn is_renamed_between(&self, old: &CommitId, new: &CommitId) -> Result<bool> {
         for [from, to] in self.git.renamed_paths(old, new)? {
-            if self.paths.contains(&from) && !self.paths.contains(&to) {
-                // Among several files, two that are empty or have one line may be alike by chance.
-                let content = self.git.read_file(old, &from)?.unwrap_or_default();
-                if self.paths.len() == 1 || content.trim_ascii().contains(&b'\n') {
-                    return Ok(true);
-                }
+            let is_moved_away = self.paths.contains(&from) && !self.paths.contains(&to);
+            if !is_moved_away {
+                continue;
+            }
+
+            // Among several files, two that are empty or have one line may be alike by chance.
+            let content = self.git.read_file(old, &from)?.unwrap_or_default();
+            let is_only_file = self.paths.len() == 1;
+            let has_several_lines = content.trim_ascii().contains(&b'\n');
+            if is_only_file || has_several_lines {
+                return Ok(true);
             }
         }
         Ok(false)

@@ -1,6 +1,7 @@
 //! Joins top-level imports and definitions in source code.
 
 use std::collections::HashSet;
+use std::ops::Range;
 
 use super::entries::{Addition, Side, is_blank, measure_indent};
 use super::language::Language;
@@ -17,7 +18,10 @@ const IMPORT_PREFIXES: [&str; 9] = [
     "import ", "from ", "use ", "using ", "mod ", "pub ", "#include", "require", "export ",
 ];
 /// An unindented line that starts with one of these tokens still belongs to the statement above.
-const CONTINUATIONS: &str = "{ . ? : = => | & + where else elif elsif except finally catch rescue ensure end END";
+const CONTINUATIONS: [&str; 20] = [
+    "{", ".", "?", ":", "=", "=>", "|", "&", "+", "where", "else", "elif", "elsif", "except", "finally", "catch",
+    "rescue", "ensure", "end", "END",
+];
 /// Comments that apply to the next statement, whatever kind it is.
 const BINDING_COMMENTS: [&str; 5] = ["///", "-next-line", "@ts-", "prettier-ignore", "//go:"];
 
@@ -26,6 +30,33 @@ struct Statement<'t, 'a> {
     start: usize,
     end: usize,
     tokens: &'t [&'a str],
+}
+
+impl<'t, 'a> Statement<'t, 'a> {
+    /// Returns the tokens of any leading attributes, such as `#[test]`, and then those of the statement itself.
+    fn split_attributes(&self, language: Language) -> (&'t [&'a str], &'t [&'a str]) {
+        let rest = skip_attributes(language, self.tokens);
+        (&self.tokens[..self.tokens.len() - rest.len()], rest)
+    }
+
+    /// Returns the names that the statement imports or defines. Other statements have none.
+    fn list_declared_names(&self, language: Language) -> Vec<String> {
+        let (_, tokens) = self.split_attributes(language);
+        name_import(language, tokens)
+            .or_else(|| name_definition(language, tokens))
+            .unwrap_or_default()
+    }
+
+    /// Returns the names that an addition mustn't reuse: whatever the statement declares, routes or assigns to.
+    fn list_taken_names(&self, language: Language) -> Vec<String> {
+        let (attributes, tokens) = self.split_attributes(language);
+        let mut names = self.list_declared_names(language);
+        names.extend(name_routes(attributes));
+        if let [variable, "=" | ":", ..] = tokens {
+            names.push((*variable).to_owned());
+        }
+        names
+    }
 }
 
 pub(super) fn join<'a>(
@@ -50,90 +81,158 @@ fn split<'s, 'a>(language: Language, side: Side<'s, 'a>, scan: &Scan<'a>) -> Opt
         return None;
     }
 
-    let mut addition = Addition::new(side);
-    let mut taken = HashSet::new();
-    let mut follows_definition = false;
-    for Statement { start, end, tokens } in list_statements(language, side.lines, scan) {
-        let (attributes, tokens) = tokens.split_at(tokens.len() - skip_attributes(language, tokens).len());
-        let routes = name_routes(attributes);
-        let import = name_import(language, tokens);
+    let (existing, added): (Vec<_>, Vec<_>) = list_statements(language, side.lines, scan)
+        .into_iter()
+        .partition(|statement| statement.end <= side.start || statement.start >= side.end);
 
-        let is_existing = end <= side.start || start >= side.end;
-        if is_existing {
-            let names = import.or_else(|| name_definition(language, tokens)).unwrap_or_default();
-            follows_definition |= !names.is_empty();
-            taken.extend(names.into_iter().chain(routes));
-            if let [variable, "=" | ":", ..] = tokens {
-                taken.insert((*variable).to_owned());
-            }
-        } else if let Some(names) = import {
-            // The addition is inside an existing import, or below one of its attributes.
-            if start < side.start {
-                return None;
-            }
-            let head = (start..end).find(|at| looks_like_import(side.lines[*at]));
-            addition.push_item(head.unwrap_or(start), end, names)?;
-        } else if language == Language::Make && !follows_definition {
-            // The first target is the default goal.
+    // A Makefile's first target is its default goal, so new targets have to come below an existing one.
+    if language == Language::Make {
+        let mut above = existing.iter().filter(|statement| statement.end <= side.start);
+        if above.all(|statement| statement.list_declared_names(language).is_empty()) {
             return None;
-        } else {
-            addition.push_block(start, end, [name_definition(language, tokens)?, routes].concat())?;
         }
     }
 
+    let mut addition = Addition::new(side);
+    for statement in &added {
+        push_statement(language, statement, &mut addition)?;
+    }
     if takes_comment_above(&addition, scan) {
         return None;
     }
+
+    let taken: HashSet<String> = existing
+        .iter()
+        .flat_map(|statement| statement.list_taken_names(language))
+        .collect();
     addition.finish(&taken)
 }
 
-/// Returns whether an existing comment describes whatever comes first in the hunk.
+/// Adds an import as an item, or a definition as a block. Returns `None` for any other statement.
+fn push_statement(language: Language, statement: &Statement<'_, '_>, addition: &mut Addition<'_, '_>) -> Option<()> {
+    let Statement { start, end, .. } = *statement;
+    let side = addition.side;
+    let (attributes, tokens) = statement.split_attributes(language);
+
+    if let Some(names) = name_import(language, tokens) {
+        // The addition is inside an existing import, or below one of its attributes.
+        if start < side.start {
+            return None;
+        }
+        let head = (start..end).find(|at| looks_like_import(side.lines[*at]));
+        return addition.push_item(head.unwrap_or(start), end, names);
+    }
+
+    let mut names = name_definition(language, tokens)?;
+    names.extend(name_routes(attributes));
+    addition.push_block(start, end, names)
+}
+
+/// Returns whether an existing comment describes whatever comes first in the hunk. Only one side can come first, so
+/// the other one would lose that comment.
 fn takes_comment_above(addition: &Addition<'_, '_>, scan: &Scan<'_>) -> bool {
     let Side { lines, start, .. } = addition.side;
     let Some(above) = (0..start).rfind(|at| !is_blank(lines[*at])) else {
         return false;
     };
-    let comment = lines[above];
-    let is_comment =
-        scan.tokens_in(above, start).is_empty() && (scan.lines[above].is_top_level() || comment.contains("*/"));
-    if !is_comment || comment.starts_with("//!") || comment.starts_with("#!") {
-        return false;
-    }
 
-    // A plain comment above imports describes the file or the whole group.
-    let touches_definition = addition.items.is_empty() && above + 1 == start && addition.leading_blanks().is_empty();
-    let is_in_body = measure_indent(comment) > 0 && !comment.contains("*/");
-    (touches_definition && !is_in_body) || BINDING_COMMENTS.iter().any(|mark| comment.contains(mark))
+    match classify_comment(lines[above], above..start, scan) {
+        None | Some(Comment::FileHeader | Comment::EndOfBody) => false,
+        Some(Comment::Binding) => true,
+        // A plain comment only describes a definition right below it. Above imports, it's about the whole group.
+        Some(Comment::Plain) => {
+            let starts_with_definition = addition.items.is_empty();
+            let has_gap = above + 1 < start || !addition.leading_blanks().is_empty();
+            starts_with_definition && !has_gap
+        }
+    }
 }
 
-fn list_statements<'t, 'a>(language: Language, lines: &[&str], scan: &'t Scan<'a>) -> Vec<Statement<'t, 'a>> {
-    let mut statements: Vec<Statement<'_, '_>> = Vec::new();
-    let mut is_in_comment = false;
-    for (at, line) in lines.iter().enumerate().filter(|(_, line)| !is_blank(line)) {
-        let tokens = scan.tokens_in(at, at + 1);
-        let is_outermost = scan.lines[at].is_top_level() && measure_indent(line) == 0;
+/// What a comment above an addition is about.
+enum Comment {
+    /// The whole file, as with `//! Parses dates.` or `#!/bin/sh`.
+    FileHeader,
+    /// The next statement, even across blank lines, as with `/// Parses a date.` or `// @ts-ignore`.
+    Binding,
+    /// The definition above it, as with an indented `# TODO` at the end of a Python function.
+    EndOfBody,
+    /// Perhaps the next statement, as with `// Parses a date.` or the ` */` that ends a block comment.
+    Plain,
+}
 
-        // A comment between statements belongs to none of them.
-        is_in_comment = tokens.is_empty() && (is_outermost || (is_in_comment && scan.lines[at].is_continued));
-        if is_in_comment {
+/// Returns `None` if `line` isn't a comment. `span` covers that line and the blank ones below it.
+fn classify_comment(line: &str, span: Range<usize>, scan: &Scan<'_>) -> Option<Comment> {
+    if !scan.tokens_in(span.start, span.end).is_empty() {
+        return None;
+    }
+    // The last line of a long string has no tokens either.
+    let ends_block_comment = line.contains("*/");
+    if !scan.lines[span.start].is_top_level() && !ends_block_comment {
+        return None;
+    }
+
+    if line.starts_with("//!") || line.starts_with("#!") {
+        Some(Comment::FileHeader)
+    } else if BINDING_COMMENTS.iter().any(|mark| line.contains(mark)) {
+        Some(Comment::Binding)
+    } else if measure_indent(line) > 0 && !ends_block_comment {
+        Some(Comment::EndOfBody)
+    } else {
+        Some(Comment::Plain)
+    }
+}
+
+/// Groups the lines of a file into its top-level statements.
+fn list_statements<'t, 'a>(language: Language, lines: &[&str], scan: &'t Scan<'a>) -> Vec<Statement<'t, 'a>> {
+    let mut statements: Vec<Statement<'t, 'a>> = Vec::new();
+    let mut previous = None;
+
+    for (at, line) in lines.iter().enumerate().filter(|(_, line)| !is_blank(line)) {
+        let kind = classify_line(line, at, previous, scan);
+        previous = Some(kind);
+        if kind == LineKind::OuterComment {
             continue;
         }
 
-        let may_start = is_outermost && !CONTINUATIONS.split(' ').any(|word| tokens.first() == Some(&word));
-        match statements.last_mut() {
-            Some(last) if !may_start || !is_finished(language, scan.tokens_in(last.start, at)) => last.end = at + 1,
-            _ => statements.push(Statement {
-                start: at,
-                end: at + 1,
-                tokens,
-            }),
+        let end = at + 1;
+        if let Some(last) = statements.last_mut() {
+            let starts_statement = kind == LineKind::Start && is_finished(language, scan.tokens_in(last.start, at));
+            if !starts_statement {
+                last.end = end;
+                last.tokens = scan.tokens_in(last.start, end);
+                continue;
+            }
         }
-    }
-
-    for statement in &mut statements {
-        statement.tokens = scan.tokens_in(statement.start, statement.end);
+        statements.push(Statement {
+            start: at,
+            end,
+            tokens: scan.tokens_in(at, end),
+        });
     }
     statements
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LineKind {
+    /// Part of a comment between statements, which belongs to none of them.
+    OuterComment,
+    /// A line such as `fn main() {`, which starts a statement unless the one above is unfinished.
+    Start,
+    /// A line that's indented, is inside brackets or a string, or begins with a token such as `else`.
+    Continuation,
+}
+
+/// `previous` is the kind of the nearest line above that isn't blank.
+fn classify_line(line: &str, at: usize, previous: Option<LineKind>, scan: &Scan<'_>) -> LineKind {
+    let is_outermost = scan.lines[at].is_top_level() && measure_indent(line) == 0;
+    let continues_comment = previous == Some(LineKind::OuterComment) && scan.lines[at].is_continued;
+
+    match scan.tokens_in(at, at + 1) {
+        [] if is_outermost || continues_comment => LineKind::OuterComment,
+        [first, ..] if CONTINUATIONS.contains(first) => LineKind::Continuation,
+        _ if is_outermost => LineKind::Start,
+        _ => LineKind::Continuation,
+    }
 }
 
 /// Returns whether tokens make a whole statement, so that the next line starts a new one.
@@ -141,10 +240,12 @@ fn is_finished(language: Language, tokens: &[&str]) -> bool {
     use Language::{C, CSharp, Go, Java, JavaScript, Kotlin, Php, Rust, Sql};
 
     match (language, skip_attributes(language, tokens)) {
+        // Attributes by themselves, such as `#[test]`, still lack the statement that they apply to.
         (_, []) => tokens.is_empty(),
         // Preprocessor lines, Rust's `#![...]` and `<?php` have no terminator.
         (C | CSharp | Rust | Php, ["#" | "<", ..]) => true,
         (C | CSharp | Java | Php | Rust | Sql, [.., last]) => matches!(*last, ";" | "}"),
+        // Semicolons are optional here, so a statement ends unless its last token calls for more.
         (Go | JavaScript | Kotlin, [.., last]) => !matches!(
             *last,
             "=" | "=>" | "," | "." | "?" | ":" | "+" | "|" | "&" | "export" | "default"

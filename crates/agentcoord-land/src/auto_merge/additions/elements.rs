@@ -133,28 +133,32 @@ fn name_elements(language: Language, container: Container, tokens: &[&str]) -> V
             .collect();
     }
 
-    // Commas separate the elements, except in a type such as `Map<K, V>`.
-    let mut names = Vec::new();
+    split_at_commas(tokens)
+        .into_iter()
+        .map(|element| name_element(language, container, skip_attributes(language, element)))
+        .collect()
+}
+
+/// Splits tokens at the commas between elements. Those in brackets, or in a type such as `Map<K, V>`, don't count.
+fn split_at_commas<'t, 'a>(tokens: &'t [&'a str]) -> Vec<&'t [&'a str]> {
+    let mut elements = Vec::new();
     let mut start = 0;
     let mut open_generics = 0_usize;
-    for (at, token) in outer_tokens(tokens).chain([(tokens.len(), ",")]) {
+    for (at, token) in outer_tokens(tokens) {
         match token {
             "<" if at > 0 && tokens[at - 1].starts_with(char::is_uppercase) => open_generics += 1,
             ">" => open_generics = open_generics.saturating_sub(1),
-            "," if open_generics == 0 || at == tokens.len() => {
-                if start < at {
-                    names.push(name_element(
-                        language,
-                        container,
-                        skip_attributes(language, &tokens[start..at]),
-                    ));
-                }
+            "," if open_generics == 0 => {
+                elements.push(&tokens[start..at]);
                 start = at + 1;
             }
             _ => {}
         }
     }
-    names
+
+    elements.push(&tokens[start..]);
+    elements.retain(|element| !element.is_empty());
+    elements
 }
 
 /// Returns the names that no other element may have, or `None` if the element can't be moved safely.
@@ -166,35 +170,48 @@ fn name_element(language: Language, container: Container, tokens: &[&str]) -> Op
         _ => {}
     }
 
-    // Spreads and match arms depend on their order, and a statement isn't an element at all.
-    let has_arms = matches!(language, Language::Rust | Language::CSharp);
-    if outer_tokens(tokens).any(|(_, token)| token == ";" || (token == "=>" && has_arms))
-        || matches!(tokens, [] | [".", ".", ..] | ["*", ..])
-        || matches!(tokens, ["case" | "var" | "let" | "const" | "return", next, ..] if *next != ":")
-    {
+    if !is_movable(language, tokens) {
         return None;
     }
 
     let separator = outer_tokens(tokens).find(|(_, token)| matches!(*token, ":" | "=" | "=>" | "(" | "{"));
+    let Some((at @ 1.., separator)) = separator else {
+        // The element has no key.
+        return Some(vec![name_value(tokens)]);
+    };
+    let key = &tokens[..at];
+    let has_integer_value = matches!(tokens[at + 1..], [value] if value.parse::<i64>().is_ok());
+
     let names = match separator {
         // `Red = 1` takes both its name and its value, because two members of an enum shouldn't share either.
-        Some((at @ 1.., "="))
-            if matches!(tokens[at + 1..], [value] if value.parse::<i64>().is_ok()) && language != Language::Toml =>
-        {
+        "=" if has_integer_value && language != Language::Toml => {
             vec![tokens[at - 1].to_owned(), tokens[at..].concat()]
         }
-        // `key: value` is known by its key, and `Variant(u8)` by its name. A key can be computed, as in `[KEY]: value`.
-        Some((at @ 1.., token)) if container == Container::Map || !matches!(token, "(" | "{") => {
-            let is_computed = tokens[at - 1] == "]";
-            vec![if is_computed {
-                tokens[..at].concat()
-            } else {
-                unquote(tokens[at - 1]).to_owned()
-            }]
-        }
-        _ => vec![name_value(tokens)],
+        // In a list, `route("/login")` is a value, whereas in an enum, `Variant(u8)` has a name.
+        "(" | "{" if container != Container::Map => vec![name_value(tokens)],
+        // A key can be computed, as in `[KEY]: value`.
+        _ if key.ends_with(&["]"]) => vec![key.concat()],
+        _ => vec![unquote(tokens[at - 1]).to_owned()],
     };
     Some(names)
+}
+
+/// Returns false for an element whose position matters, and for a statement, which isn't an element at all.
+fn is_movable(language: Language, tokens: &[&str]) -> bool {
+    let has_outer = |wanted: &str| outer_tokens(tokens).any(|(_, token)| token == wanted);
+    let is_match_arm = matches!(language, Language::Rust | Language::CSharp) && has_outer("=>");
+    if is_match_arm || has_outer(";") {
+        return false;
+    }
+
+    match tokens {
+        [] => false,
+        // A spread, such as `...defaults` or `**defaults`.
+        [".", ".", ..] | ["*", ..] => false,
+        // A keyword starts a statement, unless it's a key, as in `case: "upper"`.
+        ["case" | "var" | "let" | "const" | "return", next, ..] => *next == ":",
+        _ => true,
+    }
 }
 
 /// A value is known by its first string, as in `route("/login", login)`, or else by its whole text.

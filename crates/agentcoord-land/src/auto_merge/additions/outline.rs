@@ -93,43 +93,38 @@ fn find_verbatim_end(markup: Markup, lines: &[&str], at: usize) -> Option<usize>
     find_end(&|line| line.len() >= width && line.chars().all(|letter| letter == mark))
 }
 
-/// `styles` lists the underlines seen so far. Outside Markdown, their order determines their levels.
-fn parse_heading(markup: Markup, lines: &[&str], at: usize, styles: &mut Vec<(char, bool)>) -> Option<Heading> {
+/// How a title is underlined. Outside Markdown, the first style in a file is level 1, the second is level 2, and so on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Underline {
+    mark: char,
+    has_overline: bool,
+}
+
+/// Reads the heading that starts at a line. `styles` lists the underlines seen so far, and a new one is added to it.
+fn parse_heading(markup: Markup, lines: &[&str], at: usize, styles: &mut Vec<Underline>) -> Option<Heading> {
     let line = lines[at].trim_start_matches('\u{feff}');
-    let mark = match markup {
-        Markup::AsciiDoc => '=',
-        Markup::Org => '*',
-        _ => '#',
-    };
-    let text = line.trim_start_matches(mark);
-    let level = line.len() - text.len();
-    if (1..=6).contains(&level) && text.starts_with([' ', '\t']) && markup != Markup::Rst {
-        return Some(Heading {
-            level,
-            mark,
-            title: at,
-            body: at + 1,
-        });
+    if let Some(heading) = parse_prefixed_heading(markup, line, at) {
+        return Some(heading);
     }
 
     // Otherwise it has to be a title with a line below it, and perhaps one above.
     let has_overline = markup != Markup::Markdown && parse_rule(line).is_some();
     let title = if has_overline { at + 1 } else { at };
     let mark = parse_rule(lines.get(title + 1)?)?;
-    if is_blank(lines[title]) || is_item(lines[title]) || (measure_indent(lines[title]) > 0 && !has_overline) {
+    if is_blank(lines[title]) || is_item(lines[title]) {
+        return None;
+    }
+    // A title may only be indented if it's between two lines.
+    if measure_indent(lines[title]) > 0 && !has_overline {
         return None;
     }
 
-    let level = match markup {
-        Markup::AsciiDoc | Markup::Org => return None,
-        Markup::Plain if mark == '`' => return None,
-        Markup::Markdown => "=-".find(mark)? + 1,
-        Markup::Rst | Markup::Plain => {
-            if !styles.contains(&(mark, has_overline)) {
-                styles.push((mark, has_overline));
-            }
-            styles.iter().position(|style| *style == (mark, has_overline))? + 1
-        }
+    let level = match (markup, mark) {
+        (Markup::Markdown, '=') => 1,
+        (Markup::Markdown, '-') => 2,
+        // In plain text, a line of backticks is a code fence.
+        (Markup::Markdown | Markup::AsciiDoc | Markup::Org, _) | (Markup::Plain, '`') => return None,
+        (Markup::Rst | Markup::Plain, _) => assign_level(Underline { mark, has_overline }, styles),
     };
     Some(Heading {
         level,
@@ -137,6 +132,34 @@ fn parse_heading(markup: Markup, lines: &[&str], at: usize, styles: &mut Vec<(ch
         title,
         body: title + 2,
     })
+}
+
+/// Reads a heading such as `## Title`, `== Title` or `** Title`, depending on the markup.
+fn parse_prefixed_heading(markup: Markup, line: &str, at: usize) -> Option<Heading> {
+    let mark = match markup {
+        Markup::AsciiDoc => '=',
+        Markup::Org => '*',
+        Markup::Markdown | Markup::Plain => '#',
+        Markup::Rst => return None,
+    };
+    let text = line.trim_start_matches(mark);
+    let level = line.len() - text.len();
+    let is_heading = (1..=6).contains(&level) && text.starts_with([' ', '\t']);
+    is_heading.then_some(Heading {
+        level,
+        mark,
+        title: at,
+        body: at + 1,
+    })
+}
+
+/// Returns the level of an underline. One that's new to the file gets the next deeper level.
+fn assign_level(underline: Underline, styles: &mut Vec<Underline>) -> usize {
+    if let Some(index) = styles.iter().position(|known| *known == underline) {
+        return index + 1;
+    }
+    styles.push(underline);
+    styles.len()
 }
 
 /// Returns the character that a line such as `=====` repeats.
@@ -209,29 +232,32 @@ fn split_words(text: &str) -> Vec<String> {
         .collect()
 }
 
+/// Returns whether words start with a release, such as `version 2`, `v2.1` or `2024-05-01`.
 fn is_release(words: &[String]) -> bool {
-    let starts_with_digit = |word: &str| word.starts_with(|letter: char| letter.is_ascii_digit());
     match words {
-        [word, number, ..] if word == "version" || word == "release" => {
-            starts_with_digit(number.trim_start_matches('v'))
-        }
-        [word, ..] => {
-            let numbers: Vec<_> = word
-                .trim_start_matches('v')
-                .split(['.', '-'])
-                .take_while(|part| is_number(part))
-                .collect();
-            match numbers.as_slice() {
-                [] => false,
-                // Versions such as `v2` and `1.0rc1` count, but the `2.5x` of "2.5x faster" doesn't.
-                [_] => {
-                    word.starts_with('v')
-                        || (word.contains('.') && word.ends_with(|letter: char| letter.is_ascii_digit()))
-                }
-                [first, ..] => word.contains('.') || first.len() == 4,
-            }
-        }
+        [word, number, ..] if word == "version" || word == "release" => number
+            .trim_start_matches('v')
+            .starts_with(|letter: char| letter.is_ascii_digit()),
+        [word, ..] => is_version_or_date(word),
         [] => false,
+    }
+}
+
+fn is_version_or_date(word: &str) -> bool {
+    let parts = word.trim_start_matches('v').split(['.', '-']);
+    let leading_numbers: Vec<_> = parts.take_while(|part| is_number(part)).collect();
+
+    match leading_numbers.as_slice() {
+        [] => false,
+        // A version such as `v2`.
+        [_] if word.starts_with('v') => true,
+        // `1.0rc1` counts, but the `2.5x` of "2.5x faster" doesn't.
+        [_] => word.contains('.') && word.ends_with(|letter: char| letter.is_ascii_digit()),
+        // `1.2` and `2024-05` count, but a range such as `10-20` doesn't.
+        [first, ..] => {
+            let starts_with_year = first.len() == 4;
+            word.contains('.') || starts_with_year
+        }
     }
 }
 

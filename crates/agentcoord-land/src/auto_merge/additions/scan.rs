@@ -86,19 +86,7 @@ struct Scanner<'a> {
 impl<'a> Scanner<'a> {
     /// Adds the tokens of one line. Returns `None` if its brackets don't match.
     fn read_line(&mut self, line: &'a str) -> Option<()> {
-        let mut rest = line;
-        if let Some(word) = self.heredoc {
-            // A here-document ends at a line with only its word, and perhaps punctuation, as in PHP's `EOT);`.
-            let closing = line.trim_start().strip_prefix(word);
-            let Some(after) = closing.filter(|after| after.chars().all(|letter| ";,)".contains(letter))) else {
-                return Some(());
-            };
-            self.heredoc = None;
-            rest = after;
-        } else if let Some(quote) = self.quote.take() {
-            rest = self.skip_quoted(quote, rest);
-        }
-
+        let mut rest = self.skip_continued_text(line);
         loop {
             let starts_word = rest.len() == line.len() || rest.starts_with(char::is_whitespace);
             rest = rest.trim_start();
@@ -122,6 +110,24 @@ impl<'a> Scanner<'a> {
             let after = self.skip_token(rest, starts_line)?;
             self.push_token(&rest[..rest.len() - after.len()])?;
             rest = after;
+        }
+    }
+
+    /// Skips the part of a line that belongs to a here-document, string or comment which began on an earlier one.
+    fn skip_continued_text(&mut self, line: &'a str) -> &'a str {
+        if let Some(word) = self.heredoc {
+            // A here-document ends at a line with only its word, and perhaps punctuation, as in PHP's `EOT);`.
+            let closing = line.trim_start().strip_prefix(word);
+            let after = closing.filter(|after| after.chars().all(|letter| ";,)".contains(letter)));
+            if after.is_some() {
+                self.heredoc = None;
+            }
+            return after.unwrap_or_default();
+        }
+
+        match self.quote.take() {
+            Some(quote) => self.skip_quoted(quote, line),
+            None => line,
         }
     }
 

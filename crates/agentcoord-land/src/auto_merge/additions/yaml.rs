@@ -43,7 +43,8 @@ pub(super) fn join<'a>(sides: [Side<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec
     order::join([split(sides[0], shape)?, split(sides[1], shape)?], style, usual)
 }
 
-/// Returns false inside a string or brackets that span several lines.
+/// Returns false inside a string or brackets that span several lines. It walks up through the parents of the addition,
+/// which are the lines with less and less indentation, and checks that none of them has started a value.
 fn is_in_collection(above: &[&str], shape: Shape) -> bool {
     let mut indent = shape.indent;
     for line in above.iter().rev().filter(|line| has_content(line)) {
@@ -66,13 +67,12 @@ fn is_in_collection(above: &[&str], shape: Shape) -> bool {
 }
 
 fn split<'s, 'a>(side: Side<'s, 'a>, shape: Shape) -> Option<Addition<'s, 'a>> {
+    // Comments are skipped, unless they're indented below an entry. There they may be part of a long string.
     let is_relevant = |line: &str| has_content(line) || (!is_blank(line) && shape.is_continued_by(line));
     let below = &side.lines[side.end..];
-    if below
-        .iter()
-        .find(|line| is_relevant(line))
-        .is_some_and(|line| shape.is_continued_by(line))
-    {
+    // An existing line that continues the last added entry would end up below whichever side comes last.
+    let next_line = below.iter().find(|line| is_relevant(line));
+    if next_line.is_some_and(|line| shape.is_continued_by(line)) {
         return None;
     }
 
