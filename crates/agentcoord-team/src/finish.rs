@@ -158,6 +158,13 @@ impl Run {
             record.tip = tip.cloned().or(record.tip.take());
             record.copy_outcomes(&store, refs.git(), tip).await.map(drop)
         };
-        Records(refs).update(&self.team.name, change).await
+        let updated = Records(refs).update(&self.team.name, change).await;
+        if updated.is_err() {
+            // The next update gets another chance to record them.
+            for (mark, effort) in efforts {
+                self.add_effort(&mark, effort);
+            }
+        }
+        updated
     }
 }

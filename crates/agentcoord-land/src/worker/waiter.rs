@@ -71,10 +71,11 @@ impl Waiter<'_> {
         loop {
             let obstacle = self.describe_edits_in_the_way(paths).await?;
             queue.update_one(&own.id, |stored| stored.obstacle.clone_from(&obstacle))?;
+            // Waiting in either case keeps a delivery that fails again at once from becoming a busy loop.
+            drop(changes.changed().await);
             if obstacle.is_none() {
                 return Ok(());
             }
-            drop(changes.changed().await);
         }
     }
 
