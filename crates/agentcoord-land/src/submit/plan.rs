@@ -373,6 +373,13 @@ impl LandContext<'_> {
         // The target's settings decide, so that a branch can't turn its own review off.
         let of_target = self.read_committed_settings(&branch_ref(&draft.submission.target.branch))?;
         draft.submission.review = settings.approved_command(LAND_REVIEW, of_target.as_ref())?;
+        let has_unapproved_review = of_target.is_some_and(|committed| committed.has_unapproved(LAND_REVIEW));
+        if has_unapproved_review && draft.submission.review.is_none() && !settings.is_set_by_variable(LAND_REVIEW) {
+            draft.intent.notes.push(format!(
+                "this lands without a review, because the target's `{LAND_REVIEW}` setting isn't approved; a person can \
+                 approve it with `agentcoord trust`"
+            ));
+        }
         draft.submission.batch_key = self.compute_batch_key()?;
 
         // A command that doesn't wait gives its build slots back when it exits.

@@ -47,10 +47,12 @@ pub(crate) async fn settle(context: LandContext<'_>, id: &Id, elapsed: Duration)
         if let Err(error) = release_locks(context, worktree, submission, commit).await {
             notes.push(format!("your locks weren't released: {error}"));
         }
-        let updated = update_records(context, submission, commit).await;
-        match updated.and_then(|()| describe_differences(context.checkout, submission, commit)) {
+        if let Err(error) = update_records(context, submission, commit).await {
+            notes.push(format!("could not tidy up: {error}"));
+        }
+        match describe_differences(context.checkout, submission, commit) {
             Ok(remarks) => notes.extend(remarks),
-            Err(error) => notes.push(format!("could not tidy up: {error}")),
+            Err(error) => notes.push(format!("could not compare what has landed with your branch: {error}")),
         }
         if let Some(key) = &submission.options.task {
             match custody.complete(key, commit).await {

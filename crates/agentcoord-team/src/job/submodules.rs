@@ -13,6 +13,13 @@ use super::branch::Branch;
 use super::submodule_state::{Submodule, has_own_commit, read_commit};
 use crate::error::{Result, TeamError};
 
+/// What to do with a submodule's directory.
+enum Update<'a> {
+    Leave,
+    CheckOut(&'a ObjectId),
+    Empty,
+}
+
 impl Job<'_> {
     /// Records where a turn has left the submodules. Call this once its work is staged, and before the branch moves.
     pub(super) fn record_submodule_commits(&mut self, target: &CommitId) -> Result<()> {
@@ -34,47 +41,72 @@ impl Branch<'_> {
     /// Makes each submodule that the agent hasn't touched follow the branch. One that can't is emptied, and so is one
     /// that the target has removed, which would be in the way of catching up.
     pub(super) fn update_submodules(&self) -> Result<()> {
-        let git = self.worktree.git.without_hooks();
         let staged = self.list_staged_submodules()?;
 
         for (path, before) in self.submodules {
-            let dir = path.under(&self.worktree.root);
-            let staged = staged.get(path);
-            let has_moved = staged != before.commit.as_ref();
-            // It was never checked out.
-            if before.commit.is_none() {
-                continue;
-            }
-            let is_up_to_date = !has_moved && git.find_object(self.target, path)? == before.commit;
-            if is_up_to_date {
-                continue;
-            }
-            let is_touched = read_commit(&dir)? != before.commit || has_own_commit(&dir)? || self.is_edited(path)?;
-            if is_touched {
-                continue;
-            }
+            // One that was never checked out has nothing to update.
+            let Some(recorded) = &before.commit else { continue };
 
-            let on_target = git.list_files(self.target, slice::from_ref(path))?;
-            let is_kept = on_target
-                .iter()
-                .any(|entry| entry.path == *path && entry.mode == Mode::Submodule);
-            let must_be_emptied = if !is_kept && self.is_from_target(path, staged)? {
-                true
-            } else if has_moved && staged.is_some() {
-                let update = git.command(["submodule", "--quiet", "update", "--checkout"]);
-                drop(update.paths([path]).until(&self.team.refs.limit).run());
-                // Only the result counts, because git succeeds even if it skips a submodule that isn't initialized.
-                read_commit(&dir)?.as_ref() != staged
-            } else {
-                false
-            };
-
-            if must_be_emptied {
-                let emptied = std::fs::remove_dir_all(&dir).and_then(|()| std::fs::create_dir(&dir));
-                emptied.map_err(TeamError::io("empty", &dir))?;
+            match self.decide_update(path, recorded, staged.get(path))? {
+                Update::Leave => {}
+                Update::CheckOut(commit) => self.check_out_submodule(path, commit)?,
+                Update::Empty => self.empty_submodule(path)?,
             }
         }
         Ok(())
+    }
+
+    /// `recorded` is the commit that was checked out before the turn, and `staged` is the one that the branch wants.
+    fn decide_update<'c>(
+        &self,
+        path: &RepoPath,
+        recorded: &ObjectId,
+        staged: Option<&'c ObjectId>,
+    ) -> Result<Update<'c>> {
+        let git = &self.worktree.git;
+        let dir = path.under(&self.worktree.root);
+
+        let is_up_to_date = staged == Some(recorded) && git.find_object(self.target, path)?.as_ref() == Some(recorded);
+        if is_up_to_date {
+            return Ok(Update::Leave);
+        }
+        // Whatever the agent has done there may exist nowhere else.
+        if read_commit(&dir)?.as_ref() != Some(recorded) || has_own_commit(&dir)? || self.is_edited(path)? {
+            return Ok(Update::Leave);
+        }
+
+        let entries = git.list_files(self.target, slice::from_ref(path))?;
+        let is_on_target = entries
+            .iter()
+            .any(|entry| entry.path == *path && entry.mode == Mode::Submodule);
+        if !is_on_target && self.is_from_target(path, staged)? {
+            return Ok(Update::Empty);
+        }
+        Ok(match staged {
+            Some(commit) if commit != recorded => Update::CheckOut(commit),
+            _ => Update::Leave,
+        })
+    }
+
+    /// Empties the submodule if that fails, since its old files would pass for the agent's changes.
+    fn check_out_submodule(&self, path: &RepoPath, commit: &ObjectId) -> Result<()> {
+        let git = self.worktree.git.without_hooks();
+        let update = git.command(["submodule", "--quiet", "update", "--checkout"]);
+        if let Err(error) = update.paths([path]).until(&self.team.refs.limit).run() {
+            tracing::info!("could not update the submodule {path}: {error}");
+        }
+
+        // Only the result counts, because git succeeds even if it skips a submodule that isn't initialized.
+        if read_commit(&path.under(&self.worktree.root))?.as_ref() != Some(commit) {
+            self.empty_submodule(path)?;
+        }
+        Ok(())
+    }
+
+    fn empty_submodule(&self, path: &RepoPath) -> Result<()> {
+        let dir = path.under(&self.worktree.root);
+        let emptied = std::fs::remove_dir_all(&dir).and_then(|()| std::fs::create_dir(&dir));
+        emptied.map_err(TeamError::io("empty", &dir))
     }
 
     /// Finds a submodule whose files the agent has changed. A branch can't hold those.

@@ -30,8 +30,16 @@ impl CommittedSettings {
     /// Lists the commands that it sets but nobody has approved.
     #[must_use]
     pub fn unapproved_commands(&self) -> Vec<Key> {
-        let is_unapproved = |key: &Key| self.file.value(*key).is_some() && !self.trust.covers(*key);
-        [CHECK, SETUP].into_iter().filter(is_unapproved).collect()
+        [CHECK, SETUP]
+            .into_iter()
+            .filter(|key| self.has_unapproved(*key))
+            .collect()
+    }
+
+    /// Returns whether it sets `key` to a value that nobody has approved.
+    #[must_use]
+    pub fn has_unapproved(&self, key: Key) -> bool {
+        self.file.value(key).is_some() && !self.trust.covers(key)
     }
 }
 

@@ -50,8 +50,11 @@ pub struct Trust {
 #[derive(Clone, Debug)]
 struct Digests {
     everything: String,
+    /// Approves the check and all other settings, but not the setup.
     without_setup: String,
+    /// Approves the setup.
     setup_only: String,
+    /// Approves everything but the check and the setup. That includes other commands, such as `land.review`.
     without_commands: String,
 }
 
@@ -85,6 +88,7 @@ impl Trust {
         }
 
         let key_files = read_key_files(&file.path, &values, workspace, environment);
+        // If a key file is unreadable, `has_approval` refuses every digest, so it doesn't matter what they cover.
         let digests = Digests::compute(&values, key_files.as_deref().unwrap_or_default());
 
         let approvals_file = locate_approvals(&file.path, workspace, environment);
@@ -130,9 +134,11 @@ impl Trust {
             SETUP => self.has_approval(&self.digests.setup_only),
             CHECK => self.has_approval(&self.digests.without_setup),
             _ => {
-                self.has_approval(&self.digests.without_commands)
+                // If the file sets nothing but the check and the setup, it has no other value to approve.
+                let is_unset = self.values.iter().all(|(other, _)| other.is_command());
+                is_unset
+                    || self.has_approval(&self.digests.without_commands)
                     || self.has_approval(&self.digests.without_setup)
-                    || self.values.iter().all(|(key, _)| key.is_command())
             }
         }
     }

@@ -91,6 +91,16 @@ fn branch_cannot_turn_its_own_review_off() {
 }
 
 #[test]
+fn review_that_nobody_has_approved_is_not_skipped_silently() {
+    let project =
+        Project::new("branch ann; change .agentcoord/config.toml 'land.review = \"false\"'").with_check("true");
+
+    project
+        .expect("ann", 0, "change a a; land")
+        .assert_mentions(&["without a review", "agentcoord trust"]);
+}
+
+#[test]
 fn person_can_review_through_an_approval() {
     let project = with_reviewer(PERSON);
     project.sh("ann", "change a new-line; agentcoord land --no-wait");
