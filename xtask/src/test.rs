@@ -17,7 +17,7 @@ pub(crate) const FULL_SIZE: (&str, &str) = ("AGENTCOORD_TEST_SIZE", "full");
 const MODELS: &str = "_model::";
 
 /// The slowest tests, which the README's command leaves to the check tier. It still runs others of each kind.
-const SLOW: [&str; 36] = [
+const SLOW: [&str; 39] = [
     "commits::authorship::",
     "crashes::matrix::",
     "crashes::stopped::",
@@ -42,12 +42,15 @@ const SLOW: [&str; 36] = [
     "released::scripts::",
     "team::agents::",
     "team::closing::",
+    "team::dropping::",
     "team::editing::",
+    "team::feedback::",
     "team::first_run::",
     "team::machines::",
     "team::outages::",
     "team::records::",
     "team::report::",
+    "team::retries::",
     "team::runs::",
     "team::simulation::",
     "team::splitting::",

@@ -20,6 +20,8 @@ pub enum Decision {
     /// The request was approved, and this call consumed the approval.
     Approved,
     /// The request was approved, but an earlier call already consumed the approval.
+    ///
+    /// The action may be half done. Continue if it's safe to repeat, and otherwise ask again with another key.
     ConsumedBefore,
     /// The request was rejected.
     Rejected,
@@ -143,7 +145,9 @@ impl ApprovalBuilder<'_> {
     }
 
     /// Sets an idempotency key. A later request with the same key returns the same approval, so a task that's
-    /// interrupted while it waits doesn't ask twice.
+    /// interrupted while it waits doesn't ask twice. The key lasts for 24 hours.
+    ///
+    /// If the task is interrupted after it has been approved, its next attempt gets [`Decision::ConsumedBefore`].
     pub fn key(mut self, key: impl Into<String>) -> Self {
         self.request.key = Some(key.into());
         self

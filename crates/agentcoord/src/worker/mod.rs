@@ -242,7 +242,7 @@ impl Worker {
 
     /// Gives running handlers this long to finish once the worker stops claiming. After that, they're dropped, and
     /// their tasks return to the queue without using up an attempt. This is shorthand for [`Worker::release_when`] with
-    /// a timer.
+    /// a timer. A handler that's waiting for an approval or a lock uses up this time too.
     pub fn grace(self, grace: Duration) -> Self {
         // The async block keeps the timer from starting until it's first polled.
         self.release_when(async move { tokio::time::sleep(grace).await })
