@@ -154,7 +154,7 @@ enum Comment {
     FileHeader,
     /// The next statement, even across blank lines, as with `/// Parses a date.` or `// @ts-ignore`.
     Binding,
-    /// The definition above it, as with an indented `# TODO` at the end of a Python function.
+    /// The definition above it, as with an indented `# NOTE` at the end of a Python function.
     EndOfBody,
     /// Perhaps the next statement, as with `// Parses a date.` or the ` */` that ends a block comment.
     Plain,
