@@ -58,11 +58,12 @@ hear; say "DONE: $task""#;
 /// well stop the agent that sends it, so it's sent from a session of its own.
 const SEND: &str = r#"send() {
     message=message-$(od -An -N6 -tx1 /dev/urandom | tr -d ' ')
-    touch $TOP/sending/$message
     perl -MPOSIX -e 'if (fork) { wait; exit } setsid; exec @ARGV' sh $TOP/send $1 $message > /dev/null 2>&1 < /dev/null
 }
 "#;
-const SENDER: &str = "person tell $1 $2 >> $TOP/told 2>&1 && echo $2 >> $TOP/accepted; rm $TOP/sending/$2";
+/// It marks the message as on its way itself, since an agent that's stopped first would leave the mark forever.
+const SENDER: &str = "touch $TOP/sending/$2
+    person tell $1 $2 >> $TOP/told 2>&1 && echo $2 >> $TOP/accepted; rm $TOP/sending/$2";
 
 const CHECK: &str = "if mv $TOP/tell-in-check $TOP/told-in-check 2> /dev/null; then send $(cat $TOP/told-in-check); fi
     if rm $TOP/kill-in-check 2> /dev/null; then kill -9 $(cat $TOP/runner); fi
