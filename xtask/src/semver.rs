@@ -1,4 +1,4 @@
-//! `semver`: compares the public API with that of the last release, using cargo-semver-checks.
+//! `semver`: compares the public API against the last release, using cargo-semver-checks.
 //!
 //! The tool can document the crates itself, but it then builds all their dependencies once for each crate and version.
 

@@ -13,7 +13,7 @@ use crate::error::Result;
 
 /// The trailer that the last of a task's commits has.
 const TRAILER: &str = "AgentCoord-Task: ";
-/// The trailer of a commit that takes a task's work off its run's branch for good.
+/// The trailer of a commit that drops a task's work from its run's branch.
 const DROP_TRAILER: &str = "AgentCoord-Drops: ";
 /// How `git revert` names a commit.
 const REVERT: &str = "This reverts commit ";

@@ -176,7 +176,7 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
     Ok(landings)
 }
 
-/// Whether a run goes on.
+/// Whether a run continues.
 enum Look {
     Continue,
     /// There's no reason if there's simply nothing left to do.

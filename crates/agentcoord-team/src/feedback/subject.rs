@@ -108,7 +108,7 @@ impl<'a> Subject<'a> {
         self.record.find_entry(mark).ok_or(TeamError::Overtaken)
     }
 
-    /// Fails if the run's work has left its branch, so that it's too late to change that of `entry`, or the whole.
+    /// Fails if it's too late to change the run or this `entry`, because the branch has been merged or deleted.
     pub(super) fn ensure_unmerged(&self, entry: Option<&Entry>) -> Result<()> {
         let record = &self.record;
         let is_earlier = match entry {
@@ -130,7 +130,7 @@ impl<'a> Subject<'a> {
         Ok(())
     }
 
-    /// Returns whether an entry's work belongs to a run that has ended. Only git knows that of a retired one.
+    /// Returns whether an entry's work belongs to a run that has ended. For a retired entry, only git can tell.
     pub(super) fn is_from_earlier_run(&self, entry: &Entry) -> Result<bool> {
         match (entry.commit(), &self.base) {
             _ if entry.is_earlier => Ok(true),

@@ -19,7 +19,7 @@ impl Job<'_> {
         let mut refusal = None;
         let mut refused_tree = None;
 
-        // Hooks can change files, so this commits until nothing is left, or a hook refuses for good.
+        // Hooks can change files, so this commits until nothing is left, or a hook keeps refusing.
         for runs in 0..=MAX_HOOK_RUNS {
             let tree = self.branch(target).snapshot()?;
             // A refusal only deserves another run if the hook has changed the files.

@@ -50,7 +50,7 @@ impl Job<'_> {
         ))
     }
 
-    /// Lets the coming turn decide about the files that git still ignores, since its agent may change that on purpose.
+    /// Stops withholding the files that git still ignores, because the next turn's agent may unignore them on purpose.
     pub(super) fn forget_what_is_still_ignored(&mut self) -> Result<()> {
         if self.record.was_ignored.is_empty() {
             return Ok(());

@@ -24,7 +24,7 @@ pub(crate) struct Args {
     /// Why you're cancelling the task
     #[arg(short = 'm', long = "reason", value_name = "REASON")]
     reason: Option<String>,
-    /// If a team has finished the task, take its work off the run's branch too, along with that of its follow-ups
+    /// If a team has finished the task, also revert it and its follow-ups on the run's branch
     /// (people only)
     #[arg(long)]
     revert: bool,

@@ -94,7 +94,7 @@ pub(super) fn render_drop_form(run: &RunProgress, task: &TaskProgress) -> Markup
                 form action=(details_url("tasks show", id)) data-action=(DROP)
                     data-busy={ "Checking " (branch) " without this task…" }
                 {
-                    p { "This reverts its work and that of its follow-ups on " (branch) ", and runs the check." }
+                    p { "This reverts the task and its follow-ups on " (branch) ", and runs the check." }
                     button.danger { "Drop" } (render_back_button())
                     (render_command(&command))
                 }
