@@ -16,7 +16,7 @@ use self::plan::LandedPlan;
 pub use self::plan::PlanOutcome;
 pub use self::side_landing::Landing;
 pub(crate) use self::side_landing::{
-    SideLanding, lock_branch, name_revert_branch, remove_worktree, settle_interrupted_revert, work_on,
+    SideLanding, explain_plainly, lock_branch, name_revert_branch, remove_worktree, settle_interrupted_revert, work_on,
 };
 use self::title::to_subject;
 use crate::error::{Result, TeamError};

@@ -148,7 +148,8 @@ pub(crate) async fn settle_interrupted_revert(context: LandContext<'_>, run: &st
     Ok(())
 }
 
-fn explain_plainly(error: LandError) -> WorkerError {
+/// Describes an error for a landing whose outcome no person reads directly, so it has no next steps.
+pub(crate) fn explain_plainly(error: LandError) -> WorkerError {
     WorkerError {
         exit: 1,
         message: error.to_string(),

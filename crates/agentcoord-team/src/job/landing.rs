@@ -11,7 +11,7 @@ use agentcoord_check::last_lines;
 use agentcoord_git::CommitId;
 use agentcoord_land::{
     AutoMergeScope, ConflictKind, ConflictedFile, Conflicts, FailedCheck, LandError, LandingFailure, Options, Plan,
-    Request, State, Submission, TaskChoice, Withdrawal, WorkerError, describe_outcome, follow, summarize_log,
+    Request, State, Submission, TaskChoice, Withdrawal, describe_outcome, follow, summarize_log,
 };
 use agentcoord_util::escape::excerpt;
 use agentcoord_util::text::summarize_paths;
@@ -22,7 +22,7 @@ use super::{Job, Next};
 use crate::agent::Keyword;
 use crate::error::{Result, TeamError};
 use crate::event::{Event, Stop};
-use crate::handover::work_on;
+use crate::handover::{explain_plainly, work_on};
 use crate::outages::Cause;
 use crate::record::Effort;
 use crate::run::Release;
@@ -139,12 +139,7 @@ impl Job<'_> {
     /// Lands a submission, or withdraws it if the run stops first.
     pub(crate) async fn land(&mut self, id: &Id) -> Result<Next> {
         let context = self.land_context();
-        let explain = |error: LandError| WorkerError {
-            exit: 1,
-            message: error.to_string(),
-            next: Vec::new(),
-        };
-        let submission = work_on(context, id, explain, self.run.stopped()).await?;
+        let submission = work_on(context, id, explain_plainly, self.run.stopped()).await?;
 
         // Submitting it again shows the conflict, which would otherwise be recorded twice.
         if !matches!(submission.state, State::Failed(LandingFailure::Conflict(_))) {
