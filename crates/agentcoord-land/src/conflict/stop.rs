@@ -236,7 +236,7 @@ impl StoppedFile {
     }
 }
 
-/// Stages those of `paths` that are still in the index. The agent may have removed the others with `git rm`.
+/// Stages the `paths` that are still in the index. The agent may have removed the others with `git rm`.
 fn stage_tracked(checkout: &Checkout, mut paths: Vec<RepoPath>) -> Result<()> {
     if paths.is_empty() {
         return Ok(());

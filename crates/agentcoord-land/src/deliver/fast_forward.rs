@@ -179,7 +179,7 @@ impl FastForward<'_> {
     }
 
     /// Cleans up after a merge that failed, and works out why it did. The branch is at `now`, and `in_the_way` lists
-    /// those of the `changed` files that had uncommitted changes before the merge.
+    /// the `changed` files that had uncommitted changes before the merge.
     fn recover_from_failed_merge(
         &self,
         holder: &Checkout,

@@ -294,7 +294,7 @@ fn describe_differences(checkout: &Checkout, submission: &Submission, landed: &C
     Ok(notes)
 }
 
-/// Lists those of `paths` that are submodules in `commit`.
+/// Lists the `paths` that are submodules in `commit`.
 fn list_submodules_among(git: &Git, commit: &CommitId, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
     // Most repositories have no submodules, so don't list their whole tree.
     if git.find_object(commit, &RepoPath::new(".gitmodules"))?.is_none() {

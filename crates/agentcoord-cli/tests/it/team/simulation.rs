@@ -18,7 +18,7 @@ if [ -n "$product" ]; then
     # A trivial prompt that worked just after an outage would rightly be held against the task.
     [ -n "$task" ] || { say OK; test ! -d $TOP/offline; exit; }
 fi
-# A message only counts as heard if its turn goes on to finish. The runner may still be killed, but then it's sent again.
+# A message only counts as heard if its turn finishes. The runner may still be killed, but then it's sent again.
 hear() { grep -o 'message-[0-9a-z]*' $prompt >> $TOP/heard || true; }
 if [ $task = Follow ]; then echo more > follow-up-$AGENTCOORD_TASK_ID; hear; say 'DONE: follow up'; exit; fi
 if grep -qs '^<<<' shared; then hear; grep -v '^[<=>|]' shared > merged; mv merged shared; say 'DONE: merge'; exit; fi

@@ -33,7 +33,7 @@ struct Statement<'t, 'a> {
 }
 
 impl<'t, 'a> Statement<'t, 'a> {
-    /// Returns the tokens of any leading attributes, such as `#[test]`, and then those of the statement itself.
+    /// Returns the tokens of any leading attributes, such as `#[test]`, and then the statement's own.
     fn split_attributes(&self, language: Language) -> (&'t [&'a str], &'t [&'a str]) {
         let rest = skip_attributes(language, self.tokens);
         (&self.tokens[..self.tokens.len() - rest.len()], rest)
