@@ -1,7 +1,12 @@
 //! Redirects paths that lead into a checkout, so that they lead to the same place in the scratch worktree.
+//!
+//! For example, a script that starts with `#!/src/app/.venv/bin/python` has to start with
+//! `#!/scratch/.venv/bin/python` once it's copied. Paths that lead to a checkout's `.git` are left alone, because the
+//! scratch worktree has no copy of that directory.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
+use std::ops::Range;
 use std::path::{Component, Path, PathBuf};
 
 use agentcoord_git::{Checkout, checkout_roots};
@@ -35,7 +40,8 @@ impl Relocator {
         &self.roots
     }
 
-    /// Splits an absolute path into the checkout it leads into, directly or through links, and the rest.
+    /// Splits an absolute path into the root of the checkout that it leads into, directly or through links, and the
+    /// rest. Returns `None` if the path isn't one to relocate.
     pub(super) fn split(&self, path: &Path) -> Option<(&Path, PathBuf)> {
         if !path.is_absolute() || path.starts_with(&self.scratch) {
             return None;
@@ -63,47 +69,37 @@ impl Relocator {
 
     /// Returns the counterpart of a path in the scratch worktree, if it leads into a checkout.
     pub(super) fn relocate_path(&self, path: &Path) -> Option<PathBuf> {
-        self.split(path)
-            .map(|(_, rest)| self.scratch.components().chain(rest.components()).collect())
+        let (_, rest) = self.split(path)?;
+        // If `rest` is empty, `join` would add a trailing slash.
+        Some(self.scratch.components().chain(rest.components()).collect())
     }
 
-    /// Returns a text with every checkout's root replaced, if it mentions any.
+    /// Returns a text with every checkout's root replaced, or `None` if there's nothing to replace.
     pub(super) fn relocate_text(&self, text: &[u8]) -> Option<Vec<u8>> {
-        // All roots are absolute paths, so looking for their first byte rules out most positions quickly.
-        let first_byte = *self.roots.first()?.as_os_str().as_encoded_bytes().first()?;
-
         let mut relocated = Vec::new();
-        let mut copied_up_to = 0;
-        for at in (0..text.len()).filter(|at| text[*at] == first_byte) {
-            if at >= copied_up_to
-                && let Some(root) = self.find_root_at(text, at)
-            {
-                relocated.extend(&text[copied_up_to..at]);
-                relocated.extend(self.scratch.as_os_str().as_encoded_bytes());
-                copied_up_to = at + root.len();
-            }
+        let mut position = 0;
+
+        while let Some(root) = self.find_next_root(text, position) {
+            relocated.extend_from_slice(&text[position..root.start]);
+            relocated.extend_from_slice(as_bytes(&self.scratch));
+            position = root.end;
         }
-        let has_replaced_any = copied_up_to > 0;
-        if !has_replaced_any {
+        if relocated.is_empty() {
             return None;
         }
 
-        relocated.extend(&text[copied_up_to..]);
+        relocated.extend_from_slice(&text[position..]);
         Some(relocated)
     }
 
-    /// Returns the root that a text has at this position, unless it's part of another name or leads to a git directory.
-    fn find_root_at(&self, text: &[u8], at: usize) -> Option<&[u8]> {
-        let (before, from_here) = text.split_at(at);
-        if before.last().is_some_and(is_part_of_name) {
-            return None;
-        }
+    /// Finds the first root to replace in a text, at or after the position `from`.
+    fn find_next_root(&self, text: &[u8], from: usize) -> Option<Range<usize>> {
+        // All roots are absolute paths, so looking for their first byte rules out most positions quickly.
+        let first_byte = *as_bytes(self.roots.first()?).first()?;
 
-        for root in &self.roots {
-            let root = root.as_os_str().as_encoded_bytes();
-            if let Some(after) = from_here.strip_prefix(root)
-                && !after.first().is_some_and(is_part_of_name)
-                && !after.starts_with(b"/.git/")
+        for start in from..text.len() {
+            if text[start] == first_byte
+                && let Some(root) = self.match_root_at(text, start)
             {
                 return Some(root);
             }
@@ -111,14 +107,30 @@ impl Relocator {
         None
     }
 
+    /// Returns the range of the root that begins at `start`, if there is one and it should be replaced.
+    fn match_root_at(&self, text: &[u8], start: usize) -> Option<Range<usize>> {
+        // A root only counts at the beginning of a path: `/usr/src/app` isn't in `/src/app`.
+        let (before, path) = text.split_at(start);
+        if before.last().is_some_and(is_part_of_name) {
+            return None;
+        }
+
+        let mut roots = self.roots.iter().map(|root| as_bytes(root));
+        let root = roots.find(|root| starts_with_path(path, root))?;
+        let end = start + root.len();
+
+        if starts_with_path(&text[end..], b"/.git") {
+            return None;
+        }
+        Some(start..end)
+    }
+
     /// Returns the entries of each search path, with those in a checkout replaced.
     pub(super) fn relocate_search_paths(&self, variables: &BTreeMap<OsString, OsString>) -> [(&str, Vec<PathBuf>); 4] {
         SEARCH_PATHS.map(|name| {
-            let entries = search_path(variables, name).into_iter();
-            (
-                name,
-                entries.map(|dir| self.relocate_path(&dir).unwrap_or(dir)).collect(),
-            )
+            let relocate = |dir: PathBuf| self.relocate_path(&dir).unwrap_or(dir);
+            let entries = search_path(variables, name).into_iter().map(relocate).collect();
+            (name, entries)
         })
     }
 
@@ -126,17 +138,33 @@ impl Relocator {
     pub(super) fn checkouts_in_variables(&self, variables: &BTreeMap<OsString, OsString>) -> Vec<PathBuf> {
         let names = SEARCH_PATHS.into_iter().chain(["UV_PROJECT_ENVIRONMENT"]);
         let entries = names.flat_map(|name| search_path(variables, name));
-        entries.filter_map(|dir| Some(self.split(&dir)?.0.to_owned())).collect()
+        let parts = entries.filter_map(|dir| self.split(&dir));
+        parts.map(|(root, _)| root.to_owned()).collect()
     }
 }
 
+fn as_bytes(path: &Path) -> &[u8] {
+    path.as_os_str().as_encoded_bytes()
+}
+
+/// Returns whether a text starts with `path`, rather than with a longer name: `/src/app/x` and `/src/app:/bin` start
+/// with `/src/app`, but `/src/app2` doesn't.
+fn starts_with_path(text: &[u8], path: &[u8]) -> bool {
+    match text.strip_prefix(path) {
+        Some([next, ..]) => !is_part_of_name(next),
+        Some([]) => true,
+        None => false,
+    }
+}
+
+/// Returns whether a byte is usual in a file name. In a text, any other byte is taken to end the name.
 fn is_part_of_name(byte: &u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-_.".contains(byte) || !byte.is_ascii()
 }
 
 /// Splits a variable such as `PATH` into its entries.
 pub(super) fn search_path(variables: &BTreeMap<OsString, OsString>, name: &str) -> Vec<PathBuf> {
-    // Windows calls it `Path`.
+    // Names ignore case on Windows, where `PATH` is usually spelled `Path`.
     let any_case = || {
         variables
             .iter()
@@ -188,5 +216,7 @@ mod tests {
             Some("'/scratch/x':/scratch")
         );
         assert_eq!(relocate("/src/app2 /usr/src/app /src/app/.git/x"), None);
+        assert_eq!(relocate("'/src/app/.git' /src/app/.trees/b/.git/x /src/app/.git"), None);
+        assert_eq!(relocate("/src/app/.github").as_deref(), Some("/scratch/.github"));
     }
 }
