@@ -53,13 +53,18 @@ pub fn detect_commands(root: &Path, own_check: Option<&str>) -> Detected {
         .iter()
         .filter(|part| part.needs_setup(&makefile, own_check))
         .collect();
-    // If one part's inputs are unknown, none are listed, so that the setup runs every time.
-    let inputs: Option<Vec<Vec<String>>> = installed.iter().map(|part| part.list_inputs()).collect();
-    let setup = join(installed.iter().map(|part| part.write_setup()).collect()).map(|command| Setup {
-        command,
-        inputs: inputs.unwrap_or_default().concat(),
-    });
+    let setup = combine_setups(&installed);
     Detected { check, setup }
+}
+
+/// Joins the setup commands of several parts. Returns `None` if there are no parts.
+fn combine_setups(parts: &[&Part]) -> Option<Setup> {
+    let command = join(parts.iter().map(|part| part.write_setup()).collect())?;
+
+    let inputs_by_part: Option<Vec<Vec<String>>> = parts.iter().map(|part| part.list_inputs()).collect();
+    // If one part's inputs are unknown, none are listed, so that the setup runs every time.
+    let inputs = inputs_by_part.unwrap_or_default().concat();
+    Some(Setup { command, inputs })
 }
 
 /// Returns whether every step of a command is one that detection could propose. Options that add a Python extra or

@@ -109,10 +109,7 @@ pub(super) fn write_pip_steps(project: &Project) -> String {
     } else {
         list_tox_packages(project)
     };
-    let needs_pytest = suits_pytest(project) && !uses_django(project);
-    if needs_pytest && !packages.iter().any(|name| name == "pytest") {
-        packages.push("pytest".to_owned());
-    }
+    add_pytest_if_needed(project, &mut packages);
     arguments.extend(packages.iter().map(|package| format!(" {}", shell_quote(package))));
 
     if group.is_some() {
@@ -122,6 +119,14 @@ pub(super) fn write_pip_steps(project: &Project) -> String {
         String::new()
     } else {
         format!("{INSTALL}{arguments}")
+    }
+}
+
+/// Adds pytest to the packages to install if the check will run it, since a project doesn't always declare it.
+fn add_pytest_if_needed(project: &Project, packages: &mut Vec<String>) {
+    let runs_pytest = suits_pytest(project) && !uses_django(project);
+    if runs_pytest && !packages.iter().any(|name| name == "pytest") {
+        packages.push("pytest".to_owned());
     }
 }
 
@@ -162,15 +167,19 @@ pub(super) fn list_known_requirements() -> impl Iterator<Item = &'static str> {
 fn list_requirements(project: &Project) -> Vec<&'static str> {
     let find = |names: &[&'static str]| names.iter().copied().find(|name| project.has(name));
 
-    // If tox lists the tests' packages itself, rather than with `-r FILE`, we can do without the development tools.
-    let in_tox = list_tox_dependencies(project);
-    let is_tox_enough = !list_tox_packages(project).is_empty() && !in_tox.iter().any(|line| line.starts_with("-r"));
-
     let for_tests = match find(&TEST_REQUIREMENTS) {
-        None if !is_tox_enough => find(&DEV_REQUIREMENTS),
-        found => found,
+        Some(file) => Some(file),
+        // Tox says what the tests need, so we can do without the development tools.
+        None if has_complete_tox_list(project) => None,
+        None => find(&DEV_REQUIREMENTS),
     };
     find(&REQUIREMENTS).into_iter().chain(for_tests).collect()
+}
+
+/// Returns whether tox names the tests' packages itself, without leaving any to a file with `-r FILE`.
+fn has_complete_tox_list(project: &Project) -> bool {
+    let includes_file = list_tox_dependencies(project).iter().any(|line| line.starts_with("-r"));
+    !includes_file && !list_tox_packages(project).is_empty()
 }
 
 fn is_package(project: &Project) -> bool {
@@ -225,6 +234,7 @@ fn list_tox_dependencies(project: &Project) -> Vec<String> {
         return Vec::new();
     };
 
+    // The value continues for as long as the lines are indented.
     let rest = section.take_while(|line| line.starts_with([' ', '\t']));
     std::iter::once(first)
         .chain(rest)
@@ -241,6 +251,7 @@ fn list_sets_with_pytest(project: &Project, table: &str) -> Vec<String> {
             .all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
     };
 
+    // Each tool lays a set out differently, but as JSON, they all have a string or a key that starts with `pytest`.
     sets.filter(|(name, set)| is_valid(name) && set.to_string().contains("\"pytest"))
         .map(|(name, _)| name.clone())
         .collect()

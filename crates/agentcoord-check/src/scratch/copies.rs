@@ -17,20 +17,33 @@ const PACKAGE_LISTS: [&str; 3] = [".pnpm/lock.yaml", ".yarn-integrity", ".yarn-s
 /// Explains why a copy of a dependency directory would be broken, or would still run a checkout's code.
 pub(super) fn why_not_relocatable(dependency: &IgnoredEntry, relocator: &Relocator) -> Option<&'static str> {
     let source = &dependency.source;
-    let has_line = |file: &Path, is_wanted: fn(&str) -> bool| {
-        std::fs::read_to_string(file).is_ok_and(|text| text.lines().any(is_wanted))
-    };
-    let is_local_directory = |line: &str| line.contains("@file:") && !line.contains(".tgz");
-    let is_in_global_cache = |line: &str| line.contains(r#""packageLocation": "../"#) && line.contains(".zip/");
 
-    let mut lists = PACKAGE_LISTS.iter().map(|list| source.join(list));
-    if lists.any(|list| has_line(&list, is_local_directory)) {
-        Some("it holds copies of the checkout's own packages")
-    } else if has_line(source, is_in_global_cache) {
-        Some("it names Yarn's cache by a relative path")
-    } else {
-        python::why_not_relocatable(source, relocator)
+    if PACKAGE_LISTS
+        .iter()
+        .any(|list| has_line(&source.join(list), names_local_directory))
+    {
+        return Some("it holds copies of the checkout's own packages");
     }
+    // With Yarn's Plug'n'Play, the entry is a file such as `.pnp.cjs`, which says where each package is.
+    if has_line(source, names_global_cache) {
+        return Some("it names Yarn's cache by a relative path");
+    }
+    python::why_not_relocatable(source, relocator)
+}
+
+/// Returns whether a file has a matching line. A directory or an unreadable file has none.
+fn has_line(file: &Path, is_match: fn(&str) -> bool) -> bool {
+    std::fs::read_to_string(file).is_ok_and(|text| text.lines().any(is_match))
+}
+
+/// Returns whether a line names a package that was copied from a directory, as `ui@file:packages/ui` does.
+fn names_local_directory(line: &str) -> bool {
+    line.contains("@file:") && !line.contains(".tgz")
+}
+
+/// Returns whether a line names an archive outside the project, as `"packageLocation": "../cache/a.zip/a/"` does.
+fn names_global_cache(line: &str) -> bool {
+    line.contains(r#""packageLocation": "../"#) && line.contains(".zip/")
 }
 
 /// Lists the scratch worktree's manifests that these dependencies may not have been installed for. Either the checkout
@@ -40,24 +53,34 @@ pub(super) fn find_unmatched_manifests(
     manifests: &[RepoPath],
     relocator: &Relocator,
 ) -> Vec<RepoPath> {
-    // A link may lead to another checkout's dependencies.
+    let by_checkout = group_by_checkout(dependencies, relocator);
+
+    let mut unmatched = Vec::new();
+    for manifest in manifests {
+        let wanted = read_manifest(&manifest.under(&relocator.scratch));
+        let is_matched = by_checkout
+            .iter()
+            .all(|(root, dirs)| is_installed_for(dirs, &manifest.under(root), &wanted));
+        if !is_matched {
+            unmatched.push(manifest.clone());
+        }
+    }
+    unmatched
+}
+
+/// Groups dependency directories by the root of the checkout that they were installed for.
+fn group_by_checkout<'a>(dependencies: &[IgnoredEntry], relocator: &'a Relocator) -> BTreeMap<&'a Path, Vec<PathBuf>> {
     let mut by_checkout: BTreeMap<&Path, Vec<PathBuf>> = BTreeMap::new();
+
     for dependency in dependencies {
-        // A broken link has nothing installed behind it, and neither has the empty path.
+        // A broken link becomes the empty path, in which no installed files will be found.
         let dir = real(&dependency.source).unwrap_or_default();
+        // A link belongs to the checkout that it leads into. If it leads elsewhere, it belongs to the one that it's in.
         if let Some((root, _)) = relocator.split(&dir).or_else(|| relocator.split(&dependency.source)) {
             by_checkout.entry(root).or_default().push(dir);
         }
     }
-
-    let mut unmatched = manifests.to_vec();
-    unmatched.retain(|manifest| {
-        let wanted = read_manifest(&manifest.under(&relocator.scratch));
-        by_checkout
-            .iter()
-            .any(|(root, dirs)| !is_installed_for(dirs, &manifest.under(root), &wanted))
-    });
-    unmatched
+    by_checkout
 }
 
 /// Returns whether a checkout's `manifest` has the `wanted` content, and something was installed after it was written.
@@ -66,6 +89,7 @@ fn is_installed_for(dependency_dirs: &[PathBuf], manifest: &Path, wanted: &[u8])
         return false;
     }
 
+    // If the manifest is missing, it has no time, and any installed file counts.
     let written_at = manifest.metadata().and_then(|file| file.modified()).ok();
     dependency_dirs
         .iter()

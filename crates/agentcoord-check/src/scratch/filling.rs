@@ -1,7 +1,10 @@
 //! Fills a scratch worktree: the tree first, and then the ignored files or the installation that it needs.
+//!
+//! Worktrees are reused, so each run leaves an [`Inventory`] of what it has put there. The next run reads that to decide
+//! what it can keep.
 
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use agentcoord::state_file::DurableFile;
@@ -25,8 +28,22 @@ const MIN_KEPT_FILE_BYTES: u64 = 1 << 20;
 /// A setup that takes this long is worth skipping.
 const SLOW_SETUP: Duration = Duration::from_secs(5);
 
-/// The path of a copy, and a text that identifies its original. That text is only ever compared.
-type CopySource = (RepoPath, String);
+/// The path of a copy, and a fingerprint of its original. The fingerprint is only ever compared, never parsed.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct CopySource(RepoPath, String);
+
+impl CopySource {
+    fn of(entry: &IgnoredEntry) -> Self {
+        // The file's ID shows if the original has been replaced since the last run. An original that's gone has none.
+        let id = files::id(&entry.source).ok();
+        let fingerprint = format!("{:?} {id:?} {:?}", entry.source, entry.treatment);
+        Self(entry.path.clone(), fingerprint)
+    }
+
+    fn path(&self) -> &RepoPath {
+        &self.0
+    }
+}
 
 /// What the last run put into a scratch worktree.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -50,11 +67,15 @@ pub(super) struct Filling {
     inventory: Inventory,
     /// The tree's submodules, whether or not they're checked out.
     pub(super) gitlinks: Vec<RepoPath>,
+    /// The ignored files that it was given.
     pub(super) imports: Imports,
+    /// Whether the setup command has to run, because there's no installation to reuse.
     pub(super) needs_setup: bool,
     /// The hash of the setup command's inputs, if the project lists them.
     setup_inputs: Option<String>,
+    /// The changes to the environment of a command that runs there.
     pub(super) variables: Overrides,
+    /// What the user should know about the worktree, because it could affect the result of a check.
     pub(super) notes: Vec<String>,
 }
 
@@ -72,44 +93,38 @@ impl Filling {
         let entries = checkout.git.list_tree(contents.tree)?;
         let tracked = TrackedFiles::new(checkout, worktree, purpose, settings, entries);
         let relocator = Relocator::new(checkout, &worktree.root);
-
-        // Write the tracked files.
-        let filters = tracked.hash_filters();
-        if filters != previous.filters {
-            tracked.forget_index()?;
-        }
-        tracked.remove_old_submodules(&previous.submodules)?;
-        tracked.write(contents, interrupt)?;
-        let (submodules, mut notes) = tracked.write_submodules(contents, relocator.roots(), interrupt)?;
-
-        // Decide what else the worktree needs. The previous installation is dropped unless it's still current.
-        let setup_inputs = contents.setup.and_then(|setup| hash_inputs(setup, &tracked.entries));
-        let installation = previous
-            .installation
-            .filter(|installed| installed.is_current(&worktree.root, setup_inputs.as_deref()));
-
         let classifier = Classifier {
             settings,
             relocator: &relocator,
             has_setup: contents.setup.is_some(),
             allows_build_output: *purpose == Purpose::Hooks,
         };
-        let imports = Imports::choose(checkout, &classifier, &tracked, &submodules, contents.tree)?;
-        // Hooks prove nothing about the tree, so it doesn't matter if they run a checkout's code.
-        if *purpose != Purpose::Hooks {
-            imports.ensure_relocatable(checkout, &classifier)?;
-        }
+        let filler = Filler {
+            checkout,
+            purpose,
+            contents,
+            tracked: &tracked,
+            classifier: &classifier,
+            previous: &previous,
+            interrupt,
+        };
 
-        // Delete everything else. Copies look old, so a build cache wouldn't notice that one of them has changed, and
-        // has to be deleted too in that case.
-        let kept = list_kept_paths(&imports, &previous.sources, installation.as_ref());
+        // Write the tree.
+        let filters = tracked.hash_filters();
+        filler.write_tracked_files(&filters)?;
+        let (submodules, mut notes) = tracked.write_submodules(contents, relocator.roots(), interrupt)?;
+
+        // Decide what else the worktree needs, and delete the rest.
+        let setup_inputs = contents.setup.and_then(|setup| hash_inputs(setup, &tracked.entries));
+        let installation = filler.find_reusable_installation(&worktree.root, setup_inputs.as_deref());
+        let imports = filler.choose_imports(&submodules)?;
         let copied_code = imports.hash_copied_code();
-        let keeps_caches = copied_code == previous.copied_code;
-        tracked.clean(&submodules, &kept, keeps_caches, interrupt)?;
+        filler.remove_leftovers(&submodules, &imports, installation.as_ref(), &copied_code)?;
 
         // Bring in the ignored files.
-        let sources = provide(&imports, &relocator, &previous.sources, &mut notes, interrupt)?;
+        let sources = filler.provide_imports(&imports, &mut notes)?;
         notes.extend(imports.notes(&checkout.root));
+
         let needs_setup = classifier.has_setup && installation.is_none();
         if needs_setup {
             tracked.touch_python_projects()?;
@@ -126,7 +141,7 @@ impl Filling {
 
         Ok(Self {
             settings: settings.clone(),
-            variables: redirect_variables(&classifier, &tracked, &imports),
+            variables: filler.redirect_variables(&imports),
             gitlinks: tracked.list_gitlinks(),
             inventory,
             imports,
@@ -161,6 +176,134 @@ impl Filling {
     }
 }
 
+/// The steps of filling a worktree, and the inputs that they share.
+struct Filler<'a> {
+    checkout: &'a Checkout,
+    purpose: &'a Purpose,
+    contents: Contents<'a>,
+    tracked: &'a TrackedFiles<'a>,
+    classifier: &'a Classifier<'a>,
+    /// What the last run left in the worktree.
+    previous: &'a Inventory,
+    interrupt: &'a Interrupt,
+}
+
+impl Filler<'_> {
+    /// Writes the tree's files, apart from submodules. If the `filters` have changed, every file is written again.
+    fn write_tracked_files(&self, filters: &str) -> Result<()> {
+        if filters != self.previous.filters {
+            self.tracked.forget_index()?;
+        }
+        self.tracked.remove_old_submodules(&self.previous.submodules)?;
+        self.tracked.write(self.contents, self.interrupt)
+    }
+
+    /// Returns what the setup command installed last time, unless it or the setup's inputs have changed since.
+    fn find_reusable_installation(&self, root: &Path, setup_inputs: Option<&str>) -> Option<Installation> {
+        let installation = self.previous.installation.as_ref()?;
+        installation
+            .is_current(root, setup_inputs)
+            .then(|| installation.clone())
+    }
+
+    /// Chooses the ignored files to bring in. This fails if a check couldn't rely on copies of the dependencies.
+    fn choose_imports(&self, submodules: &[RepoPath]) -> Result<Imports> {
+        let tree = self.contents.tree;
+        let imports = Imports::choose(self.checkout, self.classifier, self.tracked, submodules, tree)?;
+
+        // Hooks prove nothing about the tree, so it doesn't matter if they run a checkout's code.
+        if *self.purpose != Purpose::Hooks {
+            imports.ensure_relocatable(self.checkout, self.classifier)?;
+        }
+        Ok(imports)
+    }
+
+    /// Deletes the untracked files, except for the earlier copies that will be brought up to date, the `installation`,
+    /// and the build caches that are still valid.
+    fn remove_leftovers(
+        &self,
+        submodules: &[RepoPath],
+        imports: &Imports,
+        installation: Option<&Installation>,
+        copied_code: &str,
+    ) -> Result<()> {
+        let was_provided = |path: &RepoPath| self.previous.sources.iter().any(|source| source.path() == path);
+        let mut kept = imports.paths_where(|entry| is_worth_keeping(entry) && was_provided(&entry.path));
+        if let Some(installation) = installation {
+            kept.extend_from_slice(&installation.paths);
+        }
+
+        // Copies are given old modification times, so a build tool wouldn't notice that copied code has changed. When
+        // it has, the build caches have to go too.
+        let keeps_caches = copied_code == self.previous.copied_code;
+        self.tracked.clean(submodules, &kept, keeps_caches, self.interrupt)
+    }
+
+    /// Copies or links the ignored files, and returns the source of each one that's worth keeping for the next run.
+    fn provide_imports(&self, imports: &Imports, notes: &mut Vec<String>) -> Result<Vec<CopySource>> {
+        let mut sources = Vec::new();
+
+        for entry in &imports.entries {
+            if entry.treatment == Treatment::Skip {
+                continue;
+            }
+
+            let source = CopySource::of(entry);
+            let mirror = Mirror {
+                entry,
+                relocator: self.classifier.relocator,
+                interrupt: self.interrupt,
+                has_same_source: self.previous.sources.contains(&source),
+            };
+            match mirror.update() {
+                Ok(()) => {}
+                Err(error) if error.kind() == ErrorKind::Interrupted => return Err(CheckError::Cancelled),
+                // A container may have written some files as another user. The check probably doesn't need them.
+                Err(error) if error.kind() == ErrorKind::PermissionDenied && !entry.is_dependency() => {
+                    notes.push(format!("the check ran without all of {}: {error}", entry.path));
+                }
+                Err(error) => return Err(CheckError::io("copy", &entry.source)(error)),
+            }
+
+            if is_worth_keeping(entry) {
+                sources.push(source);
+            }
+        }
+        Ok(sources)
+    }
+
+    /// Chooses the environment variables that lead a command to the scratch worktree's code instead of a checkout's.
+    fn redirect_variables(&self, imports: &Imports) -> Overrides {
+        let variables = &self.classifier.settings.variables;
+        let python_paths = self.list_python_paths(imports);
+        choose_overrides(
+            variables,
+            self.classifier.relocator,
+            &python_paths,
+            self.classifier.has_setup,
+        )
+    }
+
+    /// Lists the directories to add to `PYTHONPATH`, so that they override packages installed from a checkout.
+    fn list_python_paths(&self, imports: &Imports) -> Vec<PathBuf> {
+        // Looking for installed packages may start an interpreter, which other projects shouldn't have to wait for.
+        let has_python = self
+            .tracked
+            .entries
+            .iter()
+            .any(|file| file.path.as_bytes().ends_with(b".py"));
+        if !has_python {
+            return Vec::new();
+        }
+
+        let may_hold_environment =
+            |entry: &&IgnoredEntry| entry.treatment == Treatment::Link || python::is_virtual_env(&entry.source);
+        let entries = imports.entries.iter().filter(may_hold_environment);
+        let dirs = entries.map(|entry| entry.source.as_path());
+        python::shadow_installs(&self.classifier.settings.variables, dirs, self.classifier.relocator)
+    }
+}
+
 fn inventory_file(worktree: &ScratchWorktree) -> DurableFile<Inventory> {
     DurableFile::new(worktree.git_dir.join("inventory.json"))
 }
@@ -175,87 +318,6 @@ fn list_untracked(root: &Path, submodules: &[RepoPath]) -> Result<Vec<RepoPath>>
         paths.extend(untracked.iter().map(|path| repository.join(path.as_bytes())));
     }
     Ok(paths)
-}
-
-/// Lists the untracked paths that survive cleaning: the earlier copies that will be brought up to date, and what the
-/// setup command has installed.
-fn list_kept_paths(
-    imports: &Imports,
-    previous_sources: &[CopySource],
-    installation: Option<&Installation>,
-) -> Vec<RepoPath> {
-    let was_provided = |entry: &IgnoredEntry| previous_sources.iter().any(|(path, _)| *path == entry.path);
-    let mut kept = imports.paths_where(|entry| is_worth_keeping(entry) && was_provided(entry));
-
-    if let Some(installation) = installation {
-        kept.extend_from_slice(&installation.paths);
-    }
-    kept
-}
-
-/// Copies or links the ignored files, and returns the source of each one that's worth keeping for the next run.
-fn provide(
-    imports: &Imports,
-    relocator: &Relocator,
-    previous_sources: &[CopySource],
-    notes: &mut Vec<String>,
-    interrupt: &Interrupt,
-) -> Result<Vec<CopySource>> {
-    let mut sources = Vec::new();
-
-    for entry in &imports.entries {
-        if entry.treatment == Treatment::Skip {
-            continue;
-        }
-
-        // The file's ID shows if the source has been replaced since the last run. A source that's gone has none.
-        let id = files::id(&entry.source).ok();
-        let source = (
-            entry.path.clone(),
-            format!("{:?} {id:?} {:?}", entry.source, entry.treatment),
-        );
-        let mirror = Mirror {
-            entry,
-            relocator,
-            interrupt,
-            has_same_source: previous_sources.contains(&source),
-        };
-
-        match mirror.update() {
-            Ok(()) => {}
-            Err(error) if error.kind() == ErrorKind::Interrupted => return Err(CheckError::Cancelled),
-            // A container may have written some files as another user. The check probably doesn't need them.
-            Err(error) if error.kind() == ErrorKind::PermissionDenied && !entry.is_dependency() => {
-                notes.push(format!("the check ran without all of {}: {error}", entry.path));
-            }
-            Err(error) => return Err(CheckError::io("copy", &entry.source)(error)),
-        }
-        if is_worth_keeping(entry) {
-            sources.push(source);
-        }
-    }
-    Ok(sources)
-}
-
-/// Chooses the environment variables that lead a command to the scratch worktree's code instead of a checkout's.
-fn redirect_variables(classifier: &Classifier<'_>, tracked: &TrackedFiles<'_>, imports: &Imports) -> Overrides {
-    let variables = &classifier.settings.variables;
-    let relocator = classifier.relocator;
-    let is_environment =
-        |entry: &&IgnoredEntry| entry.treatment == Treatment::Link || python::is_virtual_env(&entry.source);
-    let environments = imports.entries.iter().filter(is_environment);
-
-    // Looking for installed packages may start an interpreter, which other projects shouldn't have to wait for.
-    let has_python = tracked
-        .entries
-        .iter()
-        .any(|file| file.path.as_bytes().ends_with(b".py"));
-    let python_paths = if has_python {
-        python::shadow_installs(variables, environments.map(|entry| entry.source.as_path()), relocator)
-    } else {
-        Vec::new()
-    };
-    choose_overrides(variables, relocator, &python_paths, classifier.has_setup)
 }
 
 /// Returns whether updating an entry's copy is likely to be faster than making a new one.

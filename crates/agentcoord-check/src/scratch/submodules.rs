@@ -49,6 +49,29 @@ struct Declaration {
     is_url_trusted: bool,
 }
 
+/// A submodule that's about to be checked out.
+struct Submodule<'a> {
+    /// Where it is in the scratch worktree.
+    path: &'a RepoPath,
+    /// The commit that the superproject's tree names.
+    commit: &'a str,
+    /// This is `None` if the submodule can't or mustn't be fetched from anywhere.
+    declaration: Option<Declaration>,
+    /// The git directories of its local clones.
+    clones: Vec<PathBuf>,
+    /// Whether the branch that's being landed adds it, or moves it to this commit.
+    is_new: bool,
+}
+
+impl Submodule<'_> {
+    /// Returns whether its commit may be taken from the local clones. A commit that only exists on this machine would
+    /// break every other clone, so a new one has to be on the remote, if there is a remote.
+    fn may_borrow(&self) -> bool {
+        let must_be_published = self.is_new && self.declaration.is_some();
+        !must_be_published || self.clones.iter().any(|clone| is_published(clone, self.commit))
+    }
+}
+
 impl Superproject {
     /// Returns whether the branch that's being landed adds a submodule, or moves it to another commit.
     fn is_changed_by_landing(&self, gitlink: &TreeEntry) -> Result<bool> {
@@ -103,23 +126,18 @@ impl Submodules<'_> {
 
         let declaration = find_declaration(parent, &gitlink.path)?;
         let clones = self.find_clones(parent, path, declaration.as_ref());
-        let is_new = parent.is_changed_by_landing(gitlink)?;
+        let submodule = Submodule {
+            path,
+            commit,
+            declaration,
+            clones,
+            is_new: parent.is_changed_by_landing(gitlink)?,
+        };
 
         if !dir.join(".git").exists() {
             init_repository(&git, commit)?;
         }
-
-        // A commit that only exists here would break every other clone, so a new one has to come from the remote.
-        let must_be_published = is_new && declaration.is_some();
-        let may_borrow = !must_be_published || clones.iter().any(|clone| is_published(clone, commit));
-
-        let mut has_commit = false;
-        if may_borrow {
-            has_commit = try_borrow(&git, &dir, &clones, commit)?;
-        }
-        if !has_commit {
-            has_commit = self.try_download(&git, path, declaration.as_ref(), commit, is_new)?;
-        }
+        let has_commit = self.obtain_commit(&git, &submodule)?;
         if !has_commit {
             return Ok(false);
         }
@@ -130,37 +148,52 @@ impl Submodules<'_> {
         git.command(["update-ref", "--no-deref", "HEAD", commit]).run()?;
         self.checked_out.push(path.clone());
 
-        if let Some(declaration) = &declaration {
+        if let Some(declaration) = &submodule.declaration {
             ensure_origin(&git, &declaration.url)?;
         }
-
-        let files = git.list_tree(commit)?;
-        let url = declaration.map(|declaration| declaration.url).unwrap_or_default();
-        let nested = Superproject {
-            git,
-            prefix: path.clone(),
-            clones,
-            url,
-            tree: commit.to_owned(),
-            base: None,
-        };
-        self.check_out_all(&nested, &files)?;
+        self.check_out_nested(git, submodule)?;
         Ok(true)
     }
 
-    /// Returns false if the submodule has to stay empty. That's only an error if the commit `is_new` in this landing.
-    fn try_download(
-        &mut self,
-        git: &Git,
-        path: &RepoPath,
-        declaration: Option<&Declaration>,
-        commit: &str,
-        is_new: bool,
-    ) -> Result<bool> {
-        let Some(declaration) = declaration else {
+    /// Checks out the submodules of a submodule.
+    fn check_out_nested(&mut self, git: Git, submodule: Submodule<'_>) -> Result<()> {
+        let files = git.list_tree(submodule.commit)?;
+        let parent = Superproject {
+            git,
+            prefix: submodule.path.clone(),
+            clones: submodule.clones,
+            url: submodule
+                .declaration
+                .map(|declaration| declaration.url)
+                .unwrap_or_default(),
+            tree: submodule.commit.to_owned(),
+            base: None,
+        };
+        self.check_out_all(&parent, &files)
+    }
+
+    /// Gets a submodule's commit from a local clone, or else from its remote. Returns false if neither provides it.
+    fn obtain_commit(&mut self, git: &Git, submodule: &Submodule<'_>) -> Result<bool> {
+        if submodule.may_borrow() {
+            let dir = submodule.path.under(self.scratch);
+            let has_commit = try_borrow(git, &dir, &submodule.clones, submodule.commit)?;
+            if has_commit {
+                return Ok(true);
+            }
+        }
+        self.try_download(git, submodule)
+    }
+
+    /// Returns false if the submodule has to stay empty. A failed download is only an error if the commit is new.
+    fn try_download(&mut self, git: &Git, submodule: &Submodule<'_>) -> Result<bool> {
+        let Submodule {
+            path, commit, is_new, ..
+        } = *submodule;
+        let Some(declaration) = &submodule.declaration else {
             return Ok(false);
         };
-        if self.only_those_of.is_some() {
+        let may_download = self.only_those_of.is_none();
+        if !may_download {
             return Ok(false);
         }
 
@@ -226,7 +259,9 @@ impl Submodules<'_> {
 
 /// Creates a repository that uses the same hash function as `commit`.
 fn init_repository(git: &Git, commit: &str) -> Result<()> {
-    let format = if commit.len() == 64 {
+    const SHA256_HEX_DIGITS: usize = 64;
+
+    let format = if commit.len() == SHA256_HEX_DIGITS {
         "--object-format=sha256"
     } else {
         "--object-format=sha1"
@@ -269,6 +304,7 @@ fn read_gitmodules(parent: &Superproject) -> Result<Vec<String>> {
 fn find_declaration(parent: &Superproject, path: &RepoPath) -> Result<Option<Declaration>> {
     let settings = read_gitmodules(parent)?;
 
+    // A submodule's name is only found in its keys: `submodule.lib.path` belongs to the submodule `lib`.
     let path_setting = format!(".path\n{path}");
     let name = settings
         .iter()
@@ -280,6 +316,7 @@ fn find_declaration(parent: &Superproject, path: &RepoPath) -> Result<Option<Dec
     if name.contains("..") {
         return Ok(None);
     }
+
     let value = |key: &str| {
         settings
             .iter()
@@ -347,6 +384,7 @@ fn try_borrow(git: &Git, dir: &Path, clones: &[PathBuf], commit: &str) -> Result
     Ok(true)
 }
 
+/// Lists the clones as alternates of the repository in `dir`, so that git reads their objects without copying them.
 fn borrow_objects(dir: &Path, clones: &[PathBuf]) -> std::io::Result<()> {
     let line = |clone: &PathBuf| [clone.join("objects").as_os_str().as_encoded_bytes(), b"\n"].concat();
     std::fs::write(
@@ -367,7 +405,8 @@ fn borrow_objects(dir: &Path, clones: &[PathBuf]) -> std::io::Result<()> {
     }
 }
 
-/// Builds often call `git describe`. Most don't need tags at all, so a clone that can't be read is passed over.
+/// Copies the tags of the first clone that can be read, for builds that call `git describe`. Most builds don't need
+/// tags, so it's no error if that fails.
 fn copy_tags(git: &Git, clones: &[PathBuf]) {
     let fetch = |clone: &PathBuf| {
         let fetch =

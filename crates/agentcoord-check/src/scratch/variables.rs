@@ -34,37 +34,58 @@ pub(super) fn choose_overrides(
     python_paths: &[PathBuf],
     has_setup: bool,
 ) -> Overrides {
-    let scratch = &relocator.scratch;
     let mut overrides = Overrides::new();
-    let mut set = |name: &str, value: Option<OsString>| overrides.insert(name.into(), value);
+    redirect_search_paths(&mut overrides, variables, relocator, python_paths);
+    redirect_destinations(&mut overrides, variables, relocator);
 
+    // Cargo's settings file can only be overruled with a variable. This replaces any value that was chosen above.
+    if has_shared_cargo_target(variables) {
+        let target = relocator.scratch.join("target");
+        overrides.insert("CARGO_BUILD_TARGET_DIR".into(), Some(target.into()));
+    }
+
+    // This comes last, so that `VIRTUAL_ENV` is removed even if it has been redirected.
+    if has_setup {
+        for (name, value) in FOR_SETUP {
+            overrides.insert(name.into(), value.map(OsString::from));
+        }
+    }
+    overrides
+}
+
+/// Makes search paths such as `PATH` lead to the scratch worktree wherever they lead to a checkout.
+fn redirect_search_paths(
+    overrides: &mut Overrides,
+    variables: &BTreeMap<OsString, OsString>,
+    relocator: &Relocator,
+    python_paths: &[PathBuf],
+) {
     for (name, mut paths) in relocator.relocate_search_paths(variables) {
         if name == "PYTHONPATH" {
             paths.extend(python_paths.iter().cloned());
         }
         if paths != search_path(variables, name) {
-            // This fails if a path contains the separator. No search path is better than one that leads to a checkout.
-            set(name, std::env::join_paths(paths).ok());
+            // Joining fails if a path contains the separator. The variable is then removed, which is safer than letting
+            // it lead to a checkout.
+            overrides.insert(name.into(), std::env::join_paths(paths).ok());
         }
     }
+}
 
-    for (name, usual) in DESTINATIONS {
-        let is_outside = |dir: &PathBuf| !normalize(&scratch.join(dir)).starts_with(scratch);
-        if let Some(dir) = search_path(variables, name).into_iter().find(is_outside) {
-            let dir = relocator.relocate_path(&dir).unwrap_or_else(|| scratch.join(usual));
-            set(name, Some(dir.into()));
-        }
-    }
-    if has_shared_cargo_target(variables) {
-        set("CARGO_BUILD_TARGET_DIR", Some(scratch.join("target").into()));
-    }
+/// Keeps tools from writing what they build or install outside the scratch worktree.
+fn redirect_destinations(overrides: &mut Overrides, variables: &BTreeMap<OsString, OsString>, relocator: &Relocator) {
+    let scratch = &relocator.scratch;
+    // A relative path starts from the scratch worktree, where the command runs. `join` leaves an absolute one as it is.
+    let is_outside = |dir: &PathBuf| !normalize(&scratch.join(dir)).starts_with(scratch);
 
-    if has_setup {
-        for (name, value) in FOR_SETUP {
-            set(name, value.map(OsString::from));
+    for (name, usual_place) in DESTINATIONS {
+        if let Some(outside) = search_path(variables, name).into_iter().find(is_outside) {
+            let inside = relocator
+                .relocate_path(&outside)
+                .unwrap_or_else(|| scratch.join(usual_place));
+            overrides.insert(name.into(), Some(inside.into()));
         }
     }
-    overrides
 }
 
 /// Returns whether the user's Cargo settings give all projects the same target directory.

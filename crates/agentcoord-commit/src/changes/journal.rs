@@ -53,6 +53,13 @@ pub(super) struct OpenCall {
     pub(super) overtaken: BTreeSet<RepoPath>,
 }
 
+impl OpenCall {
+    /// Returns whether this is the call that an agent has made with this ID.
+    fn is(&self, agent: &str, id: &str) -> bool {
+        self.author.name == agent && self.id == id
+    }
+}
+
 /// What a journal had at one moment.
 #[derive(Debug, Default)]
 pub(super) struct Contents {
@@ -77,7 +84,7 @@ impl Contents {
             // A call that began this long ago is treated as if it had ended.
             Entry::Began(call) if now_millis().saturating_sub(call.at) > MAX_CALL_TIME_MS => {}
             Entry::Began(call) => self.calls.push(call),
-            Entry::Ended(agent, id) => self.calls.retain(|call| call.author.name != agent || call.id != id),
+            Entry::Ended(agent, id) => self.calls.retain(|call| !call.is(&agent, &id)),
         }
     }
 }
@@ -100,11 +107,12 @@ impl Journal {
 
     /// Finds the checkout that a file or directory is in, and its name there. If it's a link, that means the link itself.
     pub fn locate(path: &Path) -> Option<(PathBuf, RepoPath)> {
+        // Resolve the links in the directories above the path. Some of those directories may not exist yet.
         let existing = path.ancestors().skip(1).find(|dir| dir.is_dir())?;
-        let path = files::real(existing).ok()?.join(path.strip_prefix(existing).ok()?);
-        let root = find_root(path.parent()?)?;
+        let resolved = files::real(existing).ok()?.join(path.strip_prefix(existing).ok()?);
+        let root = find_root(resolved.parent()?)?;
 
-        let parts = path.strip_prefix(root).ok()?.iter();
+        let parts = resolved.strip_prefix(root).ok()?.iter();
         let name = parts.fold(RepoPath::default(), |dir, part| dir.join(part.as_encoded_bytes()));
         Some((root.to_owned(), name))
     }
@@ -123,19 +131,14 @@ impl Journal {
             return Ok(());
         }
 
+        // A history is still needed if its file has uncommitted changes, or a running tool may be changing it.
         let paths: Vec<RepoPath> = contents.histories.keys().cloned().collect();
         let mut needed = BTreeSet::from_iter(checkout.git.uncommitted_files(&paths)?);
         needed.extend(contents.calls.iter().flat_map(|call| call.paths.clone()));
         contents.histories.retain(|path, _| needed.contains(path));
         compare_with_head(&checkout.git, &mut contents.histories)?;
 
-        // The last settled step stays, since the next one is compared with it.
-        let mut entries = Vec::new();
-        for (path, history) in contents.histories {
-            let kept = history.steps.into_iter().skip(history.settled.saturating_sub(1));
-            entries.extend(kept.map(|step| Entry::Step(path.clone(), step)));
-        }
-        entries.extend(contents.calls.into_iter().map(Entry::Began));
+        let entries = list_entries_to_keep(contents.histories, contents.calls);
         self.replace(&contents.text, &entries)
             .map_err(GitError::io("write", &self.file))
     }
@@ -194,7 +197,7 @@ impl Journal {
         let end = text.iter().rposition(|byte| *byte == b'\n').unwrap_or_default();
         let mut contents = Contents::default();
         for line in text[..end].split(|byte| *byte == b'\n') {
-            // Any other line is empty, or was cut short by a kill.
+            // A line that doesn't parse is empty, or was cut short by a kill.
             if let Ok(entry) = serde_json::from_slice(line) {
                 contents.apply(entry);
             }
@@ -204,14 +207,15 @@ impl Journal {
     }
 
     pub(super) fn append(&self, entries: Vec<Entry>) -> Result<()> {
+        if entries.is_empty() {
+            return Ok(());
+        }
+
         let append = || {
             let _lock = self.lock()?;
             let mut file = File::options().append(true).create(true).open(&self.file)?;
             file.write_all(&encode(&entries)?)
         };
-        if entries.is_empty() {
-            return Ok(());
-        }
         append().map_err(GitError::io("write", &self.file))
     }
 
@@ -249,6 +253,20 @@ impl Journal {
         locks::lock(&file)?;
         Ok(file)
     }
+}
+
+/// Lists the entries of a compacted journal: the uncommitted steps of each history, and the calls that are still open.
+fn list_entries_to_keep(histories: Histories, calls: Vec<OpenCall>) -> Vec<Entry> {
+    let mut entries = Vec::new();
+
+    for (path, history) in histories {
+        // The last settled step stays too, since the next one is compared with it.
+        let first_kept = history.settled.saturating_sub(1);
+        let kept = history.steps.into_iter().skip(first_kept);
+        entries.extend(kept.map(|step| Entry::Step(path.clone(), step)));
+    }
+    entries.extend(calls.into_iter().map(Entry::Began));
+    entries
 }
 
 /// Writes one line for each entry. The text starts with a line break, in case the last writer was killed in the
