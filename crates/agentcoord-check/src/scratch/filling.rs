@@ -1,7 +1,7 @@
 //! Fills a scratch worktree: the tree first, and then the ignored files or the installation that it needs.
 //!
-//! Worktrees are reused, so each run leaves an [`Inventory`] of what it has put there. The next run reads that to decide
-//! what it can keep.
+//! Worktrees are reused, so each run leaves an [`Inventory`] of what it has put there. The next run reads that to
+//! decide what it can keep.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
