@@ -74,33 +74,51 @@ impl Invocation {
             return Ok(Some(caller));
         }
 
-        let (name, agent) = if let Some(name) = self.settings().agent() {
-            (name.to_owned(), self.find_named_agent(name, if_unknown).await?)
-        } else if let Some(conversation) = self.conversation() {
+        if let Some(name) = self.settings().agent() {
+            let agent = self.find_named_agent(name, if_unknown).await?;
+            return self.resume_or_register(name, agent, if_unknown).await.map(Some);
+        }
+
+        if let Some(conversation) = self.conversation() {
             // Two conversations can get the same generated name. The backend adds a number to the second one.
             let agent = self.find_agent(&conversation.name, &self.host_key()).await?;
-            (conversation.name, agent)
-        } else {
-            let Some(shell) = Conversation::from_parent_shell() else {
-                return Ok(None);
-            };
-            return Ok(self.find_live_agent(&shell.name, &shell.key).await?.map(Caller::from));
-        };
+            return self
+                .resume_or_register(&conversation.name, agent, if_unknown)
+                .await
+                .map(Some);
+        }
 
-        let caller = match (agent, if_unknown) {
+        // A plain shell is never registered here, because only some commands need to give it a name.
+        let Some(shell) = Conversation::from_parent_shell() else {
+            return Ok(None);
+        };
+        Ok(self.find_live_agent(&shell.name, &shell.key).await?.map(Caller::from))
+    }
+
+    /// Acts as `agent`, which is the result of looking up `name`. If there's none, or its session has ended,
+    /// `if_unknown` decides what happens.
+    async fn resume_or_register(
+        &self,
+        name: &str,
+        agent: Option<Identity>,
+        if_unknown: IfUnknown,
+    ) -> Result<Caller, CallerError> {
+        match (agent, if_unknown) {
             (Some(agent), _) if agent.is_live => {
                 self.report_news(&agent).await?;
-                Caller::from(agent)
+                Ok(Caller::from(agent))
             }
-            (Some(ended), IfUnknown::Register) => self.restart_session(&name, ended).await?,
-            (Some(ended), IfUnknown::Fail) => return Err(CallerError::SessionEnded((&ended).into())),
-            (None, IfUnknown::Register) => self.register_new_name(&name).await?,
+            (Some(ended), IfUnknown::Register) => self.restart_session(name, ended).await,
+            (Some(ended), IfUnknown::Fail) => Err(CallerError::SessionEnded((&ended).into())),
+            (None, IfUnknown::Register) => self.register_new_name(name).await,
             (None, IfUnknown::Fail) => {
-                let suggestion = suggest_name(&self.store().await?, &name).await?;
-                return Err(CallerError::UnknownAgent { name, suggestion });
+                let suggestion = suggest_name(&self.store().await?, name).await?;
+                Err(CallerError::UnknownAgent {
+                    name: name.to_owned(),
+                    suggestion,
+                })
             }
-        };
-        Ok(Some(caller))
+        }
     }
 
     /// Finds the session of the `agentcoord run` or `tasks work` that this command runs inside.
@@ -149,15 +167,20 @@ impl Invocation {
             Err(error) => return Err(error.into()),
         };
 
-        // "ada" could be a new name or the start of an id. When registering, it's a name unless it's a whole short id.
         let matched_by_id = agent.name != name;
-        if matched_by_id && if_unknown == IfUnknown::Register && name.len() < SHORT_ID {
-            return Ok(None);
+        if matched_by_id {
+            // "ada" could be a new name or the start of an id. When registering, it's a name unless it's a whole short
+            // id.
+            let is_new_name = if_unknown == IfUnknown::Register && name.len() < SHORT_ID;
+            return Ok(if is_new_name { None } else { Some(agent) });
         }
-        if matched_by_id || !agent.is_live {
+
+        // Once an agent's session has ended, any conversation may take over its name.
+        if !agent.is_live {
             return Ok(Some(agent));
         }
 
+        // If either side has no conversation, we can't tell whether they're the same caller, so they share the name.
         if host_key.is_empty() || agent.host_key.is_empty() {
             self.report(&Notice::NameShared {
                 name: name.to_owned(),
@@ -176,8 +199,14 @@ impl Invocation {
 
     /// Passes on what the backend has recorded for the agent. With `--quiet`, that's kept for the next command.
     async fn report_news(&self, agent: &Identity) -> Result<(), CallerError> {
-        if agent.news.is_empty() || !agent.news.iter().all(|news| self.report(&Notice::News(news.clone()))) {
+        if agent.news.is_empty() {
             return Ok(());
+        }
+        for news in &agent.news {
+            let was_shown = self.report(&Notice::News(news.clone()));
+            if !was_shown {
+                return Ok(());
+            }
         }
 
         // If this fails, as on a full disk, the news is just repeated, and read-only commands keep working.
@@ -212,12 +241,8 @@ impl Invocation {
     }
 
     async fn register_new_name(&self, name: &str) -> Result<Caller, CallerError> {
-        // The search takes several round trips, so it skips the names that nobody typed: generated ones, and plain
-        // ones from the environment.
-        let settings = self.settings();
-        let is_plain = name.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-'));
-        let is_flag = settings.agent().is_some() && !settings.is_set_by_variable(keys::AGENT);
-        if (is_flag || !is_plain)
+        // The search takes several round trips, so it skips the names that nobody typed.
+        if self.may_be_mistyped(name)
             && let Some(existing) = find_similar_name(&self.store().await?, name).await?
         {
             self.report(&Notice::SimilarName {
@@ -228,6 +253,16 @@ impl Invocation {
 
         let registration = self.new_registration(name, DEFAULT_ROLE);
         self.register_and_cache(name, self.to_request(registration)).await
+    }
+
+    /// Whether someone is likely to have typed `name` by hand. That's the case if it was given with `--as`, or if it
+    /// doesn't look like the names that programs generate, such as `claude-wren` or `worker-2`.
+    fn may_be_mistyped(&self, name: &str) -> bool {
+        let settings = self.settings();
+        let is_from_flag = settings.agent().is_some() && !settings.is_set_by_variable(keys::AGENT);
+        let looks_generated = name.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-'));
+
+        is_from_flag || !looks_generated
     }
 
     async fn register_and_cache(&self, name: &str, registration: RegisterAgent) -> Result<Caller, CallerError> {

@@ -102,14 +102,11 @@ fn classify(command: &[String]) -> ProcessKind {
     let Some((program, arguments)) = command.split_first() else {
         return ProcessKind::Other;
     };
-    let is_plain_option = |word: &String| word.starts_with("--") || word.starts_with('-') && !word.ends_with('c');
-    let has_option = |option: &str| arguments.iter().any(|word| word.eq_ignore_ascii_case(option));
 
     // A login shell's name starts with a dash.
     let is_interactive = match programs::name(program).trim_start_matches('-') {
-        "sh" | "bash" | "dash" | "zsh" | "fish" | "ksh" => arguments.iter().all(is_plain_option),
-        // Editor terminals give PowerShell a first command, and then keep it open.
-        "pwsh" | "powershell" | "cmd" => has_option("-noexit") || !["-c", "-command", "/c"].into_iter().any(has_option),
+        "sh" | "bash" | "dash" | "zsh" | "fish" | "ksh" => is_interactive_unix_shell(arguments),
+        "pwsh" | "powershell" | "cmd" => is_interactive_windows_shell(arguments),
         _ => return ProcessKind::Other,
     };
 
@@ -118,6 +115,24 @@ fn classify(command: &[String]) -> ProcessKind {
     } else {
         ProcessKind::NonInteractiveShell
     }
+}
+
+/// A Unix shell is interactive unless it's given something to run: a script, or a command after `-c`.
+fn is_interactive_unix_shell(arguments: &[String]) -> bool {
+    let is_script = |word: &String| !word.starts_with('-');
+    // Short options can be combined, as in `bash -lc make`. A long option such as `--norc` is something else.
+    let is_command_option = |word: &String| word.ends_with('c') && !word.starts_with("--");
+
+    !arguments.iter().any(|word| is_script(word) || is_command_option(word))
+}
+
+/// PowerShell and `cmd` count as interactive unless they're told to run one command and exit.
+fn is_interactive_windows_shell(arguments: &[String]) -> bool {
+    let has_option = |option: &str| arguments.iter().any(|word| word.eq_ignore_ascii_case(option));
+    let has_command = ["-c", "-command", "/c"].into_iter().any(has_option);
+
+    // Editor terminals give PowerShell a first command, and then keep it open.
+    !has_command || has_option("-noexit")
 }
 
 #[cfg(test)]

@@ -132,7 +132,10 @@ impl Conversation {
         }
     }
 
-    /// Combines the exported session ids. `known` replaces the id of its own coding agent.
+    /// Combines the exported session ids into one key, such as `s1+t1` for Codex running inside Claude Code. The name
+    /// comes from the last coding agent in [`SESSION_VARIABLES`] that has an id. Returns `None` if none has one.
+    ///
+    /// `known` is a coding agent and the session id that it sent us, which takes the place of its variable.
     fn from_session_ids(known: Option<(&str, &str)>, environment: &Environment) -> Option<Self> {
         let mut prefix = None;
         let mut ids = Vec::new();
@@ -164,12 +167,9 @@ impl Conversation {
     /// Gives this process a conversation of its own if the same one is already running elsewhere. Otherwise, a hook
     /// records this process as the first.
     fn split_if_resumed_twice(self, source: Source, environment: &Environment) -> Self {
-        // Conversations share a fixed number of cache files.
-        let bucket = &sha256(self.key.as_bytes())[..3];
-        let Some(state_home) = environment.state_home() else {
+        let Some(file) = self.first_process_file(environment) else {
             return self;
         };
-        let file = CacheFile::<Option<FirstProcess>>::new(state_home.join("agentcoord/conversations").join(bucket));
 
         // If no hook has recorded a process, a shell has nothing to compare itself with.
         if source == Source::ShellVariables && !file.path().exists() {
@@ -189,25 +189,40 @@ impl Conversation {
             ancestors: coding_agents.map(|ancestor| ancestor.pid).collect(),
         });
 
-        let first = file.update(|cached| {
-            let first = cached.clone().filter(|first| first.key == self.key);
-            let first = first.filter(|first| first.process == process || first.is_alive());
-            if first.is_none() && source == Source::HookEvent {
+        let recorded = file.update(|cached| {
+            if let Some(first) = cached.as_ref()
+                && first.is_running_conversation(&self.key, &process)
+            {
+                return Some(first.clone());
+            }
+
+            if source == Source::HookEvent {
                 *cached = Some(FirstProcess::clone(&current));
             }
-            first
+            None
         });
 
-        let unrelated = first.filter(|first| first.process != process && !first.is_nested_with(&current));
-        let Some(first) = unrelated else {
+        let Some(first) = recorded else {
             return self;
         };
+        if first.process == process || first.is_nested_with(&current) {
+            return self;
+        }
 
         let key = format!("{}@{}:{}", self.key, process.pid, process.started);
         Self {
             also_in: Some(first.process.pid),
             ..Self::new(self.prefix, key)
         }
+    }
+
+    /// Returns the file that records this conversation's first process. Conversations share a fixed number of these
+    /// files, so it may hold another one's record.
+    fn first_process_file(&self, environment: &Environment) -> Option<CacheFile<Option<FirstProcess>>> {
+        let bucket = &sha256(self.key.as_bytes())[..3];
+        let state_home = environment.state_home()?;
+
+        Some(CacheFile::new(state_home.join("agentcoord/conversations").join(bucket)))
     }
 }
 
@@ -224,8 +239,13 @@ fn choose_bird(key: &str) -> &'static str {
 }
 
 impl FirstProcess {
-    fn is_alive(&self) -> bool {
-        process::is_alive(&self.process) == Liveness::Alive
+    /// Whether this record is for the conversation with this key, and its process is still running. There's no need to
+    /// ask the system about `own_process`, which is our ancestor.
+    fn is_running_conversation(&self, key: &str, own_process: &ProcessIdentity) -> bool {
+        if self.key != key {
+            return false;
+        }
+        self.process == *own_process || process::is_alive(&self.process) == Liveness::Alive
     }
 
     /// A coding agent may run its hooks and its shells from different processes, one inside the other.

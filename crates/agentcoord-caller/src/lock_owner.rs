@@ -3,6 +3,9 @@
 //! Inside `run`, `locks run` and `tasks work`, the owner is the one exported in [`OWNER`]. Locks taken there are
 //! released with the enclosing command, and don't conflict with its own. Everywhere else, and when `--as` names a
 //! different agent, the owner is the calling agent.
+//!
+//! An *owner path* lists an owner's ancestors and then the owner itself, as in `PARENT_SESSION/SESSION/LANE/`. One
+//! owner is therefore an ancestor of another if its path is a prefix of the other's.
 
 use std::cmp::Reverse;
 
@@ -38,6 +41,12 @@ struct ExportedOwner {
     agent_id: String,
 }
 
+impl ExportedOwner {
+    fn belongs_to(&self, name_or_id: &str) -> bool {
+        name_or_id == self.agent_name || name_or_id == self.agent_id
+    }
+}
+
 impl Invocation {
     /// Finds the owner of the locks that this command takes. A shell that has no name may be given one.
     #[boxed]
@@ -54,7 +63,7 @@ impl Invocation {
         let named = self.settings().agent();
 
         let enclosing_path = match self.read_exported_owner().await? {
-            Some(exported) if named.is_none_or(|named| named == exported.agent_name || named == exported.agent_id) => {
+            Some(exported) if named.is_none_or(|named| exported.belongs_to(named)) => {
                 self.record_agent_name(&exported.agent_name);
                 return Ok(Some(LockOwner {
                     owner: exported.owner,
@@ -62,7 +71,9 @@ impl Invocation {
                     enclosing_path: None,
                 }));
             }
-            other => other.map(|exported| exported.path),
+            // `--as` names a different agent, whose locks can conflict with those of the enclosing command.
+            Some(exported) => Some(exported.path),
+            None => None,
         };
 
         let caller = self.find_caller(if_unknown).await?;
@@ -145,6 +156,7 @@ impl LockOwner {
         };
 
         let path = record.owner(own_session.as_str()) + self.owner.lane.as_str();
+        // The parts of the path that aren't session ids are lanes.
         let sessions = path.split('/').filter_map(|part| part.parse::<Id>().ok());
         for ancestor in sessions.filter(|session| session != own_session) {
             locks.extend(store.locks().of_session(&ancestor).await?);

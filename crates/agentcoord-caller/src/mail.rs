@@ -1,7 +1,7 @@
 //! Tells an agent about new messages in the output of its next command, because a model won't check on its own.
 
 use agentcoord::Connection;
-use agentcoord::core::board::ThreadPriority;
+use agentcoord::core::board::{Mail, ThreadPriority};
 use agentcoord::core::boxed;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::op::sha256;
@@ -31,6 +31,18 @@ struct Announced {
     checked_at: u64,
 }
 
+impl Announced {
+    /// Reads the record for `agent`. If the file holds another agent's, nothing counts as announced or checked yet.
+    fn read(file: &CacheFile<Self>, agent: &str) -> Self {
+        let cached = file.read();
+        if cached.agent == agent { cached } else { Self::default() }
+    }
+
+    fn last_message(&self) -> Option<u64> {
+        (self.up_to > 0).then_some(self.up_to)
+    }
+}
+
 impl Invocation {
     /// Reports how many new messages this invocation's agent has, and quotes the urgent ones (up to 300 characters
     /// each).
@@ -51,8 +63,7 @@ impl Invocation {
 
     async fn check_inbox(&self, agent: &str) -> Result<(), CallerError> {
         let file = self.announced_file(self.connection().await?, agent);
-        let announced = Some(file.read()).filter(|cached| cached.agent == agent);
-        let Announced { up_to, checked_at, .. } = announced.unwrap_or_default();
+        let announced = Announced::read(&file, agent);
 
         let now = now_millis();
         let record_check = |up_to| {
@@ -67,53 +78,51 @@ impl Invocation {
 
         let store = self.store().await?;
         let is_redis = store.kind() == EngineKind::Redis;
-        if is_redis && checked_at == 0 {
-            // An agent's first command on Redis is slow enough already.
-            record_check(up_to);
-            return Ok(());
-        }
-        if is_redis && now.saturating_sub(checked_at) < REDIS_CHECK_INTERVAL_MS {
-            return Ok(());
+        if is_redis {
+            // An agent's first command on Redis is slow enough already, so it only starts the interval.
+            let is_first_command = announced.checked_at == 0;
+            if is_first_command {
+                record_check(announced.up_to);
+                return Ok(());
+            }
+            if now.saturating_sub(announced.checked_at) < REDIS_CHECK_INTERVAL_MS {
+                return Ok(());
+            }
         }
 
-        let after = Some(up_to).filter(|number| *number > 0);
+        let after = announced.last_message();
         let inbox = store
             .board()
             .inbox(&Principal::Agent(agent).to_string(), after, MAX_COUNTED_MESSAGES)
             .await?;
-        let Some(newest) = inbox.items.last() else {
-            // On SQLite the time doesn't matter, so most commands write nothing.
-            if is_redis {
-                record_check(up_to);
-            }
-            return Ok(());
-        };
-        record_check(newest.message.seq);
 
-        for mail in inbox
-            .items
-            .iter()
-            .filter(|mail| mail.thread.priority == ThreadPriority::High)
-        {
-            let message = &mail.message;
+        if let Some(newest) = inbox.items.last() {
+            record_check(newest.message.seq);
+            self.report_urgent_messages(&inbox.items);
+            self.report(&Notice::NewMessages {
+                count: inbox.items.len(),
+                has_more: inbox.more,
+            });
+        } else if is_redis {
+            // Only Redis needs the time of the last check, so on SQLite most commands write nothing.
+            record_check(announced.up_to);
+        }
+        Ok(())
+    }
+
+    fn report_urgent_messages(&self, inbox: &[Mail]) {
+        for mail in inbox.iter().filter(|mail| mail.thread.priority == ThreadPriority::High) {
             self.report(&Notice::UrgentMessage {
-                author: message.author.clone(),
-                text: message.content.clone(),
+                author: mail.message.author.clone(),
+                text: mail.message.content.clone(),
             });
         }
-        self.report(&Notice::NewMessages {
-            count: inbox.items.len(),
-            has_more: inbox.more,
-        });
-        Ok(())
     }
 
     /// The number of the last message that was announced to `agent`, if any.
     pub async fn last_announced_message(&self, agent: &str) -> Option<u64> {
         let connection = self.connection().await.ok()?;
-        let announced = self.announced_file(connection, agent).read();
-
-        (announced.agent == agent && announced.up_to > 0).then_some(announced.up_to)
+        Announced::read(&self.announced_file(connection, agent), agent).last_message()
     }
 
     /// Records that `agent` has seen its messages up to this number, so that they aren't announced again.

@@ -7,8 +7,8 @@ use agentcoord::core::boxed;
 use agentcoord::core::lock::{Conflict, Lock, LockPath};
 use agentcoord::outcome::Refusal;
 
-/// Describes a request for `wanted` that ran into `conflicts`. If several agents are in the way, it names the first that
-/// holds a lock. Returns `None` if the agent called `requester` is only in its own way.
+/// Describes a request for `wanted` that ran into `conflicts`. If several agents are in the way, it names the first
+/// that holds a lock. Returns `None` if the agent called `requester` is only in its own way.
 #[boxed]
 pub async fn refusal_from_conflicts(
     store: &Store,
@@ -17,6 +17,7 @@ pub async fn refusal_from_conflicts(
     conflicts: &[Conflict],
 ) -> Option<Refusal> {
     let others = conflicts.iter().filter(|conflict| conflict.name != requester);
+    // `false` sorts first, so this prefers an agent that holds a lock to one that's only waiting for it.
     let first = others.min_by_key(|conflict| conflict.waiting)?;
 
     let held = conflicts.iter().filter(|conflict| conflict.agent == first.agent);

@@ -54,12 +54,13 @@ pub(crate) fn choose_lock(
 ) -> Result<Option<Token>, CallerError> {
     let explicit = explicit.and_then(|lock| lock.id_in(namespace));
 
-    // A script that passes its fencing token instead of an id means the enclosing lock.
+    // An explicit lock wins, with one exception: a script that passes its fencing token instead of an id means the
+    // enclosing lock.
     let fencing_token = environment
         .variable(FENCE)
         .and_then(|token| token.parse().ok())
         .map(Token);
-    if explicit.is_some() && explicit != fencing_token {
+    if explicit.is_some_and(|id| Some(id) != fencing_token) {
         return Ok(explicit);
     }
 

@@ -1,7 +1,7 @@
 //! Notices when a command has stopped working, as a server or a watch mode does once it has started.
 //!
 //! No list of names covers every way to start a server, and `make app` could be anything. But builds use the CPU and
-//! servers mostly wait, so a command only keeps its slot while it does the former.
+//! servers mostly wait, so a command only keeps its slot while it's using the CPU.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -31,7 +31,7 @@ const DAEMON_CLIENTS: &[&str] = &[
     "sccache",
 ];
 
-/// Programs that do so if they're given one of [`BUILD_SUBCOMMANDS`].
+/// Programs that wait for a daemon only if they're given one of [`BUILD_SUBCOMMANDS`].
 const DAEMON_CLIENTS_FOR_BUILDS: &[&str] = &["docker", "dotnet", "nix", "podman"];
 const BUILD_SUBCOMMANDS: &[&str] = &["build", "publish", "test"];
 
@@ -58,23 +58,47 @@ impl Sample {
     }
 }
 
+/// The time since a command was last found to be working or idle.
+struct Period {
+    started_at: Instant,
+    cpu_time: Duration,
+}
+
+impl Period {
+    fn new(started_at: Instant) -> Self {
+        Self {
+            started_at,
+            cpu_time: Duration::ZERO,
+        }
+    }
+}
+
 /// Follows a command's use of the CPU.
 #[derive(Default)]
 pub(super) struct IdleDetector {
+    /// Each process's CPU time in the previous sample, by process id.
     previous: HashMap<u32, Duration>,
-    /// When the current period started, and the CPU time used since.
-    period: Option<(Instant, Duration)>,
+    /// The current period. The first one starts with the first sample.
+    period: Option<Period>,
     is_idle: bool,
 }
 
 impl IdleDetector {
-    /// Takes the next sample into account, and returns whether the command is idle.
-    pub(super) fn is_idle_after(&mut self, sample: Sample) -> bool {
-        let (started_at, used) = self.period.get_or_insert((sample.at, Duration::ZERO));
-        for (pid, time) in &sample.cpu_times {
-            *used += time.saturating_sub(self.previous.get(pid).copied().unwrap_or_default());
+    pub(super) fn is_idle(&self) -> bool {
+        self.is_idle
+    }
+
+    /// Takes the next sample into account. The command counts as working as soon as it has used [`MIN_CPU_TIME`], and
+    /// as idle once a whole idle period has passed without that. Either result starts a new period.
+    pub(super) fn record(&mut self, sample: Sample) {
+        let period = self.period.get_or_insert(Period::new(sample.at));
+        for (pid, total) in &sample.cpu_times {
+            let earlier_total = self.previous.get(pid).copied().unwrap_or_default();
+            period.cpu_time += total.saturating_sub(earlier_total);
         }
 
+        // A daemon's client gets the longer period only while it counts as working. Once it's idle, the little CPU time
+        // that it uses would otherwise add up over that period and look like work.
         let idle_period = if sample.waits_for_daemon && !self.is_idle {
             DAEMON_CLIENT_IDLE_PERIOD
         } else {
@@ -82,14 +106,15 @@ impl IdleDetector {
         };
 
         // If the system hides the command's CPU time, assume that it's working.
-        let is_working = *used >= MIN_CPU_TIME || sample.cpu_times.is_empty();
-        if is_working || sample.at.duration_since(*started_at) >= idle_period {
-            self.is_idle = !is_working;
-            self.period = Some((sample.at, Duration::ZERO));
+        if period.cpu_time >= MIN_CPU_TIME || sample.cpu_times.is_empty() {
+            self.is_idle = false;
+            *period = Period::new(sample.at);
+        } else if sample.at.duration_since(period.started_at) >= idle_period {
+            self.is_idle = true;
+            *period = Period::new(sample.at);
         }
 
         self.previous = sample.cpu_times;
-        self.is_idle
     }
 }
 
@@ -98,17 +123,19 @@ fn is_daemon_client(command_line: &[String]) -> bool {
         return false;
     };
     let program = programs::name(program);
-    let is_build = || {
-        arguments
-            .iter()
-            .any(|argument| BUILD_SUBCOMMANDS.contains(&argument.as_str()))
-    };
 
-    DAEMON_CLIENTS.contains(&program.as_str())
-        || (DAEMON_CLIENTS_FOR_BUILDS.contains(&program.as_str()) && is_build())
-        || arguments
-            .iter()
-            .any(|argument| argument.starts_with(GRADLE_CLIENT_ARGUMENT))
+    if DAEMON_CLIENTS.contains(&program.as_str()) {
+        return true;
+    }
+    if arguments
+        .iter()
+        .any(|argument| argument.starts_with(GRADLE_CLIENT_ARGUMENT))
+    {
+        return true;
+    }
+
+    let is_build_subcommand = |argument: &String| BUILD_SUBCOMMANDS.contains(&argument.as_str());
+    DAEMON_CLIENTS_FOR_BUILDS.contains(&program.as_str()) && arguments.iter().any(is_build_subcommand)
 }
 
 #[cfg(test)]
@@ -123,15 +150,16 @@ mod tests {
         let mut total = Duration::ZERO;
 
         let run_phase = |&(seconds, cpu_ms): &(u64, u64)| {
-            (0..seconds).fold(false, |_, _| {
+            for _ in 0..seconds {
                 at += Duration::from_secs(1);
                 total += Duration::from_millis(cpu_ms);
-                detector.is_idle_after(Sample {
+                detector.record(Sample {
                     at,
                     cpu_times: HashMap::from([(7, total)]),
                     waits_for_daemon,
-                })
-            })
+                });
+            }
+            detector.is_idle()
         };
         phases.iter().map(run_phase).collect()
     }

@@ -122,7 +122,32 @@ fn respond(output: impl Write, response: &Response) {
     drop(write_message(output, response));
 }
 
-/// Holds a slot until the watched command has exited.
+/// A slot that this keeper currently holds.
+struct Holding {
+    permit: Permit,
+    since: Instant,
+}
+
+impl Holding {
+    /// Records in the registry that the slot is held for `command`, and starts timing it.
+    fn begin(registry: &Registry, name: &str, permit: Permit, command: &WatchedCommand) -> Self {
+        registry.register(name, &permit, command.clone());
+        Self {
+            permit,
+            since: Instant::now(),
+        }
+    }
+
+    /// Gives the slot back, and returns how long it was held.
+    async fn release(self) -> Duration {
+        // This only fails if the slot is already gone.
+        drop(self.permit.release().await);
+        self.since.elapsed()
+    }
+}
+
+/// Holds a slot until the watched command has exited. The slot is given back while the command is idle, and taken again
+/// with `reacquire` when it resumes its work.
 async fn hold_until_exit(
     registry: &Registry,
     name: &str,
@@ -131,45 +156,46 @@ async fn hold_until_exit(
     mut watcher: Watcher,
     on_release: impl AsyncFn(Duration),
 ) -> Result<(), BuildQueueError> {
-    registry.register(name, &permit, watcher.command().clone());
-    let mut held = Some((permit, Instant::now()));
+    let mut holding = Some(Holding::begin(registry, name, permit, watcher.command()));
 
     loop {
-        let poll = {
-            let registry = registry.clone();
-            spawn_blocking(move || {
-                let state = watcher.poll(|| registry.is_reported_finished());
-                (watcher, state)
-            })
-        };
         let state;
-        (watcher, state) = poll.await.map_err(BuildQueueError::Watch)?;
+        (watcher, state) = poll_command(watcher, registry.clone()).await?;
 
         match state {
-            // A command may be idle for hours, so others get the slot in the meantime.
-            CommandState::Finished | CommandState::Idle => {
-                let is_finished = state == CommandState::Finished;
-
-                if let Some((permit, since)) = held.take() {
-                    // This only fails if the slot is already gone.
-                    drop(permit.release().await);
-                    // A command that's still waiting for a person's permission hasn't built anything.
-                    if is_finished || watcher.has_started() {
-                        on_release(since.elapsed()).await;
-                    }
+            CommandState::Finished => {
+                if let Some(slot) = holding.take() {
+                    let held_for = slot.release().await;
+                    on_release(held_for).await;
                 }
-                if is_finished {
-                    return Ok(());
+                return Ok(());
+            }
+            // A command may be idle for hours, so others get the slot in the meantime.
+            CommandState::Idle => {
+                let Some(slot) = holding.take() else { continue };
+                let held_for = slot.release().await;
+
+                // A command that's still waiting for a person's permission hasn't built anything.
+                if watcher.has_started() {
+                    on_release(held_for).await;
                 }
             }
             // The command runs whether or not a slot is free. If one is, taking it shows others that it's in use.
-            CommandState::Active if held.is_none() => {
+            CommandState::Active if holding.is_none() => {
                 if let Ok(permit) = reacquire.clone().await {
-                    registry.register(name, &permit, watcher.command().clone());
-                    held = Some((permit, Instant::now()));
+                    holding = Some(Holding::begin(registry, name, permit, watcher.command()));
                 }
             }
             CommandState::Active => {}
         }
     }
+}
+
+/// Polls the command on a blocking thread. That thread has to own the watcher, so it's handed back with the state.
+async fn poll_command(mut watcher: Watcher, registry: Registry) -> Result<(Watcher, CommandState), BuildQueueError> {
+    let poll = spawn_blocking(move || {
+        let state = watcher.poll(|| registry.is_reported_finished());
+        (watcher, state)
+    });
+    poll.await.map_err(BuildQueueError::Watch)
 }

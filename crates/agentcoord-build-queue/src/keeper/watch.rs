@@ -52,8 +52,11 @@ impl WatchedCommand {
         match self {
             Self::Process(process) => process.pid == std::process::id() || is_ancestor(process.pid),
             Self::Upcoming { ancestor, words } => {
-                let mut between = process::ancestors().take_while(|(pid, _)| pid != ancestor);
-                between.any(|(_, command_line)| contains_words(&command_line, words)) && is_ancestor(*ancestor)
+                // The command has to be one of the processes between this one and `ancestor`.
+                let is_inside_command = process::ancestors()
+                    .take_while(|(pid, _)| pid != ancestor)
+                    .any(|(_, command_line)| contains_words(&command_line, words));
+                is_inside_command && is_ancestor(*ancestor)
             }
         }
     }
@@ -116,10 +119,7 @@ impl Watcher {
     pub(super) fn poll(&mut self, is_reported_finished: impl FnOnce() -> bool) -> CommandState {
         let (ancestor, words) = match &self.command {
             WatchedCommand::Upcoming { ancestor, words } => (*ancestor, words),
-            WatchedCommand::Process(process) if wait_for_exit(process) => {
-                return CommandState::Finished;
-            }
-            WatchedCommand::Process(_) => return CommandState::Active,
+            WatchedCommand::Process(process) => return poll_process(process),
         };
 
         std::thread::sleep(if self.has_started {
@@ -130,39 +130,68 @@ impl Watcher {
 
         let reported_finished = is_reported_finished();
         let processes = process::all();
-        let ancestor_is_alive = processes.iter().any(|process| process.pid == ancestor);
-
-        // If the ancestor was killed, the processes that it left behind have been given another parent.
-        let is_new = |process: &Running| {
-            !self.earlier_processes.0.contains(&process.pid)
-                && (!ancestor_is_alive || process.is_descendant_of(ancestor, &processes))
-        };
-        // Known processes are matched again, because they may have called `exec`, and ids get reused.
-        self.pids = processes
-            .iter()
-            .filter(|process| runs_command(&process.command, words))
-            .filter(|process| self.pids.contains(&process.pid) || is_new(process))
-            .map(|process| process.pid)
-            .collect();
-
+        self.pids = self.find_command_pids(ancestor, words, &processes);
         if !self.pids.is_empty() {
             self.has_started = true;
-
-            let sample = Sample::take(&with_descendants(&self.pids, &processes));
-            if self.idle_detector.is_idle_after(sample) {
-                return CommandState::Idle;
-            }
-            return CommandState::Active;
+            return self.sample_activity(&processes);
         }
 
+        // None of the command's processes are running, so either it's over or it hasn't started yet.
         let waited = self.watching_since.elapsed();
-        if self.has_started || reported_finished || !ancestor_is_alive || waited > START_TIMEOUT {
+        let has_exited = self.has_started || reported_finished;
+        let will_never_start = !is_listed(ancestor, &processes) || waited > START_TIMEOUT;
+        if has_exited || will_never_start {
             CommandState::Finished
         } else if waited > START_GRACE_PERIOD {
             CommandState::Idle
         } else {
             CommandState::Active
         }
+    }
+
+    /// Finds the processes that are running the command: those from the last poll, and new ones below `ancestor`.
+    fn find_command_pids(&self, ancestor: u32, words: &str, processes: &[Running]) -> BTreeSet<u32> {
+        let ancestor_is_alive = is_listed(ancestor, processes);
+        let is_new = |process: &Running| {
+            if self.earlier_processes.0.contains(&process.pid) {
+                return false;
+            }
+            // If the ancestor was killed, the processes that it left behind have been given another parent.
+            !ancestor_is_alive || process.is_descendant_of(ancestor, processes)
+        };
+
+        // Known processes are matched again, because they may have called `exec`, and ids get reused.
+        processes
+            .iter()
+            .filter(|process| runs_command(&process.command, words))
+            .filter(|process| self.pids.contains(&process.pid) || is_new(process))
+            .map(|process| process.pid)
+            .collect()
+    }
+
+    /// Measures the CPU time of a running command and its descendants, and returns whether it's active or idle.
+    fn sample_activity(&mut self, processes: &[Running]) -> CommandState {
+        let sample = Sample::take(&with_descendants(&self.pids, processes));
+        self.idle_detector.record(sample);
+
+        if self.idle_detector.is_idle() {
+            CommandState::Idle
+        } else {
+            CommandState::Active
+        }
+    }
+}
+
+fn is_listed(pid: u32, processes: &[Running]) -> bool {
+    processes.iter().any(|process| process.pid == pid)
+}
+
+/// Waits a while for a known process to exit. Such a process keeps its slot even while it's idle.
+fn poll_process(process: &ProcessIdentity) -> CommandState {
+    if wait_for_exit(process) {
+        CommandState::Finished
+    } else {
+        CommandState::Active
     }
 }
 
@@ -189,6 +218,7 @@ fn wait_for_exit(process: &ProcessIdentity) -> bool {
 fn with_descendants<'a>(pids: &BTreeSet<u32>, processes: &'a [Running]) -> Vec<&'a Running> {
     let (mut family, mut others): (Vec<_>, Vec<_>) = processes.iter().partition(|process| pids.contains(&process.pid));
 
+    // This is a breadth-first search, in which `family` is also the queue.
     let mut visited = 0;
     while let Some(parent) = family.get(visited).map(|process| process.pid) {
         family.extend(others.extract_if(.., |process| process.parent == parent));

@@ -5,7 +5,7 @@ use std::cell::RefCell;
 
 use agentcoord_util::duration;
 use agentcoord_util::timestamp::{self, TimestampError};
-use jiff::civil::{DateTime, Time};
+use jiff::civil::{Date, DateTime, Time};
 use jiff::{Timestamp, ToSpan, ZonedDateTime};
 
 use super::Stamp;
@@ -13,6 +13,13 @@ use super::Stamp;
 thread_local! {
     // A clap parser can only return its value, so notes for the user are collected here.
     static NOTES: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Which side of now is meant by a duration, or by a time without a date.
+#[derive(Clone, Copy)]
+enum Direction {
+    Past,
+    Future,
 }
 
 /// Takes the notes that tell the user how each local time, such as `tomorrow 9:00`, was resolved.
@@ -25,7 +32,7 @@ pub(crate) fn take_notes() -> Vec<String> {
 /// # Errors
 /// A message for the user.
 pub(crate) fn parse_past(text: &str) -> Result<Stamp, String> {
-    parse(text.trim().strip_suffix(" ago").unwrap_or(text), true)
+    parse(text.trim().strip_suffix(" ago").unwrap_or(text), Direction::Past)
 }
 
 /// Parses a time, or a duration from now. This is a value parser for clap, which adds the flag's name to errors.
@@ -33,7 +40,7 @@ pub(crate) fn parse_past(text: &str) -> Result<Stamp, String> {
 /// # Errors
 /// A message for the user.
 pub(crate) fn parse_future(text: &str) -> Result<Stamp, String> {
-    parse(text.trim().strip_prefix("in ").unwrap_or(text), false)
+    parse(text.trim().strip_prefix("in ").unwrap_or(text), Direction::Future)
 }
 
 /// Parses an RFC 3339 timestamp. Relative and local times aren't accepted.
@@ -47,15 +54,16 @@ fn to_stamp(at: Timestamp) -> Result<Stamp, String> {
         .map_err(|error| error.to_string())
 }
 
-fn parse(text: &str, is_past: bool) -> Result<Stamp, String> {
+/// Parses a timestamp with an offset, a local time or a duration, trying them in that order.
+fn parse(text: &str, direction: Direction) -> Result<Stamp, String> {
     let text = text.trim();
-    if let Ok(at) = text.parse() {
+    if let Ok(at) = text.parse::<Timestamp>() {
         return to_stamp(at);
     }
 
     let now = ZonedDateTime::now();
-    if let Some(at) = parse_local(&text.to_lowercase(), now.datetime(), is_past) {
-        let at = at
+    if let Some(local) = parse_local(&text.to_lowercase(), now.datetime(), direction) {
+        let at = local
             .to_zoned_datetime(now.time_zone().clone())
             .map_err(|error| error.to_string())?;
         let sentence = format!("`{text}` is {}", at.strftime("%a %Y-%m-%d %H:%M UTC%:z"));
@@ -63,52 +71,61 @@ fn parse(text: &str, is_past: bool) -> Result<Stamp, String> {
         return to_stamp(at.timestamp());
     }
 
-    let form = "a time such as 9:00, tomorrow 9:00, 2026-01-31 12:00 or 2026-01-31T12:00:00Z";
-    let duration = duration::parse(text).map_err(|error| format!("{error}; you can also give {form}"))?;
-    let now = Stamp::now().0;
-    let millis = duration::millis(duration);
-    let at = if is_past {
-        now.saturating_sub(millis)
-    } else {
-        now.saturating_add(millis)
-    };
-    Ok(Stamp(at))
+    parse_relative(text, direction)
 }
 
-/// Parses a local time relative to `now`. A time without a date means its most recent occurrence if `is_past` is set,
-/// and its next one otherwise.
-fn parse_local(text: &str, now: DateTime, is_past: bool) -> Option<DateTime> {
-    let today = now.date();
-    let named = [
-        ("today", Some(today)),
-        ("tomorrow", today.tomorrow().ok()),
-        ("yesterday", today.yesterday().ok()),
-    ];
-    let named = named
-        .into_iter()
-        .find_map(|(word, day)| Some((day?, text.strip_prefix(word)?)));
+/// Parses a duration, such as `2h`, and returns the time that far from now. This is the last form to be tried, so its
+/// error mentions the others too.
+fn parse_relative(text: &str, direction: Direction) -> Result<Stamp, String> {
+    let form = "a time such as 9:00, tomorrow 9:00, 2026-01-31 12:00 or 2026-01-31T12:00:00Z";
+    let duration = duration::parse(text).map_err(|error| format!("{error}; you can also give {form}"))?;
 
-    let dated = || {
-        let (date, time) = text.split_at_checked("2026-01-31".len())?;
-        Some((date.parse().ok()?, time.strip_prefix('t').unwrap_or(time)))
+    let now = Stamp::now().0;
+    let millis = duration::millis(duration);
+    Ok(Stamp(match direction {
+        Direction::Past => now.saturating_sub(millis),
+        Direction::Future => now.saturating_add(millis),
+    }))
+}
+
+/// Parses a local time in lowercase: a day, a time of day, or both, as in `tomorrow at 9:00`. A day without a time
+/// means its start.
+fn parse_local(text: &str, now: DateTime, direction: Direction) -> Option<DateTime> {
+    let Some((day, rest)) = split_day(text, now.date()) else {
+        return nearest_occurrence(parse_time_of_day(text)?, now, direction);
     };
-    if let Some((day, time)) = named.or_else(dated) {
-        let time = time.trim().trim_start_matches("at ");
-        let time = if time.is_empty() {
-            Time::midnight()
-        } else {
-            parse_time_of_day(time)?
-        };
-        return Some(day.to_datetime(time));
+
+    let time = match rest.trim().trim_start_matches("at ") {
+        "" => Time::midnight(),
+        time => parse_time_of_day(time)?,
+    };
+    Some(day.to_datetime(time))
+}
+
+/// Parses the day that `text` starts with, such as `tomorrow` or `2026-01-31`, and returns it with the remaining text.
+fn split_day(text: &str, today: Date) -> Option<(Date, &str)> {
+    if let Some(rest) = text.strip_prefix("today") {
+        return Some((today, rest));
+    }
+    if let Some(rest) = text.strip_prefix("tomorrow") {
+        return Some((today.tomorrow().ok()?, rest));
+    }
+    if let Some(rest) = text.strip_prefix("yesterday") {
+        return Some((today.yesterday().ok()?, rest));
     }
 
-    let at = today.to_datetime(parse_time_of_day(text)?);
-    if is_past && at > now {
-        at.checked_sub(1.day()).ok()
-    } else if !is_past && at <= now {
-        at.checked_add(1.day()).ok()
-    } else {
-        Some(at)
+    let (date, rest) = text.split_at_checked("YYYY-MM-DD".len())?;
+    // ISO 8601 separates the date from the time with a `T`, as in `2026-01-31T09:00`.
+    Some((date.parse().ok()?, rest.strip_prefix('t').unwrap_or(rest)))
+}
+
+/// Returns the most recent or the next occurrence of a time of day.
+fn nearest_occurrence(time: Time, now: DateTime, direction: Direction) -> Option<DateTime> {
+    let at = now.date().to_datetime(time);
+    match direction {
+        Direction::Past if at > now => at.checked_sub(1.day()).ok(),
+        Direction::Future if at <= now => at.checked_add(1.day()).ok(),
+        Direction::Past | Direction::Future => Some(at),
     }
 }
 
@@ -158,9 +175,9 @@ mod tests {
             ("2026-12-31t09:00:30", "2026-12-31T09:00:30", "2026-12-31T09:00:30"),
         ];
         for (text, next, last) in cases {
-            let read = |is_past| parse_local(text, now, is_past);
+            let read = |direction| parse_local(text, now, direction);
             assert_eq!(
-                (read(false), read(true)),
+                (read(Direction::Future), read(Direction::Past)),
                 (next.parse().ok(), last.parse().ok()),
                 "{text}"
             );

@@ -126,7 +126,8 @@ impl View {
 
     /// Returns whether a locked file or directory has changes that were left out.
     fn has_changes_in(&self, locked: &str) -> bool {
-        let is_covered = |file: &String| file == locked || locked.ends_with('/') && file.starts_with(locked);
+        let is_directory = locked.ends_with('/');
+        let is_covered = |file: &String| file == locked || (is_directory && file.starts_with(locked));
         self.remarks.left_out.iter().any(is_covered)
     }
 }
@@ -185,15 +186,27 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         Err(CallerError::UnknownAgent { .. }) => None,
         owner => owner?,
     };
+
+    // Clap only accepts a missing message together with `--check`.
     let Some(message) = &args.message else {
         let verdict = lock_conflicts::check_staged_files(invocation, owner.as_ref()).await;
         record_if_refused(context, "git commit", verdict).await?;
         return Ok(View::default());
     };
+    commit_files(context, owner.as_ref(), message, &args).await
+}
 
+/// Selects, checks and commits the files, and then releases the locks and completes the task. `owner` is `None` if the
+/// caller isn't a known agent, and so has no locks.
+async fn commit_files(
+    context: &Context,
+    owner: Option<&LockOwner>,
+    typed_message: &str,
+    args: &Args,
+) -> Result<View, CliError> {
     let purpose = Purpose::Commit(&args.list_flags());
-    let (selection, remarks) = select_files(context, owner.as_ref(), purpose, &args.paths, &args.adjustments).await?;
-    let verdict = lock_conflicts::check_selection(invocation, owner.as_ref(), &selection).await;
+    let (selection, remarks) = select_files(context, owner, purpose, &args.paths, &args.adjustments).await?;
+    let verdict = lock_conflicts::check_selection(context.invocation(), owner, &selection).await;
     record_if_refused(context, "agentcoord commit", verdict).await?;
 
     // Find the task first, so that nothing is committed if there's none to complete.
@@ -204,17 +217,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         None
     };
 
-    let mut message = message.clone();
-    if args.closes
-        && let Some(issue) = task.as_ref().and_then(|task| task.issue)
-    {
-        message = message::with_closed_issue(&message, issue);
-    }
-    if let Some(trailer) = context.settings().value(COMMIT_TRAILER)
-        && let Some(owner) = &owner
-    {
-        message = message::with_trailer(&message, trailer, &owner.name);
-    }
+    let closed_issue = match &task {
+        Some(task) if args.closes => task.issue,
+        _ => None,
+    };
+    let message = build_message(context, typed_message, closed_issue, owner);
 
     // The check runs without the index lock, because it can be slow and others need to commit in the meantime.
     let checkout = selection.checkout();
@@ -222,10 +229,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         match run_check(context, checkout, Candidate::Changes(selection.changes())).await? {
             Checked::Passed(tree) => Some(tree),
             Checked::Failed(exit) => {
-                context.note("the check didn't pass, so nothing was committed");
-                for line in &remarks.lines {
-                    context.note(line);
-                }
+                explain_failed_check(context, &remarks);
                 return Ok(View::failed(exit));
             }
         }
@@ -238,8 +242,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         Outcome::Committed(commit) => commit,
         Outcome::Failed(exit) => return Ok(View::failed(exit.into())),
     };
-    // A commit that fails the second check may have to stay.
-    if let Some(owner) = &owner {
+
+    // Credit the agent before the second check, because a commit that fails that check can't always be undone.
+    if let Some(owner) = owner {
         for entry in checkout.git.log_revisions(commit.id.as_str(), 1)? {
             CommitCredits::record(&context.settings().state_dir, &entry, &owner.name);
         }
@@ -250,6 +255,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         return Ok(View::failed(exit));
     }
 
+    // Files that were changed again during the commit aren't finished, so they keep their locks, except with
+    // `--done`.
     let unfinished = selection.conclude()?;
     let (changed_again, finished): (Vec<_>, Vec<_>) =
         commit.files.iter().cloned().partition(|file| unfinished.contains(file));
@@ -261,16 +268,38 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         files: selection.to_workspace_paths(&commit.files),
         ..View::default()
     };
-    if let Some(owner) = &owner {
-        if args.keep {
-            pending.keep_locks();
-        }
-        release_locks(context, owner, checkout, &finished, &args, &mut view).await?;
-        if let Some(task) = task {
-            complete_task(context, task, &args, &mut view).await?;
-        }
+
+    let Some(owner) = owner else {
+        return Ok(view);
+    };
+    if args.keep {
+        pending.keep_locks();
+    }
+    release_locks(context, owner, checkout, &finished, args, &mut view).await?;
+    if let Some(task) = task {
+        complete_task(context, task, args, &mut view).await?;
     }
     Ok(view)
+}
+
+/// Adds `Closes #N` to the typed message if there's an issue to close, and the configured trailer that names the agent.
+fn build_message(context: &Context, typed: &str, closed_issue: Option<u32>, owner: Option<&LockOwner>) -> String {
+    let text = match closed_issue {
+        Some(issue) => message::with_closed_issue(typed, issue),
+        None => typed.to_owned(),
+    };
+
+    match (context.settings().value(COMMIT_TRAILER), owner) {
+        (Some(trailer), Some(owner)) => message::with_trailer(&text, trailer, &owner.name),
+        _ => text,
+    }
+}
+
+fn explain_failed_check(context: &Context, remarks: &Remarks) {
+    context.note("the check didn't pass, so nothing was committed");
+    for line in &remarks.lines {
+        context.note(line);
+    }
 }
 
 /// Passes a verdict on, after recording it if another agent's lock is in the way of `command`.
@@ -294,6 +323,7 @@ async fn record_if_refused(
     verdict
 }
 
+/// Keeps the hooks from releasing the locks on the selected files until the result is dropped.
 fn begin_commit<'a>(context: &'a Context, selection: &Selection) -> PendingCommit<'a> {
     let settings = context.settings();
     let files = selection.to_workspace_paths(selection.files());

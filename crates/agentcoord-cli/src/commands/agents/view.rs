@@ -112,7 +112,7 @@ impl AgentView {
     }
 
     pub(crate) fn with_block(self, block: Option<Block>) -> Self {
-        let blocked = block.filter(|_| self.state != AgentState::Gone);
+        let blocked = if self.state == AgentState::Gone { None } else { block };
         Self { blocked, ..self }
     }
 
@@ -123,9 +123,10 @@ impl AgentView {
     /// Returns the block, unless the agent has a more pressing problem: it's silent, or it's asking a person something.
     fn shown_block(&self) -> Option<&Block> {
         let is_asking = matches!(self.activity(), Some(Activity::Asking(_)));
-        self.blocked
-            .as_ref()
-            .filter(|_| self.state != AgentState::Silent && !is_asking)
+        if self.state == AgentState::Silent || is_asking {
+            return None;
+        }
+        self.blocked.as_ref()
     }
 
     /// Returns the state that people see. In JSON, being blocked is a field rather than a state.
@@ -148,22 +149,27 @@ impl AgentView {
 
     /// Describes what the agent is doing: the command it's running and for how long, and what it's working on.
     fn describe_work(&self) -> String {
-        let is_running = self.state == AgentState::Busy && matches!(self.activity(), Some(Activity::Running(_)));
-        let command = self.shown_status.as_ref().filter(|_| is_running);
-        let running = command.map(|command| match Stamp::now().0.saturating_sub(self.last_progress.0) {
-            ms if ms < 60_000 => command.clone(),
-            ms => format!("{command} for {}", duration::format_short(ms)),
-        });
-
-        match (running, &self.doing) {
+        match (self.describe_running_command(), &self.doing) {
             (Some(running), Some(doing)) => format!("{running}: {doing}"),
             (Some(running), None) => running,
-            (None, doing) => doing
-                .as_ref()
-                .or(self.shown_status.as_ref())
-                .cloned()
-                .unwrap_or_default(),
+            (None, Some(doing)) => doing.clone(),
+            (None, None) => self.shown_status.clone().unwrap_or_default(),
         }
+    }
+
+    /// Describes the command that the agent is running, if any. After a minute, this includes how long it has taken.
+    fn describe_running_command(&self) -> Option<String> {
+        let is_running = self.state == AgentState::Busy && matches!(self.activity(), Some(Activity::Running(_)));
+        if !is_running {
+            return None;
+        }
+
+        let command = self.shown_status.as_ref()?;
+        let elapsed_ms = Stamp::now().0.saturating_sub(self.last_progress.0);
+        if elapsed_ms < 60_000 {
+            return Some(command.clone());
+        }
+        Some(format!("{command} for {}", duration::format_short(elapsed_ms)))
     }
 }
 
@@ -252,6 +258,7 @@ pub(crate) fn build_grid(agents: &[AgentView]) -> Grid {
         let style = agent.state_style();
         let role = if agent.role == DEFAULT_ROLE { "" } else { &agent.role };
         let files: Vec<_> = agent.locks.iter().filter(|path| !is_internal_lock(path)).collect();
+        let place = if is_one_place { None } else { agent.place.clone() };
         let cells = [
             agent.name.clone(),
             role.to_owned(),
@@ -259,7 +266,7 @@ pub(crate) fn build_grid(agents: &[AgentView]) -> Grid {
             agent.describe_work(),
             agent.describe_wait().unwrap_or_default(),
             brief(&files),
-            agent.place.clone().filter(|_| !is_one_place).unwrap_or_default(),
+            place.unwrap_or_default(),
             ago(agent.last_heartbeat),
         ];
 
@@ -273,7 +280,11 @@ pub(crate) fn build_grid(agents: &[AgentView]) -> Grid {
 
 pub(super) fn print_details(agent: &AgentView, page: &mut Page) {
     // These two are often the same, because `doing` falls back to `working_on`.
-    let working_on = agent.working_on.clone().filter(|_| agent.working_on != agent.doing);
+    let working_on = if agent.working_on == agent.doing {
+        None
+    } else {
+        agent.working_on.clone()
+    };
     // The seconds were rounded down, but a job in its last second is still running.
     let busy_for = agent
         .busy_for_s

@@ -1,6 +1,6 @@
 //! `approve` and `reject` without an ID: shows each waiting request in full, and asks.
 
-use agentcoord::core::approval::{ApprovalStatus, Verdict, same_name};
+use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, same_name};
 use agentcoord_caller::{person_name, require_person};
 
 use super::lookup::find_approval;
@@ -31,10 +31,7 @@ pub(super) async fn ask_and_vote(
     let name = person_name(voting.by.as_deref(), context.environment())?;
     let store = context.store().await?;
     let mut waiting = store.approvals().list(Some(ApprovalStatus::Pending)).await?;
-    waiting.retain(|request| {
-        let is_eligible = request.eligible.is_empty() || request.eligible.iter().any(|one| same_name(one, &name));
-        is_eligible && !request.votes.iter().any(|vote| same_name(&vote.by, &name))
-    });
+    waiting.retain(|request| awaits_vote_from(request, &name));
     if waiting.is_empty() {
         context.note("no request is waiting for your vote");
     }
@@ -52,17 +49,11 @@ pub(super) async fn ask_and_vote(
             ..voting.clone()
         };
 
-        let mut page = Page::for_terminal(context.options().colour);
-        ApprovalView::with_action(context.connection().await?, detail)?.print_action(&mut page);
-        output::write_stderr(&format!("{}\n", page.finish()));
-
-        let question = match verdict {
-            Verdict::Approve => "Approve it?",
-            Verdict::Reject => "Reject it?",
-        };
-        if input::confirm(context, question)? != Some(true) {
+        show_request(context, detail).await?;
+        if !confirm_verdict(context, verdict)? {
             continue;
         }
+
         let note = match &note {
             None if verdict == Verdict::Reject => input::ask_for_text(context, "Why?")?,
             note => note.clone(),
@@ -74,4 +65,30 @@ pub(super) async fn ask_and_vote(
         items.extend(cast_votes(context, verdict, vote, note).await?.items);
     }
     Ok(View { items, was_shown: true })
+}
+
+/// Whether the person called `name` may vote on a request, and hasn't yet.
+fn awaits_vote_from(request: &Approval, name: &str) -> bool {
+    let is_eligible = request.eligible.is_empty() || request.eligible.iter().any(|voter| same_name(voter, name));
+    let has_voted = request.votes.iter().any(|vote| same_name(&vote.by, name));
+
+    is_eligible && !has_voted
+}
+
+/// Shows the exact action that the person is about to vote on.
+async fn show_request(context: &Context, detail: ApprovalDetail) -> Result<(), CliError> {
+    let mut page = Page::for_terminal(context.options().colour);
+    ApprovalView::with_action(context.connection().await?, detail)?.print_action(&mut page);
+
+    output::write_stderr(&format!("{}\n", page.finish()));
+    Ok(())
+}
+
+/// Asks whether to cast the vote. Only an explicit yes counts.
+fn confirm_verdict(context: &Context, verdict: Verdict) -> Result<bool, CliError> {
+    let question = match verdict {
+        Verdict::Approve => "Approve it?",
+        Verdict::Reject => "Reject it?",
+    };
+    Ok(input::confirm(context, question)? == Some(true))
 }

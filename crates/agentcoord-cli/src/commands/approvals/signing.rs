@@ -19,6 +19,14 @@ use crate::output::{Stamp, stderr_is_terminal};
 /// The key files to try by default, in the same order as `ssh`.
 const DEFAULT_KEY_FILES: &[&str] = &["id_ed25519", "id_ed25519_sk", "id_ecdsa", "id_ecdsa_sk", "id_rsa"];
 
+/// The name that a person votes under.
+#[derive(Clone, Copy)]
+pub(super) struct Voter<'a> {
+    pub(super) name: &'a str,
+    /// Whether the name was given with `--by`. Otherwise it's the login name, which the approver list may override.
+    pub(super) is_explicit: bool,
+}
+
 /// A key that can sign.
 pub(super) struct SigningKey {
     path: PathBuf,
@@ -32,7 +40,7 @@ impl SigningKey {
     /// Returns the signing key and the name of the voter it signs for.
     ///
     /// The key comes from `--key`, then the `signing_key` setting, then the first key in the SSH agent or the default
-    /// key files that belongs to an approver. The name is `voter`, unless that's just the login name and the key is
+    /// key files that belongs to an approver. The name is the voter's, unless that's just the login name and the key is
     /// listed under a different name.
     ///
     /// # Errors
@@ -41,47 +49,50 @@ impl SigningKey {
         settings: &Settings,
         key_path: Option<&Path>,
         roll: Option<&Roll>,
-        voter: &str,
-        is_explicit: bool,
+        voter: Voter<'_>,
     ) -> Result<(Self, String), CliError> {
         let key_path = match key_path {
             Some(path) => Some(settings.cwd.join(path)),
             None => settings.path(SIGNING_KEY),
         };
 
-        let now = Stamp::now().0;
-        let listed_name = |key: &Self| roll?.voter(key.line.as_deref()?, &[voter], now);
-
         if let Some(path) = key_path {
             let key = Self::from_file(path)?;
-            // Keep an explicit name even if the key is listed under a different one. In that case, the vote is refused.
-            let name = listed_name(&key)
-                .filter(|_| !is_explicit)
-                .unwrap_or_else(|| voter.to_owned());
-            return Ok((key, name));
+            // A key that was chosen is used even if it isn't listed for this voter. In that case, the vote is refused.
+            let listed_name = roll.and_then(|roll| key.listed_name(roll, voter));
+            return Ok((key, listed_name.unwrap_or_else(|| voter.name.to_owned())));
         }
 
         let mut keys = Self::list_agent_keys().into_iter().chain(Self::list_default_files());
 
         // The requester requires signatures, but this machine has no approver list to pick a key from, so use the first
         // one.
-        if roll.is_none() {
+        let Some(roll) = roll else {
             let key = keys.next().ok_or_else(|| no_key_error("you have no SSH key"))?;
-            return Ok((key, voter.to_owned()));
-        }
+            return Ok((key, voter.name.to_owned()));
+        };
 
         for key in keys {
-            if let Some(name) = listed_name(&key).filter(|name| !is_explicit || name == voter) {
+            if let Some(name) = key.listed_name(roll, voter) {
                 return Ok((key, name));
             }
         }
 
-        let owner = if is_explicit {
-            format!("the approver {voter}")
+        let owner = if voter.is_explicit {
+            format!("the approver {}", voter.name)
         } else {
             "an approver".to_owned()
         };
         Err(no_key_error(&format!("none of your SSH keys belongs to {owner}")))
+    }
+
+    /// Returns the name under which the approver list lets this key vote, unless the voter asked for a different one.
+    fn listed_name(&self, roll: &Roll, voter: Voter<'_>) -> Option<String> {
+        let name = roll.voter(self.line.as_deref()?, &[voter.name], Stamp::now().0)?;
+        if voter.is_explicit && name != voter.name {
+            return None;
+        }
+        Some(name)
     }
 
     /// Signs `text`.
@@ -141,10 +152,11 @@ impl SigningKey {
             return Err(CliError::invalid(format!("key file not found: {}", key.display())));
         }
 
-        // `read_named` refuses pipes and devices, where a read could block forever.
+        // `read_named` refuses pipes and devices, where a read could block forever. The key can sign without
+        // its public half, which is only needed to find it in the approver list.
         let line = agentcoord::read_named("signing_key", &public_key_path(&key))
             .ok()
-            .and_then(|b| String::from_utf8(b).ok());
+            .and_then(|bytes| String::from_utf8(bytes).ok());
 
         Ok(Self {
             path: key,

@@ -10,7 +10,7 @@ use agentcoord_caller::{person_name, require_person};
 use serde::Serialize;
 
 use super::lookup::find_approval;
-use super::signing::SigningKey;
+use super::signing::{SigningKey, Voter};
 use super::view::ApprovalView;
 use crate::context::{Context, input};
 use crate::error::CliError;
@@ -51,8 +51,8 @@ impl VoteArgs {
     /// the next one that isn't. A word with no digits, such as `bad`, counts as text even if it's valid hex.
     pub(crate) fn take_trailing_text(&mut self) -> Option<String> {
         let is_id = |word: &String| IdPrefix::parse("id", word).is_ok() && word.contains(|c: char| c.is_ascii_digit());
-        let first = self.ids.iter().skip(1).position(|word| !is_id(word))?;
-        Some(self.ids.split_off(first + 1).join(" "))
+        let text_start = (1..self.ids.len()).find(|&index| !is_id(&self.ids[index]))?;
+        Some(self.ids.split_off(text_start).join(" "))
     }
 }
 
@@ -231,12 +231,10 @@ async fn choose_signer(
     }
 
     let roll = approvers.map(agentcoord::Approvers::read).transpose()?;
-    let (key, name) = SigningKey::find(
-        context.settings(),
-        voting.key.as_deref(),
-        roll.as_ref(),
-        &name,
-        voting.by.is_some(),
-    )?;
-    Ok((Some(key), name))
+    let voter = Voter {
+        name: &name,
+        is_explicit: voting.by.is_some(),
+    };
+    let (key, signer) = SigningKey::find(context.settings(), voting.key.as_deref(), roll.as_ref(), voter)?;
+    Ok((Some(key), signer))
 }

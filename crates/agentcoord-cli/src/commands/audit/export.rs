@@ -86,6 +86,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
         let last = entries.min(first + PAGE_SIZE - 1);
         for place in store.inspect(first, last).await? {
             match Line::from_place(&place)?.write(&mut out) {
+                // The reader has seen enough, as in `audit export | head`. That isn't a failure.
                 Err(error) if error.kind() == ErrorKind::BrokenPipe => break 'log,
                 written => written.map_err(write_error)?,
             }
@@ -93,11 +94,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
         progress.set_position(last);
     }
 
-    match out.flush() {
-        Err(error) if error.kind() != ErrorKind::BrokenPipe => return Err(write_error(error)),
-        // A closed pipe isn't a failure.
-        _ => drop(progress),
+    if let Err(error) = out.flush()
+        && error.kind() != ErrorKind::BrokenPipe
+    {
+        return Err(write_error(error));
     }
+    drop(progress);
 
     if to_stdout {
         return Ok(Exit::Done.into_answer());

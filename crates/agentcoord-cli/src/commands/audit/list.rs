@@ -1,5 +1,6 @@
 //! `audit list`: searches the log from newest to oldest, and shows the matching entries in log order.
 
+use agentcoord::Store;
 use agentcoord::core::audit::label::Sought;
 use serde::Serialize;
 use serde_json::json;
@@ -112,56 +113,67 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let store = context.store().await?;
     let extent = view::seal_batch(context).await?;
 
-    // The entries up to `end` haven't been searched yet.
-    let head = extent.entries;
-    let mut end = args.cursor.map_or(head, |cursor| cursor.saturating_sub(1).min(head));
-    let limit = usize::from(args.limit);
+    // A cursor is the number of the oldest entry on the previous page.
+    let last = match args.cursor {
+        Some(cursor) => cursor.saturating_sub(1).min(extent.entries),
+        None => extent.entries,
+    };
+    let mut items = search_backward(&store, &args, last).await?;
+    items.reverse();
 
-    // Entries that don't contain this text can be skipped without parsing them.
-    let name = json!(args.agent.as_deref().unwrap_or_default()).to_string();
-    let name = name.trim_matches('"');
+    // There may be more matches if the search stopped at the limit, before it had reached the log's first entry.
+    let is_full = items.len() == usize::from(args.limit);
+    let cursor = match items.first() {
+        Some(oldest) if is_full && oldest.seq > 1 => Some(oldest.seq.to_string()),
+        _ => None,
+    };
+
+    Ok(View {
+        items,
+        cursor,
+        entries: extent.entries,
+        sealed: extent.sealed,
+    })
+}
+
+/// Searches from entry number `last` back to the start of the log, until it has found `--limit` matches. Returns them
+/// newest first.
+async fn search_backward(store: &Store, args: &Args, mut last: u64) -> Result<Vec<EntryView>, CliError> {
     let filter = args.label_filter();
+    // Entries are stored as JSON, so those that don't contain the agent's name, escaped in the same way, can be skipped
+    // without parsing them. Without `--agent`, the name is empty and nothing is skipped.
+    let quoted_name = json!(args.agent.as_deref().unwrap_or_default()).to_string();
+    let escaped_name = quoted_name.trim_matches('"');
 
-    let mut newest_first = Vec::new();
+    let mut found = Vec::new();
     let mut page_size = MIN_PAGE_SIZE;
-    while end > 0 && newest_first.len() < limit {
-        let start = end.saturating_sub(page_size);
-        page_size = MAX_PAGE_SIZE.min(page_size * 2);
-        let page = store.search_audit(start + 1, end, &filter).await?;
-        end = start;
+    while last > 0 {
+        let before_page = last.saturating_sub(page_size);
+        let page = store.search_audit(before_page + 1, last, &filter).await?;
 
-        for stored in page.iter().rev().filter(|stored| stored.entry.contains(name)) {
+        for stored in page.iter().rev().filter(|stored| stored.entry.contains(escaped_name)) {
             let entry = EntryView::read(stored)?;
             if !args.matches(&entry) {
                 continue;
             }
 
-            let seq = entry.seq;
-            newest_first.push(entry);
-            if newest_first.len() == limit {
-                // The next page starts just before this entry, even though older ones have already been fetched.
-                end = seq - 1;
-                break;
+            found.push(entry);
+            if found.len() == usize::from(args.limit) {
+                return Ok(found);
             }
         }
 
-        if newest_first.len() < limit {
-            end = store.last_sought(end, &filter).await?;
-            // The next match is close by. A large page would read labels from stretches that have no matches.
-            if end < start {
-                page_size = MIN_PAGE_SIZE;
-            }
-        }
+        // The backend can skip stretches of the log that have no matches. If it does, the next match is probably close
+        // to where it stopped, and a large page would only read further stretches like those.
+        last = store.last_sought(before_page, &filter).await?;
+        let has_skipped = last < before_page;
+        page_size = if has_skipped {
+            MIN_PAGE_SIZE
+        } else {
+            MAX_PAGE_SIZE.min(page_size * 2)
+        };
     }
-
-    let cursor = (end > 0).then(|| (end + 1).to_string());
-    newest_first.reverse();
-    Ok(View {
-        items: newest_first,
-        cursor,
-        entries: extent.entries,
-        sealed: extent.sealed,
-    })
+    Ok(found)
 }
 
 #[cfg(test)]
