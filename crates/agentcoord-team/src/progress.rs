@@ -88,10 +88,27 @@ pub enum Stage {
 /// Reads the progress of runs again and again, and only asks git about what has changed. It never fetches.
 #[derive(Debug, Default)]
 pub struct RunWatch {
-    /// Whether each run, by name, was merged when its refs were last at these commits.
-    merges: HashMap<String, (Vec<Option<CommitId>>, bool)>,
+    /// Whether each run, by name, was merged when it was last read.
+    merges: HashMap<String, CachedMerge>,
     /// The changes between two commits.
     changes: HashMap<(Option<CommitId>, CommitId), Changes>,
+}
+
+/// Whether a run is merged. The answer holds for as long as the commits that it depends on stay the same.
+#[derive(Debug)]
+struct CachedMerge {
+    /// The run's tip, its landed commits, and the tips of its base.
+    commits: Vec<Option<CommitId>>,
+    is_merged: bool,
+}
+
+/// How recently a run was active, from least to most recent.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Recency {
+    StoppedAt(u64),
+    /// It has unfinished work but no summary, so there's no telling when it stopped.
+    Killed,
+    Running,
 }
 
 impl RunWatch {
@@ -125,16 +142,15 @@ impl RunWatch {
         let mut records = Vec::new();
         for record in Records(&Refs::new(context)).list()? {
             let standing = read_standing(context, &record).await?;
-            let stopped_at = match read_summary(context, &record)? {
-                _ if standing.is_running => u64::MAX,
-                Some(summary) => summary.finished_at,
-                // It was killed.
-                None if standing.unfinished > 0 => u64::MAX - 1,
+            let recency = match read_summary(context, &record)? {
+                _ if standing.is_running => Recency::Running,
+                Some(summary) => Recency::StoppedAt(summary.finished_at),
+                None if standing.unfinished > 0 => Recency::Killed,
                 None => continue,
             };
-            records.push((stopped_at, record));
+            records.push((recency, record));
         }
-        records.sort_by_key(|(stopped_at, _)| std::cmp::Reverse(*stopped_at));
+        records.sort_by_key(|(recency, _)| std::cmp::Reverse(*recency));
 
         let mut runs = Vec::new();
         for (_, record) in records.into_iter().take(max_runs) {
@@ -148,9 +164,10 @@ impl RunWatch {
         let store = context.invocation.store().await?;
         let mut queued = record.copy_outcomes(&store, refs.git(), None).await?;
         let standing = read_standing(context, &record).await?;
-        let summary = match standing.is_running {
-            true => None,
-            false => read_summary(context, &record)?,
+        let summary = if standing.is_running {
+            None
+        } else {
+            read_summary(context, &record)?
         };
 
         let mut tasks = Vec::new();
@@ -169,11 +186,11 @@ impl RunWatch {
         let tip = refs.git().find_commit(&branch_ref(&record.target))?;
         let whereabouts = self.locate(&refs, &record, tip.as_ref())?;
         let changes = match (whereabouts, &tip) {
-            (Whereabouts::Unmerged, Some(tip)) if record.list_landed().next().is_some() => {
+            (Whereabouts::Unmerged, Some(tip)) if has_landed_work(&record) => {
                 find_fork(&refs, &record, tip)?.and_then(|fork| self.measure(&refs, Some(&fork), tip))
             }
             (Whereabouts::Unmerged, _) => None,
-            // Git can no longer tell where the run began.
+            // Git can't tell where the run began without a separate branch, so this relies on the summary.
             _ => summary.as_ref().and_then(|summary| summary.changes.clone()),
         };
         Ok(RunProgress {
@@ -190,32 +207,48 @@ impl RunWatch {
         if record.base.is_none() {
             return Ok(Whereabouts::Direct);
         }
-        let last_tip = tip.or(record.tip.as_ref());
-        let mut commits = vec![last_tip.cloned()];
-        commits.extend(record.list_landed().map(|(_, commit)| Some(commit.clone())));
-        commits.extend(list_bases(refs, record)?.into_iter().map(Some));
-
-        // Finding out may take a search of the base's whole history.
-        let is_merged = match (self.merges.get(&record.name), last_tip) {
-            (Some((known, is_merged)), _) if *known == commits => *is_merged,
-            // A branch without work has nothing that its base lacks, but that doesn't make it merged.
-            (_, Some(last_tip)) if record.list_landed().next().is_some() => match refs.is_in_base(record, last_tip) {
-                // Git has collected the commits of a deleted branch, so no other branch has them.
-                Err(_) if tip.is_none() => false,
-                result => result?,
-            },
-            _ => false,
-        };
-        self.merges.insert(record.name.clone(), (commits, is_merged));
-
+        if self.check_if_merged(refs, record, tip)? {
+            return Ok(Whereabouts::Merged);
+        }
         Ok(match tip {
-            _ if is_merged => Whereabouts::Merged,
             Some(_) => Whereabouts::Unmerged,
             None => Whereabouts::Deleted,
         })
     }
 
-    /// Starts at the parent of `to` by default. Returns `None` if git has collected the commits since a squash.
+    /// Returns whether the run's base has its work. The answer is cached, because finding it may take a search of the
+    /// base's whole history.
+    fn check_if_merged(&mut self, refs: &Refs, record: &RunRecord, tip: Option<&CommitId>) -> Result<bool> {
+        // If the branch has been deleted, the record still knows where it was.
+        let is_deleted = tip.is_none();
+        let last_tip = if is_deleted { record.tip.as_ref() } else { tip };
+
+        let mut commits = vec![last_tip.cloned()];
+        commits.extend(record.list_landed().map(|(_, commit)| Some(commit.clone())));
+        commits.extend(list_bases(refs, record)?.into_iter().map(Some));
+        if let Some(cached) = self.merges.get(&record.name)
+            && cached.commits == commits
+        {
+            return Ok(cached.is_merged);
+        }
+
+        let is_merged = match last_tip {
+            Some(last_tip) if has_landed_work(record) => match refs.is_in_base(record, last_tip) {
+                // Git has garbage-collected the commits of the deleted branch, so no other branch has them.
+                Err(_) if is_deleted => false,
+                result => result?,
+            },
+            // A branch without work has nothing that its base lacks, but that doesn't make it merged.
+            _ => false,
+        };
+        self.merges
+            .insert(record.name.clone(), CachedMerge { commits, is_merged });
+        Ok(is_merged)
+    }
+
+    /// Measures the changes from `from`, or else from the parent of `to`, up to `to`.
+    ///
+    /// Returns `None` if git can't read those commits, which it may have garbage-collected after a squash merge.
     fn measure(&mut self, refs: &Refs, from: Option<&CommitId>, to: &CommitId) -> Option<Changes> {
         let key = (from.cloned(), to.clone());
         if !self.changes.contains_key(&key) {
@@ -225,6 +258,10 @@ impl RunWatch {
         }
         self.changes.get(&key).cloned()
     }
+}
+
+fn has_landed_work(record: &RunRecord) -> bool {
+    record.list_landed().next().is_some()
 }
 
 async fn find_stage(store: &Store, record: &RunRecord, entry: &Entry, task: Option<Task>) -> Result<Stage> {

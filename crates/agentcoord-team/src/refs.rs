@@ -41,7 +41,8 @@ pub(crate) struct Position {
     pub(crate) branch: String,
     pub(crate) local: Option<CommitId>,
     pub(crate) remote: Option<CommitId>,
-    /// The commit that counts. If there's a remote, that's its own, unless local ones on top have yet to be pushed.
+    /// The commit to build on. That's the remote branch's, unless there's no remote, or the local branch has commits on
+    /// top of it that have yet to be pushed.
     pub(crate) tip: Option<CommitId>,
     /// Whether the local branch has commits that someone has taken off the remote one.
     pub(crate) is_rewritten: bool,
@@ -127,7 +128,9 @@ impl Refs {
             result = read();
         }
 
-        self.has_reached_remote.fetch_or(result.is_ok(), Ordering::SeqCst);
+        if result.is_ok() {
+            self.has_reached_remote.store(true, Ordering::SeqCst);
+        }
         result
     }
 
@@ -146,7 +149,10 @@ impl Refs {
                 Some(now) if now == *to => break,
                 now if now.as_ref() != from => return Err(TeamError::Overtaken),
                 // The ref hasn't moved, so try again until the pauses run out.
-                _ => std::thread::sleep(pauses.next().ok_or(error)?),
+                _ => match pauses.next() {
+                    Some(pause) => std::thread::sleep(pause),
+                    None => return Err(error),
+                },
             }
         }
         Ok(())
@@ -156,9 +162,10 @@ impl Refs {
     pub(crate) fn locate(&self, branch: &str) -> Result<Position> {
         let git = self.git();
         let local = git.find_commit(&branch_ref(branch))?;
+        let fetched = self.fetch_branch(branch)?;
         let mut position = Position {
             branch: branch.to_owned(),
-            tip: self.fetch_branch(branch)?,
+            tip: fetched.clone(),
             remote: None,
             is_rewritten: false,
             local,
@@ -166,7 +173,7 @@ impl Refs {
         let Some(name) = &self.remote else {
             return Ok(position);
         };
-        position.remote.clone_from(&position.tip);
+        position.remote = fetched;
 
         // A local branch can look ahead because it has unpushed commits, or because another machine has reset the
         // remote one. The fork point tells these apart: it's the last local commit that the remote is known to have
@@ -175,7 +182,9 @@ impl Refs {
             let tracking = to_target(branch, name).tracking_ref(name);
             let fork_point = git.command(["merge-base", "--fork-point", &tracking, local.as_str()]);
             match fork_point.run_optional()?.map(CommitId::parse).transpose()? {
+                // The remote branch is where we left it, so any further local commits are unpushed.
                 Some(pushed) if pushed == *remote => position.tip = Some(local.clone()),
+                // It has moved, either forward or away from commits that it had.
                 Some(pushed) => position.is_rewritten = !git.is_ancestor(&pushed, remote)?,
                 None => {}
             }
@@ -209,6 +218,7 @@ impl Refs {
     fn move_local_branch(&self, from: &Position, to: &CommitId) -> Result<()> {
         let branch = from.branch.clone();
         let Some(local) = &from.local else {
+            // The empty old value makes git refuse if someone else has created the branch in the meantime.
             self.git()
                 .command(["update-ref", &branch_ref(&branch), to.as_str(), ""])
                 .run()?;
@@ -279,25 +289,26 @@ impl Refs {
         if has_landed(git, tip, base)? {
             return Ok(true);
         }
+        self.was_merged_before_edits(tip, base)
+    }
 
-        // Later edits on the base may hide a squash or a rebase, so look for a commit of the base to which merging
-        // `tip` would add nothing. Besides the latest, the candidates are those that touch a file from the branch's
-        // last commit.
+    /// Looks for a squash or a rebase of `tip` that later edits on `base` have hidden. That's a commit of the base to
+    /// which merging `tip` would add nothing.
+    fn was_merged_before_edits(&self, tip: &CommitId, base: &CommitId) -> Result<bool> {
+        let git = self.git();
+
+        // Besides the latest commit, the candidates are those that touch a file from the branch's last commit.
         let last_paths = git.changed_paths(git.parent_of(tip)?, tip)?;
-        let touching = git.command(["rev-list", "--reverse", &format!("{tip}..{base}")]);
-        let touching = touching.paths(last_paths.first()).text()?;
+        let listing = git.command(["rev-list", "--reverse", &format!("{tip}..{base}")]);
+        let touching = listing.paths(last_paths.first()).text()?;
+        let candidates = std::iter::once(base.as_str()).chain(touching.lines().take(MAX_MERGE_CANDIDATES));
 
         let attributes = Attributes::load(&self.checkout, base)?;
-        for candidate in [base.as_str()]
-            .into_iter()
-            .chain(touching.lines().take(MAX_MERGE_CANDIDATES))
-        {
+        for candidate in candidates {
             let candidate = CommitId::parse(candidate)?;
             let merged = attributes.merge(&candidate, tip)?;
-            if merged.conflicts.is_empty()
-                && !merged.has_structural_conflict
-                && merged.tree == git.tree_of(&candidate)?
-            {
+            let is_clean = merged.conflicts.is_empty() && !merged.has_structural_conflict;
+            if is_clean && merged.tree == git.tree_of(&candidate)? {
                 return Ok(true);
             }
         }

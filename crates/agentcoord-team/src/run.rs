@@ -58,7 +58,8 @@ pub(crate) struct Run {
     pub(crate) pool: Pool,
     pub(crate) supervisor: Supervisor,
     pub(crate) events: mpsc::UnboundedSender<Event>,
-    /// Set once everything has to be put back. There's no reason if the work is simply finished.
+    /// `None` until the run stops, at which point every task has to be put back. After that it's `Some(reason)`, where
+    /// the reason is `None` if the work is simply finished.
     pub(crate) stop: watch::Sender<Option<Option<Stop>>>,
     /// Notified when a seat opens, and when the last job ends.
     pub(crate) changed: Notify,
@@ -98,7 +99,7 @@ impl Run {
             changed: Notify::new(),
             efforts: Mutex::default(),
             landed: Mutex::default(),
-            tag: watch::Sender::new(catch_up.unwrap_or_else(|| baseline.record.tags().swap_remove(0))),
+            tag: watch::Sender::new(catch_up.unwrap_or_else(|| baseline.record.claim_tag())),
             latest: Mutex::new(Arc::new(baseline.record.clone())),
             recording: tokio::sync::Mutex::default(),
             outages: Outages::new(),
@@ -143,7 +144,11 @@ impl Run {
 
     /// Makes everyone put their tasks back. The first reason counts.
     pub(crate) fn stop(&self, reason: Option<Stop>) {
-        self.stop.send_modify(|stop| *stop = stop.take().or(Some(reason)));
+        self.stop.send_modify(|stop| {
+            if stop.is_none() {
+                *stop = Some(reason);
+            }
+        });
     }
 
     pub(crate) async fn stopped(&self) {
@@ -186,8 +191,11 @@ impl Run {
     }
 
     pub(crate) fn is_over_budget(&self) -> bool {
-        let spent = self.team.cost.lock().dollars.zip(self.team.options.limits.cost);
-        spent.is_some_and(|(spent, cap)| spent >= cap)
+        let spent = self.team.cost.lock().dollars;
+        match (spent, self.team.options.limits.cost) {
+            (Some(spent), Some(budget)) => spent >= budget,
+            _ => false,
+        }
     }
 
     pub(crate) async fn open_seat_session(&self, name: &str) -> Result<CoordinationClient> {
@@ -233,12 +241,8 @@ impl Run {
 
     /// Lists the run's tasks that have one of these statuses, or else all of them.
     pub(crate) async fn list_tasks(&self, statuses: &[TaskStatus]) -> Result<Vec<Task>> {
-        list_tasks(
-            &self.connection.store().await?,
-            &self.baseline.record.tags()[..1],
-            statuses,
-        )
-        .await
+        let store = self.connection.store().await?;
+        list_tasks(&store, &[self.baseline.record.claim_tag()], statuses).await
     }
 
     /// Reads a task, if one of our seats has it. It can be cancelled, reassigned or deleted at any time.
@@ -248,11 +252,11 @@ impl Run {
             task => task?,
         };
         let is_ours = |id: &Id| self.sessions.lock().iter().any(|client| client.session_id() == id);
-        let session = task.session.clone().filter(is_ours);
 
-        Ok(session
-            .zip(task.token)
-            .map(|(session, token)| (Actor::Session(session), token, task)))
+        Ok(match (task.session.clone(), task.token) {
+            (Some(session), Some(token)) if is_ours(&session) => Some((Actor::Session(session), token, task)),
+            _ => None,
+        })
     }
 
     /// Completes a task that doesn't go through the merge queue.
@@ -311,7 +315,8 @@ impl Run {
                 let reason = to_note(reason);
                 let agent = task.name.as_deref().unwrap_or_default();
                 let audit = audit::Entry::dead_letter(agent, &key, &task.title, &reason).encode()?;
-                // The queue has its own status for a task that has used all its attempts.
+                // A task that has used all its attempts isn't retried anyway. Allowing it makes the queue mark it
+                // as dead rather than failed.
                 let may_retry = matches!(release, Release::Retry(_)) || task.attempt >= task.max_attempts;
                 let request = FailTask::new(key, token, reason.clone(), may_retry, audit);
 

@@ -45,12 +45,13 @@ impl Job<'_> {
 
         // The merge queue commits the resolution of a conflict itself.
         if is_midway {
-            self.branch(&target)
-                .stage_resolution(self.record.keyword == Some(Keyword::Done))?;
-        } else if let Some(output) = self.commit(&target)? {
-            let advice = "If it's about the commit message, give a better one with your `DONE:` line.";
-            return self.reject("a git hook rejected the commit", &output, advice, None);
+            let has_said_done = self.record.keyword == Some(Keyword::Done);
+            self.branch(&target).stage_resolution(has_said_done)?;
         } else {
+            if let Some(refusal) = self.commit(&target)? {
+                let advice = "If it's about the commit message, give a better one with your `DONE:` line.";
+                return self.reject("a git hook rejected the commit", &refusal, advice, None);
+            }
             self.record.before_conflict = None;
         }
         let submitted = self.worktree.git.find_head()?;
@@ -74,42 +75,54 @@ impl Job<'_> {
             }
             Ok(Plan::Existing(submission)) => Ok(Next::Land(submission.id)),
             Ok(Plan::NothingToLand(_)) => self.finish_without_landing().await,
-            // HEAD hasn't moved, so this is the conflict that the agent was meant to resolve.
-            Ok(Plan::Conflict(_, conflicts)) if is_midway && self.worktree.git.find_head()? == submitted => self
-                .reject(
-                    "the conflicts are still there",
-                    &list_conflicts(&conflicts),
-                    CONFLICT_ADVICE,
-                    None,
-                ),
             Ok(Plan::Conflict(_, conflicts)) => {
-                self.record.before_conflict = self.record.before_conflict.take().or(submitted);
-                self.set_feedback(
-                    Some(format!("{CONFLICT_ADVICE}\n\n{}", quote(&list_conflicts(&conflicts)))),
-                    None,
-                );
+                // If HEAD hasn't moved, this is the conflict that the agent was meant to resolve.
+                if is_midway && self.worktree.git.find_head()? == submitted {
+                    let files = list_conflicts(&conflicts);
+                    return self.reject("the conflicts are still there", &files, CONFLICT_ADVICE, None);
+                }
+                self.hand_over_conflicts(&conflicts, submitted)
+            }
+            Ok(Plan::OnlyWait(error)) => self.reject_branch(&error),
+            Err(error) => self.handle_refusal(error, &target),
+        }
+    }
 
-                let paths: Vec<_> = conflicts.files.iter().map(|file| &file.path).collect();
-                self.set_back(Change::Conflict, &format!("conflicts in {}", summarize_paths(&paths)))
+    /// Has the agent resolve new conflicts. `submitted` is where HEAD was before they came up.
+    fn hand_over_conflicts(&mut self, conflicts: &Conflicts, submitted: Option<CommitId>) -> Result<Next> {
+        // A rebase can stop several times, and only the commit from before the first stop has all of the task's work.
+        if self.record.before_conflict.is_none() {
+            self.record.before_conflict = submitted;
+        }
+        let feedback = format!("{CONFLICT_ADVICE}\n\n{}", quote(&list_conflicts(conflicts)));
+        self.set_feedback(Some(feedback), None);
+
+        let paths: Vec<_> = conflicts.files.iter().map(|file| &file.path).collect();
+        self.set_back(Change::Conflict, &format!("conflicts in {}", summarize_paths(&paths)))
+    }
+
+    /// Decides what to do when the merge queue won't take the branch.
+    fn handle_refusal(&mut self, error: LandError, target: &CommitId) -> Result<Next> {
+        match &error {
+            // These say nothing about the work, so they don't go to the agent.
+            LandError::Coordination(_) | LandError::Caller(_) | LandError::Git(_) | LandError::StateFile(_) => {
+                return Err(error.into());
             }
             // A reviewer has dropped work that this task started from. If it can be rebased without that, it's
             // submitted again.
-            Err(LandError::RestoresRemoved(removed))
-                if removed.is_below_own_work && self.branch(&target).catch_up_from(Some(&removed.last))? =>
-            {
-                Ok(Next::Work)
+            LandError::RestoresRemoved(removed) if removed.is_below_own_work => {
+                let is_rebased = self.branch(target).catch_up_from(Some(&removed.last))?;
+                if is_rebased {
+                    return Ok(Next::Work);
+                }
             }
-            // These say nothing about the work, so they don't go to the agent.
-            Err(
-                error @ (LandError::Coordination(_)
-                | LandError::Caller(_)
-                | LandError::Git(_)
-                | LandError::StateFile(_)),
-            ) => Err(error.into()),
-            Ok(Plan::OnlyWait(error)) | Err(error) => {
-                self.reject("the branch can't land", &error.to_string(), "", None)
-            }
+            _ => {}
         }
+        self.reject_branch(&error)
+    }
+
+    fn reject_branch(&mut self, error: &LandError) -> Result<Next> {
+        self.reject("the branch can't land", &error.to_string(), "", None)
     }
 
     fn build_request(&self, seat: &CoordinationClient, target: CommitId) -> Request {
@@ -148,11 +161,12 @@ impl Job<'_> {
         self.judge(&submission).await
     }
 
+    /// Decides what the job needs next, now that the merge queue is done with its submission.
     async fn judge(&mut self, submission: &Submission) -> Result<Next> {
         let run = self.run;
         let task = self.task.clone();
         let outcome = describe_outcome(submission);
-        if self.may_be_outage_of_setup(submission).await? {
+        if self.excuse_setup_failure(submission).await? {
             return Ok(Next::Work);
         }
         let remark = self.remark_on_dependencies(submission).await;
@@ -160,12 +174,9 @@ impl Job<'_> {
         match &submission.state {
             State::Landed { commit, .. } => {
                 self.finish_landed(commit, submission.landed_on.as_ref()).await?;
-                for text in submission
-                    .notes
-                    .iter()
-                    .filter(|note| remark.as_ref() != Some(note))
-                    .cloned()
-                {
+                // The remark is reported with the task, so it isn't repeated as a note.
+                let notes = submission.notes.iter().filter(|note| remark.as_ref() != Some(note));
+                for text in notes.cloned() {
                     run.report(Event::Note { text });
                 }
                 Ok(Next::Finish)
@@ -181,7 +192,7 @@ impl Job<'_> {
                 Ok(Next::Release(Release::Requeue))
             }
             State::Failed(LandingFailure::CheckFailed(failure)) if !submission.is_blameless() => {
-                self.reject_after(submission, failure)
+                self.reject_failed_check(submission, failure)
             }
             State::Failed(_) => {
                 // The merge queue only keeps an error's words, so ask the remote whether it's to blame.
@@ -195,10 +206,15 @@ impl Job<'_> {
         }
     }
 
-    /// Installing can fail for a moment. So a task is only blamed if the setup fails twice with its changes, and passes
-    /// on the target after each time. If it fails there too, this is an error.
-    async fn may_be_outage_of_setup(&mut self, submission: &Submission) -> Result<bool> {
-        let was_suspect = std::mem::take(&mut self.record.is_setup_suspect);
+    /// Excuses a submission whose setup has failed, unless the one before it was excused too. Returns whether it did, in
+    /// which case the work is submitted again.
+    ///
+    /// Installing dependencies can fail for a moment. So a task is only blamed if the setup fails twice in a row with
+    /// its changes, and passes on the target after each time. If it fails on the target too, this returns an error.
+    async fn excuse_setup_failure(&mut self, submission: &Submission) -> Result<bool> {
+        let has_failed_before = self.record.is_setup_suspect;
+        self.record.is_setup_suspect = false;
+
         let State::Failed(LandingFailure::CheckFailed(failure)) = &submission.state else {
             return Ok(false);
         };
@@ -208,8 +224,11 @@ impl Job<'_> {
 
         let log = self.log_path().with_extension("setup.log");
         self.run.try_setup_on(&failure.onto, &log).await?;
-        self.record.is_setup_suspect = !was_suspect;
-        Ok(!was_suspect)
+        if has_failed_before {
+            return Ok(false);
+        }
+        self.record.is_setup_suspect = true;
+        Ok(true)
     }
 
     async fn finish_landed(&self, commit: &CommitId, onto: Option<&CommitId>) -> Result<()> {
@@ -247,6 +266,7 @@ impl Job<'_> {
             return self.finish_unchanged("the target already has the same changes").await;
         };
 
+        // The branch had changes before its conflict, so the resolution has lost them.
         let branch = self.branch(&target);
         branch.keep(&dropped)?;
         let advice = "Those were your changes. Make them again on top of what has landed, or say `NOTHING NEEDED:` if \
@@ -271,7 +291,8 @@ impl Job<'_> {
         Ok(Next::Finish)
     }
 
-    fn reject_after(&mut self, submission: &Submission, failure: &FailedCheck) -> Result<Next> {
+    /// Sends the work back to its agent after the check or the review has failed.
+    fn reject_failed_check(&mut self, submission: &Submission, failure: &FailedCheck) -> Result<Next> {
         let output = last_lines(&failure.log).join("\n");
         let log = Some(failure.log.clone());
         if failure.review.is_some() {
@@ -291,7 +312,9 @@ impl Job<'_> {
             "That's from `{}`, on your work merged with what others have landed.",
             failure.command
         );
-        advice.extend(self.advise_on_dependencies(submission)?.map(|text| format!(" {text}")));
+        if let Some(text) = self.advise_on_dependencies(submission)? {
+            advice += &format!(" {text}");
+        }
         let ignored = self.list_uncommitted_work()?;
         if !ignored.is_empty() {
             let paths = quote(&summarize_paths(&ignored));

@@ -9,21 +9,30 @@ const GITLINK: &[u8] = b"160000";
 
 /// Turns each repository that an agent has created into ordinary files. Project generators often run `git init`.
 pub(crate) fn absorb_new_repositories(worktree: &Checkout, fork: &CommitId) -> Result<()> {
-    let git = &worktree.git;
-    let find_declaration = |path: &RepoPath| {
-        let query = git.command(["config", "--file", ".gitmodules", "--fixed-value", "--get-regexp"]);
-        query.args([r"^submodule\..*\.path$", &path.to_string()]).run_optional()
-    };
-
     for path in list_new_gitlinks(worktree, fork)? {
-        if find_declaration(&path)?.is_none() {
-            git.command(["update-index", "--force-remove", "--"])
-                .arg(path.under(&worktree.root))
-                .run()?;
+        // Taking it out of the index makes it an untracked repository, which the next step deals with.
+        if !is_declared_submodule(worktree, &path)? {
+            let unstage = worktree.git.command(["update-index", "--force-remove", "--"]);
+            unstage.arg(path.under(&worktree.root)).run()?;
         }
     }
+    absorb_untracked_repositories(worktree)
+}
 
-    // Git lists an untracked repository as a directory, and everything else as files.
+/// Returns whether `.gitmodules` has a submodule at `path`, which means that it was added on purpose.
+fn is_declared_submodule(worktree: &Checkout, path: &RepoPath) -> Result<bool> {
+    let git = &worktree.git;
+    let query = git.command(["config", "--file", ".gitmodules", "--fixed-value", "--get-regexp"]);
+    let declaration = query
+        .args([r"^submodule\..*\.path$", &path.to_string()])
+        .run_optional()?;
+    Ok(declaration.is_some())
+}
+
+/// Removes `.git` from each untracked repository, so that git sees the files in it.
+fn absorb_untracked_repositories(worktree: &Checkout) -> Result<()> {
+    let git = &worktree.git;
+    // Git lists an untracked repository as a directory, such as `app/`, and everything else as files.
     let untracked = git
         .command(["ls-files", "-z", "--others", "--exclude-standard"])
         .run()?;
@@ -32,21 +41,27 @@ pub(crate) fn absorb_new_repositories(worktree: &Checkout, fork: &CommitId) -> R
         .filter_map(|path| path.strip_suffix(b"/"))
     {
         let git_dir = RepoPath::new(directory).under(&worktree.root).join(".git");
-        // In a former submodule, it's a file that points to the repository.
+        // `.git` is usually a directory, but in a former submodule it's a file that points to the repository.
         let removed = std::fs::remove_file(&git_dir).or_else(|_| std::fs::remove_dir_all(&git_dir));
         removed.map_err(TeamError::io("remove", &git_dir))?;
     }
     Ok(())
 }
 
+/// Lists the paths at which the index refers to another repository, and `fork` doesn't.
 fn list_new_gitlinks(worktree: &Checkout, fork: &CommitId) -> Result<Vec<RepoPath>> {
-    // It's a change of type if a file had that name.
+    // `A` selects added paths. `T` selects changes of type, as when a repository has replaced a file.
     let options = ["diff-index", "-z", "--ignore-submodules=none", "--diff-filter=AT"];
     let output = worktree.git.command(options).arg(fork).arg("--").run()?;
-    let fields: Vec<&[u8]> = output.split(|byte| *byte == 0).collect();
 
-    // Each change has two fields: `:OLD_MODE NEW_MODE ...`, and the path.
-    let is_gitlink = |change: &&[&[u8]]| change[0].split(|byte| *byte == b' ').nth(1) == Some(GITLINK);
-    let changes = fields.chunks_exact(2).filter(is_gitlink);
-    Ok(changes.map(|change| RepoPath::new(change[1])).collect())
+    // Each change has two fields that end with NUL: a header like `:000000 160000 OLD_ID NEW_ID A`, and the path.
+    let mut fields = output.split(|byte| *byte == 0);
+    let mut gitlinks = Vec::new();
+    while let (Some(header), Some(path)) = (fields.next(), fields.next()) {
+        let new_mode = header.split(|byte| *byte == b' ').nth(1);
+        if new_mode == Some(GITLINK) {
+            gitlinks.push(RepoPath::new(path));
+        }
+    }
+    Ok(gitlinks)
 }

@@ -34,11 +34,11 @@ pub(crate) struct JobRecord {
     /// The tracked files that the setup has changed, with a digest of each, and the commit that has the originals.
     pub(super) setup_edits: Vec<(RepoPath, String)>,
     pub(super) filled_from: Option<CommitId>,
-    /// The ignored files that were copied there.
+    /// The ignored files that were copied into the worktree.
     pub(super) provided: BTreeSet<RepoPath>,
     /// The files and ignored directories that the setup has added.
     pub(super) installed: BTreeSet<RepoPath>,
-    /// Those that git didn't ignore even then, with a digest of each.
+    /// The files that the setup has added and that git didn't ignore at the time, with a digest of each.
     pub(super) loose: Vec<(RepoPath, String)>,
     /// The size and time of each file that was copied or added, except dependencies and build output.
     pub(super) stamps: Vec<(RepoPath, String)>,
@@ -56,7 +56,7 @@ pub(crate) struct JobRecord {
     /// Where its branch was before its latest conflict.
     pub(super) before_conflict: Option<CommitId>,
 
-    /// The agent that's running there.
+    /// The agent that's running in the worktree.
     pub(super) process: Option<ProcessIdentity>,
     pub(crate) session: Option<Session>,
     /// How many turns in a row have ended with an error of the agent's.
@@ -96,7 +96,7 @@ pub(crate) struct Session {
     pub(crate) cost: f64,
 }
 
-/// A job's file. 27a4bb2c stored no state, so that's derived from its other fields.
+/// A job's file, as any release has written it. Release 27a4bb2c stored no `progress`.
 #[derive(Default, Serialize, Deserialize)]
 struct StoredJob {
     progress: Option<Progress>,
@@ -106,21 +106,28 @@ struct StoredJob {
     record: JobRecord,
 }
 
+impl StoredJob {
+    /// Works out the state of a job whose file has none. It has a summary once its agent has said that it's done, and
+    /// feedback if the work has been sent back since.
+    fn infer_state(&self) -> State {
+        match (&self.record.summary, &self.record.feedback) {
+            (None, _) => State::Open,
+            (Some(_), None) => State::Ready,
+            (Some(_), Some(_)) if self.is_conflict_untouched => State::Conflicted,
+            (Some(_), Some(_)) => State::Rejected,
+        }
+    }
+}
+
 impl Team {
     pub(crate) fn read_job(&self, mark: &Mark) -> Result<JobRecord> {
         let stored: StoredJob = DurableFile::new(self.job_path(mark)).read()?.unwrap_or_default();
-        let state = match (&stored.record.summary, &stored.record.feedback) {
-            (None, _) => State::Open,
-            (Some(_), None) => State::Ready,
-            (Some(_), Some(_)) if stored.is_conflict_untouched => State::Conflicted,
-            (Some(_), Some(_)) => State::Rejected,
-        };
-
+        let progress = stored.progress.unwrap_or_else(|| Progress {
+            state: stored.infer_state(),
+            ..Progress::default()
+        });
         Ok(JobRecord {
-            progress: stored.progress.unwrap_or(Progress {
-                state,
-                ..Progress::default()
-            }),
+            progress,
             ..stored.record
         })
     }

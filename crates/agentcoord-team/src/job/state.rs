@@ -41,7 +41,9 @@ pub(crate) enum Change {
     Remind,
     /// The turn fails because of the task.
     Fail,
+    /// The check, a hook or the review refuses the work.
     Reject,
+    /// The work conflicts with the target.
     Conflict,
     /// The job is parked in the middle of a conflict, which leaves its branch as it was before.
     AbortConflict,
@@ -70,25 +72,45 @@ pub(crate) struct Progress {
     pub(crate) conflicts: u32,
 }
 
-impl Progress {
-    pub(crate) fn apply(&mut self, change: Change, max_tries: u32) -> Verdict {
-        use State::{Conflicted, Open, Ready, Rejected, Resolving, Unclear, Waiting};
+impl State {
+    /// Returns the state that a change leads to.
+    fn after(self, change: Change) -> Self {
+        match change {
+            Change::Start => match self {
+                Self::Conflicted => Self::Resolving,
+                Self::Waiting => Self::Open,
+                unchanged => unchanged,
+            },
+            Change::Finish => Self::Ready,
+            // The conflict is still in the worktree after the question.
+            Change::Ask if self == Self::Resolving => Self::Resolving,
+            Change::Ask | Change::Edit | Change::Message => Self::Open,
+            Change::Wait => Self::Waiting,
+            // An agent is only asked for its closing line once. If that doesn't help, it gets the task again.
+            Change::Remind | Change::Fail if self == Self::Unclear => Self::Open,
+            Change::Remind => Self::Unclear,
+            Change::Fail => self,
+            Change::Reject => Self::Rejected,
+            Change::Conflict => Self::Conflicted,
+            // The branch is back at the work that was submitted, so that can be submitted again.
+            Change::AbortConflict => match self {
+                Self::Rejected | Self::Conflicted | Self::Resolving => Self::Ready,
+                unchanged => unchanged,
+            },
+        }
+    }
+}
 
-        let (state, verdict) = match (self.state, change) {
-            (Conflicted, Change::Start) | (Resolving, Change::Ask) => (Resolving, Verdict::Continue),
-            (Waiting, Change::Start) | (_, Change::Ask | Change::Edit | Change::Message) => (Open, Verdict::Continue),
-            (_, Change::Finish) | (Rejected | Conflicted | Resolving, Change::AbortConflict) => {
-                (Ready, Verdict::Continue)
-            }
-            (state, Change::Start | Change::AbortConflict) => (state, Verdict::Continue),
-            (_, Change::Wait) => (Waiting, Verdict::Continue),
-            (Unclear, Change::Remind | Change::Fail) => (Open, Verdict::Retry),
-            (_, Change::Remind) => (Unclear, Verdict::Continue),
-            (state, Change::Fail) => (state, Verdict::Retry),
-            (_, Change::Reject) => (Rejected, Verdict::Continue),
-            (_, Change::Conflict) => (Conflicted, Verdict::Continue),
+impl Progress {
+    /// Moves to the next state, and counts the change if it's a setback. Too many of those fail the task.
+    pub(crate) fn apply(&mut self, change: Change, max_tries: u32) -> Verdict {
+        let verdict = match (self.state, change) {
+            // A second turn in a row without a closing line counts as a failed one.
+            (_, Change::Fail) | (State::Unclear, Change::Remind) => Verdict::Retry,
+            _ => Verdict::Continue,
         };
-        self.state = state;
+        self.state = self.state.after(change);
+
         if verdict == Verdict::Retry || matches!(change, Change::Reject) {
             self.failed_tries += 1;
         }

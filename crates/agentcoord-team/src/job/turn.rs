@@ -46,15 +46,17 @@ pub(crate) struct Turn<'a, 'run> {
 }
 
 impl Turn<'_, '_> {
+    /// Runs the agent on the job, tidies up after it, and decides what the job needs next.
     pub(crate) async fn take(&self, job: &mut Job<'_>) -> Result<Next> {
         let target = self.run.find_target()?;
-        // Whatever has broken the work may be missing from the worktree.
+        // The work may have failed because of what others have landed since, so the agent needs that to fix it.
         if job.state() == State::Rejected && !job.is_midway() {
             job.bring_up_to_date(&target)?;
             job.branch(&target).unpark()?;
         }
         job.branch(&target).update_submodules()?;
 
+        // A conversation can only be resumed by the same kind of agent, in the same directory.
         let is_here = |session: &Session| session.agent == self.crew.agent.name() && session.worktree == job.number;
         let resumed = job.record.session.clone().filter(is_here);
         let started = Instant::now();
@@ -81,7 +83,8 @@ impl Turn<'_, '_> {
                 self.crew.record(&finished);
                 job.record.errors = 0;
                 self.run.mark_delivered(&pending).await?;
-                job.read_answer(transcript, self.crew.agent.product.is_none()).await
+                let is_plain_command = self.crew.agent.product.is_none();
+                job.read_answer(transcript, is_plain_command).await
             }
             // The seat keeps the task, so that the session continues in the same worktree.
             Ending::Stopped if self.run.has_new_message(&job.mark, &pending)? => Ok(Next::Work),
@@ -94,7 +97,10 @@ impl Turn<'_, '_> {
         }
     }
 
-    /// Any error is the agent's own, until it has happened twice on a task while a trivial prompt works.
+    /// Decides whether the agent or the task is to blame for a turn that has ended with an outage.
+    ///
+    /// Usually it's the agent, and the task goes back to the queue without losing a try. The task is only blamed if it
+    /// has had [`MAX_ERRORS`] errors in a row, and the agent then passes a *probe*, which is a trivial prompt.
     async fn judge_outage(&self, job: &mut Job<'_>, outage: Outage, finished: &Finished) -> Result<Next> {
         if outage == Outage::Error {
             job.record.errors += 1;
@@ -110,8 +116,8 @@ impl Turn<'_, '_> {
         }
 
         if is_task_suspect || self.crew.deserves_probe(outage) {
-            let works = self.crew.probe(&job.log_path()).await?;
-            if works && is_task_suspect {
+            let agent_works = self.crew.probe(&job.log_path()).await?;
+            if agent_works && is_task_suspect {
                 let words = finished.transcript.last_words();
                 return job.set_back(
                     Change::Fail,
@@ -138,11 +144,15 @@ impl Turn<'_, '_> {
         taken_back?;
 
         // The ticks that a merge brings from the base aren't the agent's.
-        let record = &run.baseline.record;
-        if !job.is_merging_base()
-            && let Some(plan) = run.team.tracked_plan()
-            && plan.undo_edits(&job.worktree, &job.branch(&run.find_target()?).fork()?, record)?
-        {
+        if job.is_merging_base() {
+            return Ok(());
+        }
+        let Some(plan) = run.team.tracked_plan() else {
+            return Ok(());
+        };
+        let fork = job.branch(&run.find_target()?).fork()?;
+        let was_edited = plan.undo_edits(&job.worktree, &fork, &run.baseline.record)?;
+        if was_edited {
             let text = format!("the agent on {} has edited {}, which is undone", job.task.id, plan.path);
             run.report(Event::Note { text });
         }
@@ -154,7 +164,7 @@ impl Turn<'_, '_> {
             task: job.task.id.clone(),
             is_fix: job.record.feedback.is_some(),
             message: match transcript.closing().keyword {
-                // That's posted on the board.
+                // A question is posted on the board, so it isn't repeated here.
                 Some(Keyword::Question) => String::new(),
                 _ => transcript.last_words(),
             },
@@ -165,6 +175,7 @@ impl Turn<'_, '_> {
         outcome::record(&self.run.connection, &Actor::System, &who, Outcome::Worked(turn)).await;
     }
 
+    /// Starts the agent with its prompt, and waits until it ends or is interrupted.
     async fn run_agent(
         &self,
         job: &mut Job<'_>,
@@ -177,19 +188,14 @@ impl Turn<'_, '_> {
         let detail = run.show_task(&job.task.id).await?;
         let briefing = job.brief(&detail, target, resumed.is_some()).await?;
         let prompt = Prompt::write(&run.team, &run.baseline.record, agent, &briefing);
-        for (path, content) in &prompt.attachments {
-            let dir = path.parent().unwrap_or(&briefing.dir);
-            let written = std::fs::create_dir_all(dir).and_then(|()| std::fs::write(path, content));
-            written.map_err(TeamError::io("write", path))?;
-        }
-
+        write_attachments(&prompt, &briefing)?;
         run.team.prepare_launch(agent, &job.worktree.root)?;
 
-        // A session of its own keeps it from ending the claim, and releases its locks when it exits.
-        let session = CoordinationClient::session(self.client.name())
+        // The agent gets a session of its own, so that it can't end the seat's claim, and its locks go when it exits.
+        let builder = CoordinationClient::session(self.client.name())
             .role(SEAT_ROLE)
             .dir(&job.worktree.root);
-        let session = session.parent(self.client.owner()).on(run.connection.clone()).await?;
+        let session = builder.parent(self.client.owner()).on(run.connection.clone()).await?;
         let command = self.build_command(job, &detail, &session, resumed);
         let supervised = match run.supervisor.spawn(command) {
             Ok(supervised) => supervised,
@@ -261,14 +267,12 @@ impl Turn<'_, '_> {
             },
         );
         if let Some(id) = transcript.session.clone() {
+            let earlier_cost = resumed.map_or(0.0, |session| session.cost);
             job.record.session = Some(Session {
                 id,
                 agent: self.crew.agent.name().to_owned(),
                 worktree: job.number,
-                cost: transcript
-                    .session_cost
-                    .or(resumed.map(|session| session.cost))
-                    .unwrap_or_default(),
+                cost: transcript.session_cost.unwrap_or(earlier_cost),
             });
         }
         job.record.process = None;
@@ -280,7 +284,7 @@ impl Turn<'_, '_> {
         let key = &job.task.id;
         // A plain command has no session to continue, and may not expect to be stopped halfway.
         let can_be_redirected = self.crew.agent.product.is_some();
-        // A person may cancel it, or give it to someone else.
+        // A person may cancel the task, or give it to someone else. After an error, the next poll simply asks again.
         let is_gone = async {
             while !matches!(self.run.find_claim(key).await, Ok(None)) {
                 tokio::time::sleep(CLAIM_POLL_INTERVAL).await;
@@ -336,6 +340,16 @@ impl Turn<'_, '_> {
             .stderr(Stdio::piped());
         command
     }
+}
+
+/// Creates the files that a prompt refers to.
+fn write_attachments(prompt: &Prompt, briefing: &Briefing) -> Result<()> {
+    for (path, content) in &prompt.attachments {
+        let dir = path.parent().unwrap_or(&briefing.dir);
+        let written = std::fs::create_dir_all(dir).and_then(|()| std::fs::write(path, content));
+        written.map_err(TeamError::io("write", path))?;
+    }
+    Ok(())
 }
 
 /// Output counts as progress, so that a working agent isn't flagged as stuck.

@@ -31,7 +31,7 @@ pub(super) fn merge_texts(checkout: &Checkout, versions: Versions<'_>) -> Result
         from_person,
         from_run,
     } = versions;
-    // Git can't merge binary files, which is what it takes UTF-16 for.
+    // Git takes UTF-16 for binary data, which it can't merge. So one version wins as a whole.
     if [ancestor, from_person, from_run]
         .iter()
         .any(|content| content.contains(&0))
@@ -70,48 +70,84 @@ pub(super) fn merge_texts(checkout: &Checkout, versions: Versions<'_>) -> Result
 fn resolve_conflicts(diff3: &[u8]) -> Merged {
     let mut merged = Merged::default();
     let mut lines = diff3.split_inclusive(|byte| *byte == b'\n');
-    let mut read_until = |marker: u8| -> Vec<&[u8]> {
-        let section = lines
-            .by_ref()
-            .take_while(|line| !line.starts_with(&[marker; MARKER_SIZE]));
-        section.collect()
-    };
 
     loop {
-        let [common, from_person, ancestor, from_run] = [b'<', b'|', b'=', b'>'].map(&mut read_until);
-        merged.content.extend(common.concat());
-        // There was no further marker, so that was the end of the file.
-        if from_person.is_empty() && ancestor.is_empty() && from_run.is_empty() {
+        merged.content.extend(read_until_marker(&mut lines, b'<').concat());
+
+        let from_person = read_until_marker(&mut lines, b'|');
+        let ancestor = read_until_marker(&mut lines, b'=');
+        let from_run = read_until_marker(&mut lines, b'>');
+        // A conflict has at least one line, so this is the end of the file.
+        if [&from_person, &ancestor, &from_run]
+            .iter()
+            .all(|section| section.is_empty())
+        {
             return merged;
         }
 
-        // If one side has only added lines, those go around the other side's version. Otherwise the person's wins.
-        let lines = if let Some([above, below]) = find_additions(&ancestor, &from_run, &from_person) {
-            // If both have added lines in the same place, the person's come first.
-            if ancestor.is_empty() {
-                [from_person, above].concat()
-            } else {
-                [above, from_person, below].concat()
+        match combine(&ancestor, &from_person, &from_run) {
+            Some(combined) => merged.content.extend(combined.concat()),
+            None => {
+                merged.had_conflict = true;
+                merged.content.extend(from_person.concat());
             }
-        } else if let Some([above, below]) = find_additions(&ancestor, &from_person, &from_run) {
-            [above, from_run, below].concat()
-        } else {
-            merged.had_conflict = true;
-            from_person
-        };
-        merged.content.extend(lines.concat());
+        }
     }
 }
 
-/// If one `side` of a conflict has only added lines, returns those above the `ancestor`'s lines, and the rest. What the
-/// `other` side has too is left out.
-fn find_additions<'a>(ancestor: &[&[u8]], side: &[&'a [u8]], other: &[&[u8]]) -> Option<[Vec<&'a [u8]>; 2]> {
+/// A line of a plan, including its line break.
+type Line<'a> = &'a [u8];
+
+/// Returns the lines before the next conflict marker that consists of this character, and skips that marker.
+fn read_until_marker<'a>(lines: &mut impl Iterator<Item = Line<'a>>, character: u8) -> Vec<Line<'a>> {
+    let marker = [character; MARKER_SIZE];
+    lines.take_while(|line| !line.starts_with(&marker)).collect()
+}
+
+/// Combines the sides of a conflict if one of them has only added lines, which then go around the other side's version.
+/// Returns `None` if both have changed or removed a line.
+fn combine<'a>(ancestor: &[Line<'a>], from_person: &[Line<'a>], from_run: &[Line<'a>]) -> Option<Vec<Line<'a>>> {
+    if let Some(added_by_run) = find_additions(ancestor, from_run, from_person) {
+        // If both have added lines in the same place, the person's come first.
+        if ancestor.is_empty() {
+            return Some([from_person, added_by_run.above.as_slice()].concat());
+        }
+        return Some(added_by_run.surround(from_person));
+    }
+
+    let added_by_person = find_additions(ancestor, from_person, from_run)?;
+    Some(added_by_person.surround(from_run))
+}
+
+/// The lines that one side of a conflict has added to the ancestor's.
+struct Additions<'a> {
+    /// The lines before the first of the ancestor's, or all of them if the ancestor has none.
+    above: Vec<Line<'a>>,
+    /// The lines between and after the ancestor's.
+    below: Vec<Line<'a>>,
+}
+
+impl<'a> Additions<'a> {
+    fn surround(&self, middle: &[Line<'a>]) -> Vec<Line<'a>> {
+        [self.above.as_slice(), middle, self.below.as_slice()].concat()
+    }
+}
+
+/// Returns the lines that `side` has added, unless it has also changed or removed any of the `ancestor`'s.
+fn find_additions<'a>(ancestor: &[Line<'a>], side: &[Line<'a>], other_side: &[Line<'a>]) -> Option<Additions<'a>> {
     if !ancestor.iter().all(|line| side.contains(line)) {
         return None;
     }
     let start = side.iter().position(|line| ancestor.contains(line));
     let (above, below) = side.split_at(start.unwrap_or(side.len()));
 
-    let is_new = |line: &&[u8]| !ancestor.contains(line) && (line.trim_ascii().is_empty() || !other.contains(line));
-    Some([above, below].map(|lines| lines.iter().copied().filter(is_new).collect()))
+    let is_new = |line: &Line<'a>| {
+        // A line that both sides have added is only needed once, but a blank line may be repeated.
+        let is_duplicate = other_side.contains(line) && !line.trim_ascii().is_empty();
+        !ancestor.contains(line) && !is_duplicate
+    };
+    Some(Additions {
+        above: above.iter().copied().filter(is_new).collect(),
+        below: below.iter().copied().filter(is_new).collect(),
+    })
 }

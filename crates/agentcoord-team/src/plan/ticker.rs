@@ -13,11 +13,12 @@ use crate::record::{Entry, RunRecord};
 ///
 /// People also reword and remove items, so most of the plan has to be different. One changed item is always an edit.
 pub(crate) fn is_replaced(kept: usize, removed: usize, added: usize) -> bool {
-    if removed < kept || added < kept {
-        return false;
-    }
     let is_tie = removed == kept && added == kept;
-    if is_tie { removed >= 2 } else { true }
+    if is_tie {
+        // Rewording one item out of two keeps one, removes one and adds one.
+        return removed >= 2;
+    }
+    removed >= kept && added >= kept
 }
 
 /// Ticks any version of a run's plan.
@@ -53,21 +54,15 @@ impl Ticker<'_> {
             content,
             had_conflict: false,
         };
-        // These are the items whose ticks we may have made. Any others are a reviewer's.
-        let is_own = |entry: &&Entry| entry.is_done() || entry.repeats.is_some();
-        let own: Vec<&Part> = self
-            .record
-            .list_items()
-            .filter(is_own)
-            .map(|entry| &entry.part)
-            .collect();
+        let own = self.list_own_parts();
 
         // The person hasn't touched the plan, so the run's version will do.
         if from_person == ancestor && !self.has_unwanted_tick(from_run, &own) {
             return Ok(clean(from_run.to_vec()));
         }
 
-        // The run's side has only changed ticks, so a reviewer's are all there is to carry over.
+        // A digest ignores ticks, so equal digests mean that the run's branch has only changed ticks. Only those
+        // that a reviewer has changed there need to be copied to the person's version.
         if let Some(ancestor) = parse(ancestor.to_vec(), self.name)
             && let Some(from_run) = parse(from_run.to_vec(), self.name)
             && ancestor.digest == from_run.digest
@@ -77,7 +72,7 @@ impl Ticker<'_> {
             return Ok(clean(ticked.unwrap_or_else(|| from_person.to_vec())));
         }
 
-        // With the same ticks on all sides, only the edits are left to merge.
+        // Ticking all three versions alike leaves only the edits to the text for git to merge.
         let [ancestor, from_person, from_run] = [ancestor, from_person, from_run].map(|content| self.tick(content));
         let versions = Versions {
             ancestor: &ancestor,
@@ -85,6 +80,14 @@ impl Ticker<'_> {
             from_run: &from_run,
         };
         merge_texts(checkout, versions)
+    }
+
+    /// Lists the parts that the run itself may have ticked, because they're done or were done before. A tick on any
+    /// other part is a reviewer's.
+    fn list_own_parts(&self) -> Vec<&Part> {
+        let is_own = |entry: &&Entry| entry.is_done() || entry.repeats.is_some();
+        let items = self.record.list_items();
+        items.filter(is_own).map(|entry| &entry.part).collect()
     }
 
     /// Returns whether one of `parts` is ticked although it doesn't count as done any more.
@@ -101,7 +104,14 @@ impl Ticker<'_> {
     /// Parses a version of the plan, unless it has so little in common with the run's that it's a new plan.
     fn parse_unless_replaced(&self, content: &[u8]) -> Option<PlanFile> {
         let version = parse(content.to_vec(), self.name)?;
-        let (kept, gone): (Vec<_>, Vec<_>) = self
+        if self.is_new_plan(&version) {
+            return None;
+        }
+        Some(version)
+    }
+
+    fn is_new_plan(&self, version: &PlanFile) -> bool {
+        let (items_kept, items_gone): (Vec<_>, Vec<_>) = self
             .record
             .list_items()
             .partition(|entry| version.read_boxes(&entry.part, self.saved).is_some());
@@ -110,16 +120,14 @@ impl Ticker<'_> {
         let found: Vec<Part> = known.iter().filter_map(|part| version.find(part)).collect();
         let added = version.count_new_lines(&found, self.saved);
 
-        // A wrong tick would skip work, whereas the next run still knows about a missing one. So what was ticked before
-        // this run counts as evidence too.
-        let (ticks_kept, ticks_gone) = self
-            .saved
-            .map_or((0, 0), |saved| version.count_earlier_ticks(saved, &known));
-        let kept = kept.len() + ticks_kept;
-        let removed = gone.iter().filter(|entry| entry.is_finished()).count() + ticks_gone;
-        if removed > 0 && is_replaced(kept, removed, added) {
-            return None;
-        }
-        Some(version)
+        // Mistaking a new plan for the old one is the worse error: a wrong tick would skip work, whereas the next run
+        // can still add a missing one. So the items that were ticked before this run count as evidence too.
+        let (ticks_kept, ticks_gone) = match self.saved {
+            Some(saved) => version.count_earlier_ticks(saved, &known),
+            None => (0, 0),
+        };
+        let kept = items_kept.len() + ticks_kept;
+        let removed = items_gone.iter().filter(|entry| entry.is_finished()).count() + ticks_gone;
+        removed > 0 && is_replaced(kept, removed, added)
     }
 }

@@ -54,6 +54,7 @@ impl<'a> TrackedPlan<'a> {
         tip: &CommitId,
     ) -> Result<BTreeSet<PartKey>> {
         let git = self.refs.git();
+        // Entries that were added at the same commit share one search of the history.
         let mut by_start: BTreeMap<&CommitId, Vec<&Entry>> = BTreeMap::new();
         for entry in entries {
             if let Some(start) = &entry.added_at {
@@ -63,12 +64,13 @@ impl<'a> TrackedPlan<'a> {
 
         let mut ticked = BTreeSet::new();
         for (start, entries) in by_start {
+            // The commit may have been garbage-collected, or only exist on another machine.
             if git.find_commit(start.as_str())?.is_none() {
                 continue;
             }
             for commit in self.list_versions(start, tip)? {
-                let version = self.read(&commit)?;
-                let parts = entries.iter().filter_map(|entry| version.as_ref()?.find(&entry.part));
+                let Some(version) = self.read(&commit)? else { continue };
+                let parts = entries.iter().filter_map(|entry| version.find(&entry.part));
                 ticked.extend(parts.filter(|part| part.is_ticked).map(|part| part.key));
             }
         }
@@ -79,15 +81,15 @@ impl<'a> TrackedPlan<'a> {
     pub(crate) fn find_rejected(&self, record: &RunRecord, tip: &CommitId) -> Result<BTreeSet<PartKey>> {
         let git = self.refs.git();
         let mut rejected = BTreeSet::new();
-        // If commits have been dropped, the ticks may simply have gone with them.
         let Some(left_at) = &record.tip else {
             return Ok(rejected);
         };
+        // The branch must only have gained commits. If any have been dropped, the ticks may have gone with them.
         if left_at == tip || !self.refs.contains(tip, left_at)? {
             return Ok(rejected);
         }
 
-        // A merge of the base loses ticks too, if its conflict is resolved in favor of the base.
+        // Merges are skipped, because one that resolves a conflict in favor of the base loses ticks by accident.
         let listing = git.command([
             "rev-list",
             "--first-parent",
@@ -97,11 +99,15 @@ impl<'a> TrackedPlan<'a> {
         let latest = self.read(tip)?;
         for commit in listing.paths([&self.path]).text()?.lines().take(MAX_VERSIONS) {
             let commit = CommitId::parse(commit)?;
-            let (before, after) = (self.read(&git.parent_of(&commit)?)?, self.read(&commit)?);
+            let before = self.read(&git.parent_of(&commit)?)?;
+            let after = self.read(&commit)?;
 
             for entry in record.list_items().filter(|entry| entry.is_done()) {
-                let boxes = [&before, &after, &latest].map(|version| version.as_ref()?.read_boxes(&entry.part, None));
-                if boxes == [Boxes::Ticked, Boxes::Open, Boxes::Open].map(Some) {
+                let boxes_in = |version: &Option<PlanFile>| version.as_ref()?.read_boxes(&entry.part, None);
+                let is_unticked_here =
+                    boxes_in(&before) == Some(Boxes::Ticked) && boxes_in(&after) == Some(Boxes::Open);
+                let is_still_open = boxes_in(&latest) == Some(Boxes::Open);
+                if is_unticked_here && is_still_open {
                     rejected.insert(entry.part.key.clone());
                 }
             }
@@ -124,6 +130,7 @@ impl<'a> TrackedPlan<'a> {
             return Ok(false);
         }
 
+        // The first commit of the base with all the ticks is the squash, if it changes every file that the run did.
         for commit in self.list_versions(&fork, base)? {
             if has_ticks(&commit)? {
                 let changed = git.changed_paths(git.parent_of(&commit)?, &commit)?;
@@ -137,6 +144,8 @@ impl<'a> TrackedPlan<'a> {
     pub(crate) fn tick(&self, target: &str, done: &[&Part]) -> Result<Ticked> {
         let git = self.refs.git();
 
+        // Each round starts over if another machine has moved the target first. It gives up if the target doesn't have
+        // the person's version of the plan.
         for _ in 0..MAX_RACES {
             let position = self.refs.locate(target)?;
             let Some(tip) = &position.tip else { break };
@@ -160,6 +169,7 @@ impl<'a> TrackedPlan<'a> {
             }
         }
 
+        // The target hasn't been ticked, which only matters if the person's copy lacks some of these ticks.
         match self.copy.tick(done.iter().copied()) {
             Some(_) => Ok(Ticked::OtherVersion),
             None => Ok(Ticked::Nothing),
@@ -175,7 +185,8 @@ impl<'a> TrackedPlan<'a> {
             return Ok(Some(version));
         }
 
-        // An agent may have edited the plan too, in ways that leave its tasks as they are.
+        // The difference may come from an agent's harmless edit. If so, the person's copy is still the version that
+        // the target has started from.
         let git = self.refs.git();
         if let Some(fork) = git.merge_base(tip, &git.resolve_head()?)?
             && let Some(original) = self.read(&fork)?
@@ -199,7 +210,7 @@ impl<'a> TrackedPlan<'a> {
         };
 
         // Any edit is harmless that changes neither the number of ticks nor which of the run's items can be found.
-        let describe = |bytes| {
+        let read_outline = |bytes| {
             let version = parse(bytes, self.name)?;
             let is_there: Vec<bool> = record
                 .entries
@@ -208,7 +219,7 @@ impl<'a> TrackedPlan<'a> {
                 .collect();
             Some((version.count_ticks(), is_there))
         };
-        if describe(edited) == describe(original) {
+        if read_outline(edited) == read_outline(original) {
             return Ok(false);
         }
 
@@ -220,7 +231,7 @@ impl<'a> TrackedPlan<'a> {
         Ok(true)
     }
 
-    /// Lists the first commits after `start` that change the plan.
+    /// Lists the commits between `start` and `tip` that change the plan, oldest first and at most [`MAX_VERSIONS`].
     fn list_versions(&self, start: &CommitId, tip: &CommitId) -> Result<Vec<CommitId>> {
         let range = format!("{start}..{tip}");
         let listing = self

@@ -4,6 +4,8 @@
 //! finished. Nobody can tell whether a task will be done before that, so one rule covers every such race: the pending
 //! messages of an entry that's done become a follow-up.
 //!
+//! Dropping a task's work *retires* its entry: that moves to `retired`, and a cancelled *successor* takes its place.
+//!
 //! Everything here is a pure function of the record. Whoever applies it first, the result is the same.
 
 use agentcoord::core::ids::Id;
@@ -111,6 +113,18 @@ impl Entry {
         let word = self.part.title.split(' ').next()?.trim_end_matches([':', '.', ')']);
         Some((word, TaskLabel::parse(word)?))
     }
+
+    /// Returns whether its title has a label, and the `other` one starts with that too.
+    fn shares_label_with(&self, other: &Self) -> bool {
+        self.find_label()
+            .is_some_and(|(_, label)| label.starts(&other.part.title))
+    }
+
+    /// Returns whether it stands for the same item as `other`, which may have been moved or reworded.
+    fn is_same_item_as(&self, other: &Self) -> bool {
+        let is_same_part = self.part.key == other.part.key || self.part.title == other.part.title;
+        is_same_part || self.shares_label_with(other)
+    }
 }
 
 impl RunRecord {
@@ -135,10 +149,8 @@ impl RunRecord {
     /// Lists the retired entries that have landed under the same label, as before their item was reworded.
     pub(crate) fn list_earlier_versions(&self, entry: &Entry) -> Vec<&Entry> {
         let is_related = |old: &Entry| {
-            let has_label = entry
-                .find_label()
-                .is_some_and(|(_, label)| label.starts(&old.part.title));
-            old.mark != entry.mark && (has_label || entry.repeats.as_ref() == Some(&old.mark))
+            let is_repeated = entry.repeats.as_ref() == Some(&old.mark);
+            old.mark != entry.mark && (is_repeated || entry.shares_label_with(old))
         };
         let landed = self
             .retired
@@ -180,7 +192,9 @@ impl RunRecord {
         chain.last().unwrap_or(entry)
     }
 
-    /// Finds who gets a message for `entry`. If that's done and has an open follow-up, a second one would only conflict.
+    /// Finds the entry that should get a message meant for `entry`.
+    ///
+    /// If `entry` is done and has an open follow-up, that gets the message, since a second one would conflict with it.
     pub(crate) fn find_recipient<'a>(&'a self, entry: &'a Entry) -> &'a Entry {
         if !entry.is_done() {
             return entry;
@@ -213,7 +227,7 @@ impl RunRecord {
             &to_note(request.text.trim().lines().next().unwrap_or("")),
             MAX_TITLE_CHARS,
         );
-        // It mustn't start with a label, or that would stop naming the original task.
+        // The title mustn't start with a label such as `T1`, which would then no longer identify the original task.
         let title = match about {
             Some(entry) if request.is_revert => format!("Revert \"{}\"", shorten_title(&entry.part.title)),
             Some(entry) => {
@@ -226,7 +240,9 @@ impl RunRecord {
         self.entries.push(Entry::follow_up(mark, &title, request));
     }
 
-    /// Draws the consequences of the latest outcomes, and of the reverts that the target's `trailers` show.
+    /// Retires the work that has been dropped, and opens follow-ups for the messages that have come too late.
+    ///
+    /// Work is dropped if the target's `trailers` say so, or if a follow-up that reverts it has landed.
     pub(super) fn apply_feedback(&mut self, trailers: Option<&Trailers>) {
         let mut dropped = Vec::new();
         for entry in self.entries.iter().chain(&self.retired) {
@@ -267,7 +283,8 @@ impl RunRecord {
 
     /// Retires a finished entry and its finished follow-ups, and puts a cancelled one in its place.
     ///
-    /// That has a new mark, because the old one's trailer stays on the target. So it can be retried like any other.
+    /// The successor gets a new mark, because the old mark's trailer stays on the target and would make it look landed.
+    /// That way, it can be retried like any other cancelled task.
     pub(crate) fn drop_work(&mut self, mark: &Mark) {
         let Some(old) = self.find_undropped(mark) else { return };
         let mut undone: Vec<Mark> = Vec::new();
@@ -303,8 +320,10 @@ impl RunRecord {
         }
     }
 
-    /// Hands the pending messages of the entries that `next` lacks to the ones that replace them there. Returns the
-    /// titles of the tasks whose messages, or whose requests, have nowhere to go.
+    /// Carries pending messages over to `next`, which has the entries for a new version of the plan.
+    ///
+    /// An entry that `next` lacks passes its messages to its *heir*, which is a new entry for the same item. Returns the
+    /// titles of the entries that have no heir, although a message or a request of theirs is still waiting for an agent.
     pub(crate) fn pass_on_messages(&self, next: &mut [Entry]) -> Vec<String> {
         let mut unheard = Vec::new();
         for old in &self.entries {
@@ -312,10 +331,8 @@ impl RunRecord {
                 continue;
             }
             let is_heir = |new: &&mut Entry| {
-                let has_label = old.find_label().is_some_and(|(_, label)| label.starts(&new.part.title));
                 let is_new = self.find_entry(&new.mark).is_none();
-                let is_same_item = new.part.key == old.part.key || new.part.title == old.part.title;
-                is_new && (is_same_item || has_label)
+                is_new && old.is_same_item_as(new)
             };
             let is_unanswered = old.request.is_some() && old.outcome.is_none();
 

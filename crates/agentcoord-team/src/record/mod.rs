@@ -101,11 +101,10 @@ pub struct Effort {
 
 impl Effort {
     pub(crate) fn add(&mut self, more: Self) {
-        self.dollars = self
-            .dollars
-            .into_iter()
-            .chain(more.dollars)
-            .reduce(|sum, more| sum + more);
+        self.dollars = match (self.dollars, more.dollars) {
+            (Some(sum), Some(more)) => Some(sum + more),
+            (known, None) | (None, known) => known,
+        };
         self.fixes += more.fixes;
     }
 }
@@ -120,10 +119,20 @@ pub(crate) enum Outcome {
 }
 
 impl RunRecord {
-    /// Lists the tags that the run's tasks have. They're claimed by the first.
+    /// Lists the tags that the run's tasks have, starting with the [`Self::claim_tag`].
     pub(crate) fn tags(&self) -> Vec<String> {
-        let plan = self.plan.as_ref().map(|_| format!("plan:{}", self.name));
-        plan.into_iter().chain([target_tag(&self.target)]).collect()
+        match self.plan {
+            Some(_) => vec![self.claim_tag(), target_tag(&self.target)],
+            None => vec![self.claim_tag()],
+        }
+    }
+
+    /// Returns the tag by which the run's tasks are found and claimed. Without a plan, that's the tag of its target.
+    pub(crate) fn claim_tag(&self) -> String {
+        match self.plan {
+            Some(_) => format!("plan:{}", self.name),
+            None => target_tag(&self.target),
+        }
     }
 
     /// Lists the parts of the plan that are accounted for, as tasks or otherwise.

@@ -53,7 +53,7 @@ impl RunRecord {
 
     /// Reads the run's tasks from the queue, by mark.
     pub(crate) async fn list_tasks(&self, store: &Store) -> Result<HashMap<Mark, Task>> {
-        let tasks = list_tasks(store, &self.tags()[..1], &[]).await?;
+        let tasks = list_tasks(store, &[self.claim_tag()], &[]).await?;
         Ok(tasks.into_iter().map(|task| (Mark::of_task(&task), task)).collect())
     }
 }
@@ -66,9 +66,13 @@ impl Entry {
         }
 
         self.outcome = match task.status {
-            TaskStatus::Completed => Some(self.read_result(store, task).await?),
+            TaskStatus::Completed => {
+                let result = TaskResult::read(store, task).await?;
+                self.landed_on = result.landed_on;
+                Some(result.outcome)
+            }
             TaskStatus::Cancelled => Some(Outcome::Cancelled),
-            // It only died because its runners did.
+            // A task that only died because its runners kept crashing hasn't failed, so it's still open.
             TaskStatus::Dead if task.crashes >= limits::MAX_CRASHES => None,
             TaskStatus::Failed | TaskStatus::Dead => {
                 let reason = task.error.clone().unwrap_or_default();
@@ -89,29 +93,12 @@ impl Entry {
             return Ok(());
         }
 
-        if let Outcome::Landed { summary, .. } = self.read_result(store, task).await? {
+        let result = TaskResult::read(store, task).await?;
+        self.landed_on = result.landed_on;
+        if let Outcome::Landed { summary, .. } = result.outcome {
             self.outcome = Some(Outcome::Landed { commit, summary });
         }
         Ok(())
-    }
-
-    /// Returns the outcome in a completed task's result, and also sets `landed_on` from that.
-    async fn read_result(&mut self, store: &Store, task: &Task) -> Result<Outcome> {
-        let detail = store.tasks().show(&IdPrefix::from(&task.id)).await?;
-        // Someone who completes a task by hand can give it any result, or none.
-        let result: Value = serde_json::from_str(&detail.result.unwrap_or_default()).unwrap_or_default();
-        self.landed_on = result["onto"].as_str().and_then(|commit| CommitId::parse(commit).ok());
-        let summary = result["summary"]
-            .as_str()
-            .map(|text| redact::secrets(&shorten_summary(text, MAX_SUMMARY_BYTES)).to_string());
-
-        Ok(match result["commit"].as_str().map(CommitId::parse) {
-            Some(Ok(commit)) => Outcome::Landed { commit, summary },
-            _ => {
-                let reason = summary.unwrap_or_else(|| "it was marked as done".to_owned());
-                Outcome::Unchanged { reason }
-            }
-        })
     }
 
     /// Returns what its agent said when it was done.
@@ -121,6 +108,33 @@ impl Entry {
             Some(Outcome::Unchanged { reason }) => Some(reason),
             _ => None,
         }
+    }
+}
+
+/// What the result of a completed task says. It's stored as JSON: `{"commit": "…", "onto": "…", "summary": "…"}`.
+struct TaskResult {
+    outcome: Outcome,
+    landed_on: Option<CommitId>,
+}
+
+impl TaskResult {
+    async fn read(store: &Store, task: &Task) -> Result<Self> {
+        let detail = store.tasks().show(&IdPrefix::from(&task.id)).await?;
+        // Someone who completes a task by hand can give it any result, or none.
+        let result: Value = serde_json::from_str(&detail.result.unwrap_or_default()).unwrap_or_default();
+        let landed_on = result["onto"].as_str().and_then(|commit| CommitId::parse(commit).ok());
+        let summary = result["summary"]
+            .as_str()
+            .map(|text| redact::secrets(&shorten_summary(text, MAX_SUMMARY_BYTES)).to_string());
+
+        let outcome = match result["commit"].as_str().map(CommitId::parse) {
+            Some(Ok(commit)) => Outcome::Landed { commit, summary },
+            _ => {
+                let reason = summary.unwrap_or_else(|| "it was marked as done".to_owned());
+                Outcome::Unchanged { reason }
+            }
+        };
+        Ok(Self { outcome, landed_on })
     }
 }
 
@@ -135,7 +149,8 @@ impl Refs {
         let trailers = Trailers::scan(self.git(), tip)?;
         let mut absent = Vec::new();
         for (entry, commit) in landed {
-            // An agent that was started by hand adds no trailer.
+            // A trailer finds the work even if it has been rebased or squashed. An agent that was started by hand adds
+            // none, so then only the commit itself counts.
             let copy = trailers.find(&entry.mark);
             let is_reverted = trailers.find_revert(copy.unwrap_or(commit)).is_some();
             let is_present = match copy {
@@ -208,7 +223,7 @@ pub(crate) async fn copy_all_outcomes(context: LandContext<'_>) -> Result<Vec<Ru
             Ok(())
         };
 
-        // Most runs are long over, and those needn't reach the remote.
+        // Updating a record fetches from the remote. Most runs are long over, so try the change on a local copy first.
         let mut changed = known.clone();
         change(&mut changed).await?;
         if changed != known {

@@ -101,48 +101,60 @@ impl Records<'_> {
 
     /// Stores a record, unless someone else has changed it since it was read.
     pub(crate) fn write(self, record: &mut RunRecord) -> Result<()> {
-        let git = self.0.git().without_hooks();
         let name = format!("{PREFIX}{}", record.name);
         let json = serde_json::to_vec_pretty(record).map_err(|_| TeamError::DamagedRecord(name.clone()))?;
-
-        let listing = format!("100644 blob {}\t{FILE}\n", git.write_blob(&json)?);
-        let tree = git.command(["mktree"]).stdin(listing).text()?;
-        let commit = git.command([
-            "commit-tree",
-            "--no-gpg-sign",
-            "-m",
-            "Record a run of agentcoord team",
-            &tree,
-        ]);
-        let parents = record.version.iter().flat_map(|version| ["-p", version.as_str()]);
-        let commit = CommitId::parse(commit.args(parents).run()?)?;
-
         let old = record.version.as_ref();
-        if let Some(remote) = &self.0.remote {
-            // A push only succeeds if it's a fast-forward.
-            let push = || {
-                let push = git.command(["push", "--quiet", "--no-follow-tags", "--recurse-submodules=no"]);
-                let push = push.args(["--", remote, &format!("{commit}:{name}")]);
-                push.until(&self.0.limit).run()?;
-                Ok(git.update_refs([(name.clone(), Some(&commit))])?)
-            };
-            let fetch = || {
-                self.fetch()?;
-                Ok(git.find_commit(&name)?)
-            };
-            Refs::write_remote(old, &commit, push, fetch)?;
-        } else {
-            let expected = old.map_or("", CommitId::as_str);
-            if let Err(error) = git.command(["update-ref", &name, commit.as_str(), expected]).run() {
-                let has_changed = git.find_commit(&name)?.as_ref() != old;
-                return Err(if has_changed {
-                    TeamError::Overtaken
-                } else {
-                    error.into()
-                });
-            }
+        let commit = self.commit(&json, old)?;
+
+        match &self.0.remote {
+            Some(remote) => self.push_ref(remote, &name, old, &commit)?,
+            None => self.move_local_ref(&name, old, &commit)?,
         }
         record.version = Some(commit);
         Ok(())
+    }
+
+    /// Creates a commit that has `json` as its only file.
+    fn commit(self, json: &[u8], parent: Option<&CommitId>) -> Result<CommitId> {
+        let git = self.0.git().without_hooks();
+        let listing = format!("100644 blob {}\t{FILE}\n", git.write_blob(json)?);
+        let tree = git.command(["mktree"]).stdin(listing).text()?;
+
+        let message = "Record a run of agentcoord team";
+        let command = git.command(["commit-tree", "--no-gpg-sign", "-m", message, &tree]);
+        let parents = parent.into_iter().flat_map(|parent| ["-p", parent.as_str()]);
+        Ok(CommitId::parse(command.args(parents).run()?)?)
+    }
+
+    /// Moves the ref `name` from `old` to `new` on the remote, and then here.
+    fn push_ref(self, remote: &str, name: &str, old: Option<&CommitId>, new: &CommitId) -> Result<()> {
+        let git = self.0.git().without_hooks();
+        // The push isn't forced, so it fails if someone else has added a version.
+        let push = || {
+            let push = git.command(["push", "--quiet", "--no-follow-tags", "--recurse-submodules=no"]);
+            let push = push.args(["--", remote, &format!("{new}:{name}")]);
+            push.until(&self.0.limit).run()?;
+            Ok(git.update_refs([(name.to_owned(), Some(new))])?)
+        };
+        let fetch = || {
+            self.fetch()?;
+            Ok(git.find_commit(name)?)
+        };
+        Refs::write_remote(old, new, push, fetch)
+    }
+
+    /// Moves the ref `name` to `new`, provided that it's still at `old`.
+    fn move_local_ref(self, name: &str, old: Option<&CommitId>, new: &CommitId) -> Result<()> {
+        let git = self.0.git().without_hooks();
+        // An empty value tells git that the ref mustn't exist yet.
+        let expected = old.map_or("", CommitId::as_str);
+        let Err(error) = git.command(["update-ref", name, new.as_str(), expected]).run() else {
+            return Ok(());
+        };
+
+        if git.find_commit(name)?.as_ref() != old {
+            return Err(TeamError::Overtaken);
+        }
+        Err(error.into())
     }
 }

@@ -1,7 +1,10 @@
-//! Works out the record of a run that 27a4bb2c began. That release kept none, and marked a task's work with the task's
-//! ID and a digest of its title and description, separated by a space.
+//! Reconstructs the record of a run that was started by release 27a4bb2c, which kept no records.
+//!
+//! That release marked a task's work with `<task ID> <digest of its title and description>`. Those old marks are in the
+//! files of unfinished jobs and in the trailers of landed commits, and can be computed for the tasks in the queue. The
+//! digest then leads to the item in the plan.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::path::Path;
 
 use agentcoord::Store;
@@ -43,43 +46,19 @@ impl RunRecord {
         [base, target]: [Option<&CommitId>; 2],
     ) -> Result<bool> {
         let mut known = self.list_old_tasks(store, job_dir).await?;
-
-        // A task that has been pruned from the queue has only left its trailer on the target.
-        let scan = |tip: Option<&CommitId>| tip.map_or(Ok(Trailers::default()), |tip| Trailers::scan(git, tip));
-        let landed = scan(target)?;
-        let merged = match base {
-            Some(_) => scan(base)?,
-            // Without a base, the trailers could be from an earlier plan, unless the run has left other traces.
-            None if known.is_empty() => scan(target)?,
+        let landed = match target {
+            Some(target) => Trailers::scan(git, target)?,
             None => Trailers::default(),
         };
-        for mark in landed.marks() {
-            let is_old_format = mark.as_str().contains(' ');
-            if is_old_format && merged.find(mark).is_none() && known.iter().all(|old| old.mark != *mark) {
-                known.push(OldTask {
-                    mark: mark.clone(),
-                    id: None,
-                    title: String::new(),
-                });
-            }
-        }
+        let pruned = list_pruned_tasks(git, &landed, base, &known)?;
+        known.extend(pruned);
 
-        // Items with the same text are taken from the end of each list, so they're added in reverse.
-        let mut items: HashMap<String, Vec<&Part>> = HashMap::new();
-        for item in plan.items().iter().rev() {
-            if let Some(task) = &item.task {
-                let digest = digest_text(&task.title, task.description.as_deref());
-                items.entry(digest).or_default().push(item);
-            }
-        }
-
+        let mut items = group_items_by_digest(plan);
         for OldTask { mark, id, title } in known {
-            let digest = mark
-                .as_str()
-                .rsplit_once(' ')
-                .map_or(mark.as_str(), |(_, digest)| digest);
-            let part = match items.get_mut(digest).and_then(Vec::pop) {
+            let item = items.get_mut(extract_digest(&mark)).and_then(VecDeque::pop_front);
+            let part = match item {
                 Some(item) => item.clone(),
+                // The plan doesn't have this text, so the entry gets a part without a task.
                 None => Part::named(PartKey::new(mark.as_str()), &title),
             };
 
@@ -113,9 +92,11 @@ impl RunRecord {
             }
         }
 
-        for task in list_tasks(store, &self.tags()[..1], &[]).await? {
+        for task in list_tasks(store, &[self.claim_tag()], &[]).await? {
             let has_job = known.iter().any(|old| old.id.as_ref() == Some(&task.key));
-            if has_job || !Mark::of_task(&task).is_id_of(&task) {
+            // Only later releases tag a task with a mark of its own.
+            let has_new_mark = !Mark::of_task(&task).is_id_of(&task);
+            if has_job || has_new_mark {
                 continue;
             }
             let description = store.tasks().show(&IdPrefix::from(&task.id)).await?.description;
@@ -127,6 +108,51 @@ impl RunRecord {
             });
         }
         Ok(known)
+    }
+}
+
+/// Lists the tasks that have been pruned from the queue, and have only left their trailers on the target.
+fn list_pruned_tasks(git: &Git, landed: &Trailers, base: Option<&CommitId>, known: &[OldTask]) -> Result<Vec<OldTask>> {
+    // A trailer that the base has too belongs to an earlier run.
+    let merged = match base {
+        Some(base) => Trailers::scan(git, base)?,
+        // Without a base, any trailer could be from an earlier run, unless this one has left other traces.
+        None if known.is_empty() => return Ok(Vec::new()),
+        None => Trailers::default(),
+    };
+
+    let mut pruned = Vec::new();
+    let old_marks = landed.marks().filter(|mark| mark.as_str().contains(' '));
+    for mark in old_marks {
+        let is_known = known.iter().any(|old| old.mark == *mark);
+        if !is_known && merged.find(mark).is_none() {
+            pruned.push(OldTask {
+                mark: mark.clone(),
+                id: None,
+                title: String::new(),
+            });
+        }
+    }
+    Ok(pruned)
+}
+
+/// Groups the plan's items by the digest of their text. Items with the same text stay in the order of the plan.
+fn group_items_by_digest(plan: &PlanFile) -> HashMap<String, VecDeque<&Part>> {
+    let mut items: HashMap<String, VecDeque<&Part>> = HashMap::new();
+    for item in plan.items() {
+        if let Some(task) = &item.task {
+            let digest = digest_text(&task.title, task.description.as_deref());
+            items.entry(digest).or_default().push_back(item);
+        }
+    }
+    items
+}
+
+/// Returns the digest at the end of an old mark.
+fn extract_digest(mark: &Mark) -> &str {
+    match mark.as_str().rsplit_once(' ') {
+        Some((_id, digest)) => digest,
+        None => mark.as_str(),
     }
 }
 
