@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use agentcoord::core::ids::Token;
-use agentcoord_git::Checkout;
+use agentcoord_git::{Checkout, CommitId};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::text::summarize_paths;
 
@@ -36,17 +36,19 @@ pub struct Reports<'a> {
 }
 
 impl Reports<'_> {
-    /// Returns whether one of the outcomes is a failure.
+    /// Returns whether there's any news other than a successful landing.
     pub fn has_failure(&self) -> Result<bool> {
         Ok(self.list_ready()?.iter().any(|one| !one.state.is_landed()))
     }
 
     /// Resolves once one of the listener's submissions has failed.
     pub async fn wait_for_failure(&self) -> Result<()> {
-        // A later submission can fail first, so look again whenever the queue changes.
+        // With nothing in the queue, nothing can fail.
         if self.list_unheard()?.is_empty() {
             return std::future::pending().await;
         }
+
+        // A later submission can fail first, so look again whenever the queue changes.
         let mut feed = self.queue.follow()?;
         while !self.has_failure()? {
             drop(feed.latest.changed().await);
@@ -80,30 +82,35 @@ impl Reports<'_> {
         Ok(unheard)
     }
 
-    /// Lists the submissions that are settled, or whose worker was killed.
+    /// Lists the submissions that there's news about: they're settled, or their worker was killed.
     fn list_ready(&self) -> Result<Vec<Submission>> {
         let mut ready = Vec::new();
 
-        for mut one in self.list_unheard()? {
-            if !one.is_settled {
-                if !one.state.is_open() {
-                    self.queue.block_on_worker(&one.id, SETTLE_WAIT);
-                }
-                // Its first worker has yet to start, or a worker is still busy with it.
-                if one.process == 0 || self.queue.has_worker(&one.id) {
-                    continue;
-                }
-                // The worker is gone. It has either settled the submission since we read it, or been killed.
-                one = self.queue.get(&one.id)?;
+        for submission in self.list_unheard()? {
+            if submission.is_settled {
+                ready.push(submission);
+                continue;
             }
-            if one.is_settled || !one.is_interruption_reported {
-                ready.push(one);
+
+            // It has an outcome, so its worker is about to settle it.
+            if !submission.state.is_open() {
+                self.queue.block_on_worker(&submission.id, SETTLE_WAIT);
+            }
+            let is_yet_to_start = submission.process == 0;
+            if is_yet_to_start || self.queue.has_worker(&submission.id) {
+                continue;
+            }
+
+            // The worker is gone. It has either settled the submission since we read it, or been killed.
+            let latest = self.queue.get(&submission.id)?;
+            if latest.is_settled || !latest.is_interruption_reported {
+                ready.push(latest);
             }
         }
         Ok(ready)
     }
 
-    /// Returns false if someone else got there first.
+    /// Records that the listener has heard the news about a submission. Returns false if someone else got there first.
     fn mark_heard(&self, submission: &Submission) -> Result<bool> {
         self.queue.update(|contents| {
             let Some(stored) = contents.find_mut(&submission.id) else {
@@ -125,30 +132,14 @@ impl Reports<'_> {
         })
     }
 
+    /// Describes an outcome, followed by its details and the steps that fix it.
     fn describe(&self, submission: &Submission) -> Result<Vec<String>> {
         if !submission.is_settled {
-            return Ok(vec![format!(
-                "the landing of {} was interrupted, because its worker was killed or crashed. To resume it, run \
-                 `agentcoord land` in {}",
-                submission.branch,
-                submission.root.display()
-            )]);
+            return Ok(vec![describe_interruption(submission)]);
         }
-
-        let mut details = Vec::new();
-        if let State::Failed(LandingFailure::CheckFailed(failure)) = &submission.state {
-            details.push(format!("its output is in {}", failure.log.display()));
-            details.extend(failure.notes.clone());
-        }
-        if submission.state.is_landed() {
-            for file in &submission.auto_merged {
-                details.push(format!("auto-merged {}, keeping both additions", file.path));
-            }
-        }
-        details.extend(submission.notes.clone());
 
         let mut lines = vec![describe_outcome(submission)];
-        lines.extend(details.iter().map(|detail| format!("  {detail}")));
+        lines.extend(list_details(submission).iter().map(|detail| format!("  {detail}")));
         lines.extend(list_steps(self.listener.root, submission)?);
         Ok(lines)
     }
@@ -181,29 +172,8 @@ pub fn describe_outcome(submission: &Submission) -> String {
         State::Queued | State::Checking { .. } | State::Delivering { .. } => {
             return format!("{branch} hasn't landed yet");
         }
-        State::Landed { commit, .. } => {
-            let landed = format!("{branch} has landed on {onto} as {}", commit.short());
-            return match (&submission.claim, &submission.completed_task) {
-                (Some(claim), Some(_)) => format!("{landed}, which completed {}", claim.label()),
-                _ => landed,
-            };
-        }
-        State::Failed(LandingFailure::Conflict(paths)) => {
-            format!("it conflicts with {onto} in {}", summarize_paths(paths))
-        }
-        State::Failed(LandingFailure::CheckFailed(failure)) if failure.is_target_broken => {
-            format!(
-                "the check failed ({}), and it fails on {onto} without the branch too",
-                failure.why
-            )
-        }
-        State::Failed(LandingFailure::CheckFailed(failure)) => match failure.review {
-            Some(ReviewFailure::Rejected) => "the review rejected it".to_owned(),
-            Some(ReviewFailure::NoVerdict) => format!("the review came to no verdict ({})", failure.why),
-            None => format!("the check failed ({})", failure.why),
-        },
-        State::Failed(LandingFailure::Rewritten) => "it was amended or rebased while it waited".to_owned(),
-        State::Failed(LandingFailure::Error(error)) => error.message.replace('\n', "; "),
+        State::Landed { commit, .. } => return describe_landing(submission, commit),
+        State::Failed(failure) => explain_failure(failure, onto),
         State::Replaced { .. } => "a newer version has taken its place".to_owned(),
         State::Withdrawn(Withdrawal::NothingToLand) => format!("{onto} already has the same changes"),
         State::Withdrawn(Withdrawal::Cancelled) => "it was cancelled".to_owned(),
@@ -212,34 +182,84 @@ pub fn describe_outcome(submission: &Submission) -> String {
     format!("{branch} didn't land: {why}")
 }
 
+fn describe_landing(submission: &Submission, commit: &CommitId) -> String {
+    let Submission { branch, target, .. } = submission;
+    let landed = format!("{branch} has landed on {} as {}", target.branch, commit.short());
+
+    match &submission.claim {
+        Some(claim) if submission.completed_task.is_some() => format!("{landed}, which completed {}", claim.label()),
+        _ => landed,
+    }
+}
+
+/// Says why a branch couldn't land on the branch `onto`.
+fn explain_failure(failure: &LandingFailure, onto: &str) -> String {
+    match failure {
+        LandingFailure::Conflict(paths) => format!("it conflicts with {onto} in {}", summarize_paths(paths)),
+        LandingFailure::CheckFailed(check) if check.is_target_broken => {
+            format!(
+                "the check failed ({}), and it fails on {onto} without the branch too",
+                check.why
+            )
+        }
+        LandingFailure::CheckFailed(check) => match check.review {
+            Some(ReviewFailure::Rejected) => "the review rejected it".to_owned(),
+            Some(ReviewFailure::NoVerdict) => format!("the review came to no verdict ({})", check.why),
+            None => format!("the check failed ({})", check.why),
+        },
+        LandingFailure::Rewritten => "it was amended or rebased while it waited".to_owned(),
+        LandingFailure::Error(error) => error.message.replace('\n', "; "),
+    }
+}
+
+fn describe_interruption(submission: &Submission) -> String {
+    format!(
+        "the landing of {} was interrupted, because its worker was killed or crashed. To resume it, run \
+         `agentcoord land` in {}",
+        submission.branch,
+        submission.root.display()
+    )
+}
+
+/// Lists what else there is to know about an outcome, such as where the output of a failed check is.
+fn list_details(submission: &Submission) -> Vec<String> {
+    let mut details = Vec::new();
+
+    match &submission.state {
+        State::Failed(LandingFailure::CheckFailed(failure)) => {
+            details.push(format!("its output is in {}", failure.log.display()));
+            details.extend(failure.notes.clone());
+        }
+        State::Landed { .. } => {
+            for file in &submission.auto_merged {
+                details.push(format!("auto-merged {}, keeping both additions", file.path));
+            }
+        }
+        _ => {}
+    }
+    details.extend(submission.notes.clone());
+    details
+}
+
 /// Lists the numbered steps that land a submission's work after all, for an agent in the checkout at `root`.
 pub fn list_steps(root: &Path, submission: &Submission) -> Result<Vec<String>> {
     let options = &submission.options;
-    let action = match (&submission.state, &options.task) {
-        (State::Withdrawn(Withdrawal::NothingToLand), Some(key)) => {
-            return Ok(vec![format!(
-                "  if that finishes the task: `agentcoord tasks done {key}`"
-            )]);
-        }
-        _ if submission.has_broken_target() => "Once that's repaired, here or on another branch, queue it again",
-        _ if submission.is_blameless() => "Once the reviewer is working, queue it again",
-        // An amended commit would leave the branches on top of it with the broken version.
-        (State::Failed(LandingFailure::CheckFailed(_)), _) => "Fix it in a new commit, then queue it again",
-        (State::Failed(LandingFailure::Conflict(_)), _) => {
-            "Run this to get the conflicts, and again once you've resolved them"
-        }
-        (State::Failed(LandingFailure::Error(_)), _) => "Once that's sorted out, queue it again",
-        (State::Failed(LandingFailure::Rewritten), _) | (State::Withdrawn(Withdrawal::Cancelled), _) => {
-            "Queue it again"
-        }
-        _ => return Ok(Vec::new()),
+    if let Some(key) = &options.task
+        && submission.state == State::Withdrawn(Withdrawal::NothingToLand)
+    {
+        return Ok(vec![format!(
+            "  if that finishes the task: `agentcoord tasks done {key}`"
+        )]);
+    }
+    let Some(action) = choose_remedy(submission) else {
+        return Ok(Vec::new());
     };
-    let task = options.task.as_ref().map(|key| format!(" --task {key}"));
-    let retry = format!(
-        "{action}: `{} --no-wait{}`",
-        options.command(),
-        task.unwrap_or_default()
-    );
+
+    let task_flag = match &options.task {
+        Some(key) => format!(" --task {key}"),
+        None => String::new(),
+    };
+    let retry = format!("{action}: `{} --no-wait{task_flag}`", options.command());
 
     let steps = surround_with_navigation(root, submission, retry)?;
     let numbered = steps
@@ -247,6 +267,27 @@ pub fn list_steps(root: &Path, submission: &Submission) -> Result<Vec<String>> {
         .zip(1..)
         .map(|(step, number)| format!("  {number}. {step}"));
     Ok(numbered.collect())
+}
+
+/// Says what has to happen for a submission to land after all. Returns `None` if there's no point in another attempt.
+fn choose_remedy(submission: &Submission) -> Option<&'static str> {
+    if submission.has_broken_target() {
+        return Some("Once that's repaired, here or on another branch, queue it again");
+    }
+    if submission.review_failure() == Some(ReviewFailure::NoVerdict) {
+        return Some("Once the reviewer is working, queue it again");
+    }
+
+    match submission.state {
+        // An amended commit would leave the branches on top of it with the broken version.
+        State::Failed(LandingFailure::CheckFailed(_)) => Some("Fix it in a new commit, then queue it again"),
+        State::Failed(LandingFailure::Conflict(_)) => {
+            Some("Run this to get the conflicts, and again once you've resolved them")
+        }
+        State::Failed(LandingFailure::Error(_)) => Some("Once that's sorted out, queue it again"),
+        State::Failed(LandingFailure::Rewritten) | State::Withdrawn(Withdrawal::Cancelled) => Some("Queue it again"),
+        _ => None,
+    }
 }
 
 /// Adds the steps that take an agent in the checkout at `root` to a submission's work before `retry`, and back after
@@ -272,7 +313,8 @@ fn surround_with_navigation(root: &Path, submission: &Submission, retry: String)
         return Ok(steps);
     };
 
-    // Work is only set aside from a branch of its own.
+    // `agentcoord switch` can only set work aside if it has a branch of its own, so it can't be on the target or on a
+    // detached HEAD.
     let current = match checkout.git.current_branch()? {
         Some(branch) if branch != submission.target.branch => branch,
         _ => {

@@ -106,8 +106,10 @@ impl Target {
         let configured = git.command(query).text()?;
 
         let name = match self.remote() {
+            Some(remote) => self.tracking_ref(remote),
             None if configured.starts_with("refs/remotes/") => configured,
-            remote => self.tracking_ref(remote.unwrap_or("origin")),
+            // The branch has no upstream, or tracks another local branch.
+            None => self.tracking_ref("origin"),
         };
         Ok(git.find_commit(&name)?)
     }

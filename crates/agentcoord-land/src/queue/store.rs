@@ -177,7 +177,8 @@ impl Queue {
         self.update(|contents| contents.apply(id, event))
     }
 
-    /// Forgets old submissions, along with their logs. Those that an open one is stacked on stay.
+    /// Forgets old submissions, along with their logs. Failures are forgotten by age, and the other settled ones by
+    /// number, oldest first. Those that an open submission is stacked on stay.
     pub(crate) fn prune(&self, contents: &mut Contents) {
         let open = contents.submissions.iter().filter(|one| one.state.is_open());
         let bases: Vec<Id> = open.flat_map(|one| one.bases.clone()).collect();

@@ -99,45 +99,84 @@ fn try_record(checkout: &Checkout, submission: &Submission, [base, commit]: [&Co
 /// Hooks call this often, so it starts git only if there's such a change and `HEAD` has moved.
 pub fn announce_reinstall(root: &Path, reader: &Reader, show: impl FnOnce(&ReinstallNotice) -> bool) {
     let file = changes_file(root);
-    let Some(mut news) = file.read_existing() else { return };
-
-    let now = now_millis();
-    news.retain(|change| change.is_news_to(reader, now));
+    let Some(known) = file.read_existing() else { return };
     let Some(head) = read_head(root) else { return };
-    news.retain(|change| change.absent_from.as_ref() != Some(&head));
-    if news.is_empty() {
+    let now = now_millis();
+
+    let arrivals = Arrivals::find(
+        root,
+        &head,
+        known.iter().filter(|change| change.is_news_to(reader, now)),
+    );
+    if arrivals.received.is_empty() && arrivals.absent.is_empty() {
         return;
     }
 
-    let git = Git::at(root);
-    let (received, absent): (Vec<_>, Vec<_>) = news.iter().partition(|change| includes(&git, &head, &change.commit));
-    let is_among = |group: &[&Change], change: &Change| group.iter().any(|other| other.commit == change.commit);
-
-    // The notice is shown under the file's lock, so that two hooks of one agent can't both show it.
+    // The notice is shown under the file's lock, so that two hooks of one agent can't both show it. The changes may
+    // have been announced since we read them, so check again that they're news.
     file.update(|changes| {
-        for change in changes.iter_mut() {
-            if is_among(&absent, change) {
-                change.absent_from = Some(head.clone());
-            } else if is_among(&received, change) {
-                change.installs.retain(|install| !install.is_done(root));
-            }
-        }
-        changes.retain(|change| !change.installs.is_empty());
+        arrivals.update_changes(changes, root, &head);
 
-        let is_due = |change: &&mut Change| is_among(&received, change) && change.is_news_to(reader, now);
+        let is_due =
+            |change: &&mut Change| arrivals.received.contains(&change.commit) && change.is_news_to(reader, now);
         let due: Vec<&mut Change> = changes.iter_mut().filter(is_due).collect();
-        let installs: Vec<(&str, &Install)> = due
-            .iter()
-            .flat_map(|change| change.installs.iter().map(|install| (change.branch.as_str(), install)))
-            .collect();
+        if due.is_empty() {
+            return;
+        }
 
-        if !installs.is_empty() && show(&ReinstallNotice::new(root, &installs)) {
+        let was_shown = show(&build_notice(root, &due));
+        if was_shown {
             for change in due {
                 change.first_announced_at.get_or_insert(now);
                 change.announced_to.push(reader.clone());
             }
         }
     });
+}
+
+/// The commits of some changes, divided by whether a checkout's `HEAD` includes them.
+#[derive(Default)]
+struct Arrivals {
+    received: Vec<CommitId>,
+    absent: Vec<CommitId>,
+}
+
+impl Arrivals {
+    /// Asks git about each change, except for those that are already known to be absent from `head`.
+    fn find<'a>(root: &Path, head: &CommitId, changes: impl Iterator<Item = &'a Change>) -> Self {
+        let mut arrivals = Self::default();
+
+        for change in changes.filter(|change| change.absent_from.as_ref() != Some(head)) {
+            if includes(&Git::at(root), head, &change.commit) {
+                arrivals.received.push(change.commit.clone());
+            } else {
+                arrivals.absent.push(change.commit.clone());
+            }
+        }
+        arrivals
+    }
+
+    /// Remembers which changes `head` lacks, and forgets the installs that have been run since their change arrived.
+    fn update_changes(&self, changes: &mut Vec<Change>, root: &Path, head: &CommitId) {
+        for change in changes.iter_mut() {
+            if self.absent.contains(&change.commit) {
+                change.absent_from = Some(head.clone());
+            } else if self.received.contains(&change.commit) {
+                change.installs.retain(|install| !install.is_done(root));
+            }
+        }
+        changes.retain(|change| !change.installs.is_empty());
+    }
+}
+
+fn build_notice(root: &Path, changes: &[&mut Change]) -> ReinstallNotice {
+    let mut installs = Vec::new();
+    for change in changes {
+        for install in &change.installs {
+            installs.push((change.branch.as_str(), install));
+        }
+    }
+    ReinstallNotice::new(root, &installs)
 }
 
 fn includes(git: &Git, head: &CommitId, commit: &CommitId) -> bool {

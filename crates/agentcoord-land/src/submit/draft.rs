@@ -9,7 +9,7 @@ use crate::context::LandContext;
 use crate::custody::Custody;
 use crate::error::{LandError, Result};
 use crate::queue::Contents;
-use crate::submission::{Event, Seen, State, Submission};
+use crate::submission::{Claim, Event, Seen, State, Submission};
 use crate::worker::{retire, settle};
 
 /// A submission that's ready to be stored.
@@ -26,6 +26,25 @@ enum Placement {
     Stored { retired: Vec<Submission> },
     /// Nothing has changed, because this predecessor is being delivered or settled, and can't be replaced yet.
     BlockedBy(Id),
+}
+
+/// Where a new submission gets the claim on its task from.
+enum ClaimSource {
+    /// There's no task for the queue to hold.
+    Nowhere,
+    /// The queue already holds the task for this predecessor, whose claim the submission inherits.
+    Predecessor(Id),
+    /// The agent has the task. A session has been opened to hold it, and takes it over once the submission is stored.
+    Agent(Claim),
+}
+
+/// A submission that has just been stored, and what remains to be done for it.
+struct NewEntry {
+    submission: Submission,
+    /// Whether its task has yet to move from the agent to the queue.
+    is_claim_new: bool,
+    /// The failed predecessors to clean up after.
+    retired: Vec<Submission>,
 }
 
 impl Draft {
@@ -50,43 +69,11 @@ impl Draft {
     pub(super) async fn submit_with(mut self, context: LandContext<'_>, outcome: Option<Event>) -> Result<Submission> {
         let git = &context.checkout.git;
         git.update_refs([(self.submission.pin(), Some(&self.submission.tip))])?;
-
-        // A predecessor's worker may be giving the task back right now, or completing it. In that case, wait for it to
-        // finish and start again, because the task will have changed.
-        let (submission, is_claim_new, retired) = loop {
-            let mut submission = self.submission.clone();
-            let task = match &submission.options.task {
-                Some(key) => context.find_task(key).await?,
-                None => None,
-            };
-            let custody = Custody {
-                context,
-                submission: &self.submission,
-            };
-
-            // If the queue already holds the task for a predecessor, the new submission inherits that claim.
-            let mut holding = None;
-            if let Some(task) = &task {
-                let mut submissions = context.queue.submissions()?.into_iter();
-                holding = submissions.find(|one| one.holds(task)).map(|one| one.id);
-                if holding.is_none() {
-                    submission.claim = custody.open_holder(task, self.is_from_worker).await?;
-                }
-            }
-
-            let is_claim_new = submission.claim.is_some();
-            let store =
-                |contents: &mut Contents| self.store(contents, &mut submission, holding.as_ref(), outcome.clone());
-            match context.queue.update(store)? {
-                Placement::Stored { retired } => break (submission, is_claim_new, retired),
-                Placement::BlockedBy(busy) => {
-                    if let Some(claim) = &submission.claim {
-                        custody.close_holder(claim).await?;
-                    }
-                    self.wait_for(context, &busy).await?;
-                }
-            }
-        };
+        let NewEntry {
+            submission,
+            is_claim_new,
+            retired,
+        } = self.store_when_unblocked(context, outcome).await?;
 
         // The submission is stored and needs its worker, so trouble with the task or the inbox doesn't stop it now.
         if is_claim_new && submission.state.is_open() {
@@ -101,17 +88,67 @@ impl Draft {
         Ok(submission)
     }
 
-    /// Puts the submission in the place of its predecessors. It inherits their conflicts and reservations, and the
-    /// claim of `holding`, the one for which the queue already holds the task.
+    /// Stores the submission. A predecessor's worker may be giving the task back right now, or completing it. In that
+    /// case, this waits for it to finish and starts again, because the task will have changed.
+    async fn store_when_unblocked(&mut self, context: LandContext<'_>, outcome: Option<Event>) -> Result<NewEntry> {
+        loop {
+            let custody = Custody {
+                context,
+                submission: &self.submission,
+            };
+            let source = self.prepare_claim(custody).await?;
+
+            let mut submission = self.submission.clone();
+            let store = |contents: &mut Contents| self.store(contents, &mut submission, &source, outcome.clone());
+            match context.queue.update(store)? {
+                Placement::Stored { retired } => {
+                    let is_claim_new = matches!(source, ClaimSource::Agent(_));
+                    return Ok(NewEntry {
+                        submission,
+                        is_claim_new,
+                        retired,
+                    });
+                }
+                Placement::BlockedBy(busy) => {
+                    if let ClaimSource::Agent(claim) = &source {
+                        custody.close_holder(claim).await?;
+                    }
+                    self.wait_for(context, &busy).await?;
+                }
+            }
+        }
+    }
+
+    /// Finds out who has the submission's task, and opens a session to hold it unless the queue already does.
+    async fn prepare_claim(&self, custody: Custody<'_>) -> Result<ClaimSource> {
+        let context = custody.context;
+        let Some(key) = &self.submission.options.task else {
+            return Ok(ClaimSource::Nowhere);
+        };
+        let Some(task) = context.find_task(key).await? else {
+            return Ok(ClaimSource::Nowhere);
+        };
+
+        let submissions = context.queue.submissions()?;
+        if let Some(holding) = submissions.iter().find(|one| one.holds(&task)) {
+            return Ok(ClaimSource::Predecessor(holding.id.clone()));
+        }
+        let claim = custody.open_holder(&task, self.is_from_worker).await?;
+        Ok(claim.map_or(ClaimSource::Nowhere, ClaimSource::Agent))
+    }
+
+    /// Puts the submission in the place of its predecessors. It inherits their conflicts and reservations, and gets its
+    /// claim from `source`.
     fn store(
         &self,
         contents: &mut Contents,
         submission: &mut Submission,
-        holding: Option<&Id>,
+        source: &ClaimSource,
         outcome: Option<Event>,
     ) -> Placement {
         let is_replaced = |one: &Submission| self.intent.replaced.iter().any(|replaced| replaced.id == one.id);
-        let is_busy = |one: &&Submission| is_replaced(one) && !one.is_settled && !one.state.is_waiting();
+        let is_being_finished = |one: &Submission| !one.is_settled && !one.state.is_waiting();
+        let is_busy = |one: &&Submission| is_replaced(one) && is_being_finished(one);
         if let Some(busy) = contents.submissions.iter().find(is_busy) {
             return Placement::BlockedBy(busy.id.clone());
         }
@@ -121,9 +158,13 @@ impl Draft {
         let mut earlier = contents.submissions.iter();
         let place = earlier.position(|one| is_replaced(one) && one.state.is_open());
 
+        if let ClaimSource::Agent(claim) = source {
+            submission.claim = Some(claim.clone());
+        }
+
         let mut retired = Vec::new();
         for earlier in contents.submissions.iter_mut().filter(|one| is_replaced(one)) {
-            if holding == Some(&earlier.id) {
+            if matches!(source, ClaimSource::Predecessor(id) if *id == earlier.id) {
                 submission.claim = earlier.claim.take();
             }
             if earlier.state.is_failed() {

@@ -104,10 +104,10 @@ impl Candidate<'_> {
             self.adopt_task(&key, choice, &mut intent).await?;
         }
 
-        self.find_replaced(predecessor.as_ref(), choice, &mut intent);
+        intent.replaced = self.list_replaced(predecessor.as_ref(), choice, intent.task.as_ref());
         self.note_dropped_versions(&mut intent);
 
-        self.find_bases(&mut intent).await?;
+        intent.bases = self.list_bases(&intent.replaced).await?;
         // The branch may also have been started on unlanded commits that no submission accounts for.
         if let Some(own) = bound
             && intent.bases.is_empty()
@@ -292,7 +292,7 @@ impl Candidate<'_> {
             return true;
         };
 
-        // A claim that the agent passed over back then is for some other work.
+        // A claim that the agent passed over back then is for some other work. A missing time counts as the earliest.
         let submitted_at = last.queued_at.duration_since(UNIX_EPOCH).ok().map(millis);
         task.claimed_at >= submitted_at
     }
@@ -379,23 +379,30 @@ impl Candidate<'_> {
         }
     }
 
-    /// Finds the submissions that the new one takes the place of: its older version, and any others for its task.
-    fn find_replaced(&self, predecessor: Option<&Predecessor<'_>>, choice: &TaskChoice, intent: &mut Intent) {
-        let key = intent.task.as_ref().map(|task| task.key.as_str());
+    /// Lists the submissions that the new one takes the place of: its older version, and any others for its task.
+    fn list_replaced(
+        &self,
+        predecessor: Option<&Predecessor<'_>>,
+        choice: &TaskChoice,
+        task: Option<&Task>,
+    ) -> Vec<Submission> {
+        let key = task.map(|task| task.key.as_str());
         let older_version = match predecessor {
             Some(predecessor) if self.supersedes(predecessor, choice, key) => Some(&predecessor.submission.id),
             _ => None,
         };
 
+        let mut replaced = Vec::new();
         for one in &self.contents.submissions {
             if matches!(one.state, State::Landed { .. } | State::Replaced { .. }) {
                 continue;
             }
             let is_for_same_task = key.is_some_and(|key| one.is_for(key));
             if older_version == Some(&one.id) || is_for_same_task {
-                intent.replaced.push(one.clone());
+                replaced.push(one.clone());
             }
         }
+        replaced
     }
 
     /// Returns whether the branch, submitted for the task `key`, is a newer version of its predecessor.
@@ -417,9 +424,11 @@ impl Candidate<'_> {
         !predecessor.is_in_doubt && !would_drop_task
     }
 
-    /// Finds the submissions whose commits the branch contains. It has to wait for the open ones, and may not bring
-    /// along an old version or another task's work.
-    async fn find_bases(&self, intent: &mut Intent) -> Result<()> {
+    /// Lists the open submissions whose commits the branch contains, and which it therefore has to wait for. Fails if
+    /// it would bring along an old version or another task's work.
+    async fn list_bases(&self, replaced: &[Submission]) -> Result<Vec<Id>> {
+        let mut bases = Vec::new();
+
         for base in &self.contents.submissions {
             if !self.series.contains(&base.tip) {
                 continue;
@@ -427,17 +436,17 @@ impl Candidate<'_> {
 
             // The branch needn't wait for a submission whose place it takes.
             let latest = self.contents.find_latest(&base.id);
-            if latest.is_some_and(|latest| intent.replaced.iter().any(|one| one.id == latest.id)) {
+            if latest.is_some_and(|latest| replaced.iter().any(|one| one.id == latest.id)) {
                 continue;
             }
             if latest.is_some_and(|latest| latest.state.is_open()) {
-                intent.bases.push(base.id.clone());
+                bases.push(base.id.clone());
                 continue;
             }
 
             self.ensure_may_bring_along(base, latest).await?;
         }
-        Ok(())
+        Ok(bases)
     }
 
     /// Fails if the commits of `base`, which is no longer on its way, mustn't land as part of this branch. `latest` is

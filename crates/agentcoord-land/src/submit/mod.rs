@@ -1,11 +1,18 @@
 //! Turns the branch in a worktree into a submission, or says why it can't be one yet.
+//!
+//! [`plan`] has the steps in order. Unless the request is a [`repeat`], it works out the branch's [`intent`] and gives
+//! the commits a [`trial`] on the target. The result is a [`Draft`], which the caller then submits.
 
 mod committed;
 mod draft;
 mod intent;
 mod plan;
 mod pull_requests;
+mod repeat;
+mod request;
+mod settings;
+mod trial;
 
 pub use draft::Draft;
 pub use intent::TaskChoice;
-pub use plan::{Plan, Request};
+pub use request::{Plan, Request};

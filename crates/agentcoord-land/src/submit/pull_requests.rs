@@ -42,13 +42,8 @@ impl Inquiry<'_> {
             let Delivery::PullRequest(remote) = &submission.target.delivery else {
                 continue;
             };
-            let is_newer = |other: &Submission| {
-                other.branch == submission.branch
-                    && other.target == submission.target
-                    && other.queued_at > submission.queued_at
-            };
             // An open submission has a worker to follow it, and a newer one has taken over the pull request.
-            if submission.state.is_open() || all.iter().any(is_newer) {
+            if submission.state.is_open() || has_newer_version(submission, &all) {
                 continue;
             }
 
@@ -61,6 +56,7 @@ impl Inquiry<'_> {
                 continue;
             };
 
+            // If it has reached the local target, there's nothing left to follow.
             let records = LandedCommits::load(git)?;
             if records.find_landed(git, &pushed, &local)?.is_some() {
                 git.update_refs([(name, None)])?;
@@ -186,4 +182,10 @@ impl Inquiry<'_> {
             task.is_some_and(|task| task.session.as_ref() == Some(&caller.session) && task.token != Some(claim.token));
         Ok(is_heir.then_some(caller))
     }
+}
+
+/// Returns whether a submission's branch has since been submitted to the same target again.
+fn has_newer_version(submission: &Submission, all: &[Submission]) -> bool {
+    let mut later = all.iter().filter(|other| other.queued_at > submission.queued_at);
+    later.any(|other| other.branch == submission.branch && other.target == submission.target)
 }

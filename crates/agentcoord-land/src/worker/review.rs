@@ -14,7 +14,7 @@ use agentcoord::core::ids::IdPrefix;
 use agentcoord::settings::keys::LAND_REVIEW_TIMEOUT;
 use agentcoord_caller::session_variables;
 use agentcoord_check::find_shell;
-use agentcoord_git::CommitId;
+use agentcoord_git::{CommitId, Git};
 use agentcoord_system::signals::Signal;
 use agentcoord_system::supervisor::Supervisor;
 use agentcoord_util::digest::short_digest;
@@ -69,22 +69,11 @@ pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Re
     let onto = own.target.state(git)?.base;
     let start = own.start.as_ref().unwrap_or(&onto);
 
-    let options = [
-        "--no-color",
-        "--no-ext-diff",
-        "--no-textconv",
-        "--full-index",
-        "--unified=5",
-    ];
-    let diff = git
-        .command(["diff"])
-        .args(options)
-        .args([start, &own.tip])
-        .arg("--")
-        .run()?;
+    let diff = read_diff(git, start, &own.tip)?;
     let key = identify_change(own, &command, &diff);
 
-    if !queue.read()?.has_passed(&key) {
+    let is_already_approved = queue.read()?.has_passed(&key);
+    if !is_already_approved {
         queue.update_one(&own.id, |stored| {
             stored.obstacle = Some("it's being reviewed".to_owned());
         })?;
@@ -93,17 +82,10 @@ pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Re
 
         let mut reviewer = build_command(environment, own, &command, start).await?;
         redirect_streams(&mut reviewer, &diff, &log).map_err(LandError::io("create", &log))?;
-        let ending = run_reviewer(environment, reviewer).await;
-        let unanswered = close_requests(environment.client).await?;
-        if let Ending::NotApproved { failure, why } = ending? {
-            // A reviewer that has asked a person in vain hasn't rejected the branch, however it has exited.
-            let (verdict, why) = match unanswered {
-                Some(why) => (ReviewFailure::NoVerdict, why.to_owned()),
-                None => (failure, why),
-            };
-            return Ok(Some(Event::Fail(LandingFailure::CheckFailed(FailedCheck {
+        if let Ending::NotApproved { failure, why } = obtain_verdict(environment, reviewer).await? {
+            let failed = FailedCheck {
                 seconds: started.elapsed().as_secs(),
-                review: Some(verdict),
+                review: Some(failure),
                 is_target_broken: false,
                 involves_setup: false,
                 commit: None,
@@ -113,7 +95,8 @@ pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Re
                 log,
                 onto,
                 key,
-            }))));
+            };
+            return Ok(Some(Event::Fail(LandingFailure::CheckFailed(failed))));
         }
         queue.update(|contents| contents.record_pass(key))?;
     }
@@ -124,6 +107,29 @@ pub(super) async fn review(environment: Environment<'_>, own: &Submission) -> Re
         stored.is_approved = true;
     })?;
     Ok(None)
+}
+
+fn read_diff(git: &Git, start: &CommitId, tip: &CommitId) -> Result<Vec<u8>> {
+    let options = [
+        "--no-color",
+        "--no-ext-diff",
+        "--no-textconv",
+        "--full-index",
+        "--unified=5",
+    ];
+    Ok(git.command(["diff"]).args(options).args([start, tip]).arg("--").run()?)
+}
+
+/// Runs the reviewer, and then closes its approval requests, even if the run was interrupted.
+async fn obtain_verdict(environment: Environment<'_>, reviewer: Command) -> Result<Ending> {
+    let ending = run_reviewer(environment, reviewer).await;
+    let unanswered = close_requests(environment.client).await?;
+
+    Ok(match (ending?, unanswered) {
+        // A reviewer that has asked a person in vain hasn't rejected the branch, whatever its exit code says.
+        (Ending::NotApproved { .. }, Some(why)) => Ending::without_verdict(why.to_owned()),
+        (ending, _) => ending,
+    })
 }
 
 /// Takes the reviewer's open approval requests out of the inbox, since nobody is waiting for them any more. If its last

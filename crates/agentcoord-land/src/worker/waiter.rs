@@ -47,17 +47,20 @@ impl Waiter<'_> {
             lock: &lock,
             own,
         };
-        let result = tokio::time::timeout(MAX_QUEUE_WAIT, head.land()).await;
+        let in_time = tokio::time::timeout(MAX_QUEUE_WAIT, head.land()).await;
         if let Err(error) = lock.release().await {
             tracing::info!("the queue's lock was no longer held: {error}");
         }
+
+        let Ok(result) = in_time else {
+            return Err(LandError::QueueStalled(own.target.branch.clone()));
+        };
         match result {
-            Ok(Err(LandError::EditsInTheWay { paths, .. })) => {
+            Err(LandError::EditsInTheWay { paths, .. }) => {
                 self.wait_for_edits(&paths).await?;
                 Ok(None)
             }
-            Ok(result) => result,
-            Err(_timed_out) => Err(LandError::QueueStalled(own.target.branch.clone())),
+            other => other,
         }
     }
 
@@ -195,6 +198,7 @@ impl Waiter<'_> {
         let records = LandedCommits::load(git)?;
         let upstream = own.target.upstream(git)?;
         let replayed = replay_on(environment.context, own, &state.base, &records, upstream.as_ref())?;
+        // A replay that can't go ahead yields the event that says why. One that works leaves the submission waiting.
         Ok(replayed.err())
     }
 

@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use agentcoord::state_file::{self, DurableFile};
-use agentcoord_git::{Checkout, CommitId, RepoPath, checkout_roots, git_dir_of};
+use agentcoord_git::{Checkout, CommitId, Git, RepoPath, checkout_roots, git_dir_of};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -19,6 +19,8 @@ use crate::submission::{FailedCheck, LandingFailure, Options, State, Submission,
 use crate::target::{Delivery, Target};
 
 pub(super) const STATE_FILE: &str = "state";
+/// The phase of an entry that was waiting for its turn.
+const WAITING_PHASE: &str = "waits";
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -94,20 +96,12 @@ pub(super) fn import(queue: &Queue, checkout: &Checkout, onto: Option<&str>) -> 
     let contents: Contents = read(&path)?.unwrap_or_default();
 
     let target = Target::find(git, onto, Delivery::Local)?;
-    let target_tip = target.state(git)?.base;
-    for old in &contents.entries {
-        if let Some(landed) = &old.landed
-            && git.find_commit(landed.as_str())?.is_some()
-        {
-            LandedCommits::record(git, [&old.tip], landed)?;
-        }
-        // All we know is that its replacement is somewhere in the target's history.
-        LandedCommits::record(git, &old.before, &target_tip)?;
-    }
+    record_landed_commits(git, &contents.entries, &target)?;
 
     let mut has_worker = false;
     for root in checkout_roots(&checkout.common_dir) {
         let outcome_file = outcome_file(&root);
+        // A worker that's still running keeps this file open. Its landing is imported once it has exited.
         if state_file::is_open(&outcome_file) {
             has_worker = true;
         } else if outcome_file.exists()
@@ -122,6 +116,21 @@ pub(super) fn import(queue: &Queue, checkout: &Checkout, onto: Option<&str>) -> 
 
     if !has_worker {
         state_file::remove(&path)?;
+    }
+    Ok(())
+}
+
+/// Records which commits have landed, so that they aren't replayed when their branch is submitted again.
+fn record_landed_commits(git: &Git, entries: &[Entry], target: &Target) -> Result<()> {
+    let target_tip = target.state(git)?.base;
+    for old in entries {
+        if let Some(landed) = &old.landed
+            && git.find_commit(landed.as_str())?.is_some()
+        {
+            LandedCommits::record(git, [&old.tip], landed)?;
+        }
+        // All we know is that its replacement is somewhere in the target's history.
+        LandedCommits::record(git, &old.before, &target_tip)?;
     }
     Ok(())
 }
@@ -149,24 +158,14 @@ fn convert(
     submission.agent = old.and_then(|old| old.agent.clone());
     submission.process = old.map_or(0, |old| old.process);
 
+    let was_waiting = old.is_some_and(|old| old.phase == WAITING_PHASE);
     submission.state = match unread.map(|unread| unread.outcome) {
-        None if old.is_some_and(|old| old.phase == "waits") => State::Queued,
+        None if was_waiting => State::Queued,
+        // There's nothing to resume, and nothing that the agent needs to hear.
         None | Some(Outcome::Nothing | Outcome::Cancelled) => return Ok(None),
         Some(Outcome::Conflict) => State::Failed(LandingFailure::Conflict(Vec::new())),
         Some(Outcome::Error(error)) => State::Failed(LandingFailure::Error(error)),
-        Some(Outcome::Failed { why, log, onto }) => State::Failed(LandingFailure::CheckFailed(FailedCheck {
-            command: String::new(),
-            why,
-            seconds: 0,
-            log,
-            onto,
-            notes: Vec::new(),
-            is_target_broken: false,
-            involves_setup: false,
-            commit: None,
-            review: None,
-            key: String::new(),
-        })),
+        Some(Outcome::Failed { why, log, onto }) => State::Failed(convert_failed_check(why, log, onto)),
         Some(Outcome::Landed {
             commit,
             commits,
@@ -188,6 +187,23 @@ fn convert(
     };
     submission.is_settled = !submission.state.is_open();
     Ok(Some(submission))
+}
+
+/// Converts a failed check. That release stored nothing else about it, so the other fields are empty.
+fn convert_failed_check(why: String, log: PathBuf, onto: CommitId) -> LandingFailure {
+    LandingFailure::CheckFailed(FailedCheck {
+        command: String::new(),
+        why,
+        seconds: 0,
+        log,
+        onto,
+        notes: Vec::new(),
+        is_target_broken: false,
+        involves_setup: false,
+        commit: None,
+        review: None,
+        key: String::new(),
+    })
 }
 
 /// Returns the file that a worktree's worker keeps locked, and leaves its outcome in.

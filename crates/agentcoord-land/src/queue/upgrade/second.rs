@@ -152,22 +152,7 @@ fn convert(queue: &Queue, entry: Entry) -> Submission {
 
 /// Merges a handoff into its entry's submission, and makes that the base of those that are stacked on it.
 fn add_handoff(git: &Git, submissions: &mut Vec<Submission>, handoff: Handoff) -> Result<()> {
-    // If a later entry for the same branch has overwritten the handoff's own, make up a submission to hold its claim.
-    // A handoff doesn't name its target, so borrow that from any other entry.
-    if !submissions.iter().any(|one| one.id == handoff.id)
-        && let Some(any) = submissions.first()
-    {
-        let target = any.target.clone();
-        let root = PathBuf::new();
-        let placeholder = Submission {
-            id: handoff.id.clone(),
-            state: State::Withdrawn(Withdrawal::Cancelled),
-            is_settled: true,
-            seen: Seen::Shown,
-            ..Submission::new(handoff.branch, handoff.tip.clone(), target, Options::default(), root)
-        };
-        submissions.insert(0, placeholder);
-    }
+    ensure_has_submission(submissions, &handoff);
 
     let has_commits = git.find_commit(handoff.tip.as_str())?.is_some();
     for submission in submissions {
@@ -181,12 +166,40 @@ fn add_handoff(git: &Git, submissions: &mut Vec<Submission>, handoff: Handoff) -
                 submission.state = State::Replaced { by };
             }
         } else if submission.id == handoff.carrier {
-            submission.thread = submission.thread.take().or(handoff.thread.clone());
-        } else if has_commits && submission.state.is_open() && git.is_ancestor(&handoff.tip, &submission.tip)? {
+            // The fix takes over the thread about the failure, unless it has one of its own.
+            if submission.thread.is_none() {
+                submission.thread.clone_from(&handoff.thread);
+            }
+        } else if has_commits && is_stacked_on(git, submission, &handoff)? {
             submission.bases.push(handoff.id.clone());
         }
     }
     Ok(())
+}
+
+/// Makes up a submission to hold a handoff's claim, if a later entry for the same branch has overwritten its own.
+fn ensure_has_submission(submissions: &mut Vec<Submission>, handoff: &Handoff) {
+    if submissions.iter().any(|one| one.id == handoff.id) {
+        return;
+    }
+    // A handoff doesn't name its target, so borrow that from any other entry.
+    let Some(other) = submissions.first() else { return };
+
+    let branch = handoff.branch.clone();
+    let target = other.target.clone();
+    let placeholder = Submission {
+        id: handoff.id.clone(),
+        state: State::Withdrawn(Withdrawal::Cancelled),
+        is_settled: true,
+        seen: Seen::Shown,
+        ..Submission::new(branch, handoff.tip.clone(), target, Options::default(), PathBuf::new())
+    };
+    submissions.insert(0, placeholder);
+}
+
+/// Returns whether a submission is still open, and contains the commits of a handoff.
+fn is_stacked_on(git: &Git, submission: &Submission, handoff: &Handoff) -> Result<bool> {
+    Ok(submission.state.is_open() && git.is_ancestor(&handoff.tip, &submission.tip)?)
 }
 
 fn read(queue: &Queue) -> Result<Contents> {
