@@ -117,19 +117,18 @@ impl Run {
     /// Queues the follow-ups that have no task yet, and returns whether there were any.
     pub(crate) async fn queue_follow_ups(&self) -> Result<bool> {
         let mut record = self.read_record()?;
-        let is_watched = |entry: &&Entry| entry.is_owed_a_turn() || entry.request.is_some() && entry.outcome.is_none();
-        if !record.entries.iter().any(|entry| is_watched(&entry)) {
+        if !record.entries.iter().any(has_open_feedback) {
             return Ok(false);
         }
 
         // Recording an outcome is what turns a late message into a follow-up, and a revert into a drop.
         let tasks = record.list_tasks(&self.connection.store().await?).await?;
-        let mut watched = record.entries.iter().filter(is_watched);
-        if watched.any(|entry| {
-            tasks
-                .get(&entry.mark)
-                .is_some_and(|task| task.status == TaskStatus::Completed)
-        }) {
+        let is_completed = |entry: &Entry| {
+            let task = tasks.get(&entry.mark);
+            task.is_some_and(|task| task.status == TaskStatus::Completed)
+        };
+        let needs_outcome = |entry: &Entry| has_open_feedback(entry) && is_completed(entry);
+        if record.entries.iter().any(needs_outcome) {
             record = Arc::new(self.update_record(None).await?);
         }
         record.queue_feedback(&self.connection, &tasks).await
@@ -143,4 +142,10 @@ impl Run {
         };
         Records(&self.team.refs).update(&self.team.name, apply).await.map(drop)
     }
+}
+
+/// Returns whether an entry has a message that's still to be delivered, or is a follow-up that has no outcome yet.
+fn has_open_feedback(entry: &Entry) -> bool {
+    let is_open_follow_up = entry.request.is_some() && entry.outcome.is_none();
+    entry.is_owed_a_turn() || is_open_follow_up
 }

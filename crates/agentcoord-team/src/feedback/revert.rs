@@ -51,8 +51,25 @@ pub struct Dropped {
 enum Attempt {
     /// The target no longer has the work. It takes no commit if it never did.
     Undone(Option<CommitId>),
-    /// It needs an agent, for this reason and with these details.
-    Stuck(String, String),
+    /// It needs an agent.
+    Stuck(Obstacle),
+}
+
+/// What has come of building a revert, before anything has landed.
+enum Revert {
+    /// This commit, on top of the target, undoes the work.
+    Built(CommitId),
+    /// The target has none of the work.
+    Needless,
+    Stuck(Obstacle),
+}
+
+/// What keeps git from undoing the work by itself.
+struct Obstacle {
+    /// Completes the phrase "Git can't do so by itself, because …".
+    reason: String,
+    /// The end of the check's output, if that's what has failed.
+    details: String,
 }
 
 /// Reverts the work of a completed task and of its follow-ups, unless `stop` resolves first.
@@ -66,7 +83,7 @@ pub async fn drop_result(
     let _lock = lock_branch(&subject.dir(), &subject.record.target)?;
     settle_interrupted_revert(context.landing_on(&subject.record.target), &subject.record.name).await?;
     // The branch may have moved before we had the lock.
-    subject.update(|_| Ok(())).await?;
+    subject.refresh().await?;
 
     let mark = Mark::of_task(task);
     let entry = match subject.record.find_undropped(&mark) {
@@ -76,8 +93,7 @@ pub async fn drop_result(
     subject.ensure_unmerged(Some(&entry))?;
     subject.cancel_follow_ups(&entry).await?;
 
-    let family = subject.record.list_family(&entry).into_iter().skip(1);
-    let follow_ups = family.filter(|one| !one.is_revert()).map(TaskName::from).collect();
+    let follow_ups = subject.list_follow_ups(&entry);
     let dependents = subject.list_dependents(&entry);
     let attempt = subject.revert(&entry, explain, stop).await?;
 
@@ -86,20 +102,20 @@ pub async fn drop_result(
             subject.record_drop(&mark).await?;
             (commit, None, None)
         }
-        Attempt::Stuck(obstacle, details) => {
-            let follow_up = subject.ask_agent(&entry, &obstacle, &details).await?;
-            (None, Some(obstacle), Some(follow_up))
+        Attempt::Stuck(obstacle) => {
+            let follow_up = subject.ask_agent(&entry, &obstacle).await?;
+            (None, Some(obstacle.reason), Some(follow_up))
         }
     };
+
+    let successor_mark = Mark::derive(mark.as_str());
+    let has_moved = follow_up.is_none();
     Ok(Dropped {
         task: (&entry).into(),
-        successor: subject
-            .record
-            .find_entry(&Mark::derive(mark.as_str()))
-            .map(TaskName::from),
+        successor: subject.record.find_entry(&successor_mark).map(TaskName::from),
         other_versions: subject.list_other_versions(&entry)?,
         still_ticked_in: subject.find_persons_tick(&entry),
-        run: subject.close(follow_up.is_none()).await?,
+        run: subject.close(has_moved).await?,
         commit,
         obstacle,
         follow_up,
@@ -109,7 +125,8 @@ pub async fn drop_result(
 }
 
 impl Subject<'_> {
-    /// They'd bring the work back. That includes an earlier request for this revert, which may be needless by now.
+    /// Cancels the entry's unfinished follow-ups, which would bring the work back. An earlier request for this revert is
+    /// cancelled too, because it may be needless by now.
     async fn cancel_follow_ups(&mut self, entry: &Entry) -> Result<()> {
         let invocation = self.context.invocation;
         let actor = invocation.principal(IfUnknown::Register).await?.actor;
@@ -130,7 +147,14 @@ impl Subject<'_> {
                 Err(error) => return Err(error.into()),
             }
         }
-        self.update(|_| Ok(())).await
+        self.refresh().await
+    }
+
+    /// Lists the entry's follow-ups, apart from any requests to revert it.
+    fn list_follow_ups(&self, entry: &Entry) -> Vec<TaskName> {
+        // The family starts with the entry itself.
+        let follow_ups = self.record.list_family(entry).into_iter().skip(1);
+        follow_ups.filter(|one| !one.is_revert()).map(TaskName::from).collect()
     }
 
     /// Lists the tasks that come after it in the plan, or whose agents have waited for it.
@@ -144,19 +168,22 @@ impl Subject<'_> {
         dependents.map(TaskName::from).collect()
     }
 
+    /// Lists this run's tasks for earlier wordings of the same item, unless their work has left the target.
     fn list_other_versions(&self, entry: &Entry) -> Result<Vec<TaskName>> {
         let Some(tip) = &self.tip else { return Ok(Vec::new()) };
         let mut versions = Vec::new();
         for old in self.record.list_earlier_versions(entry) {
             let landed = Vec::from_iter(old.commit().map(|commit| (old, commit)));
-            if self.refs.list_absent(landed, tip)?.is_empty() && !self.is_from_earlier_run(old)? {
+            let is_on_target = self.refs.list_absent(landed, tip)?.is_empty();
+            if is_on_target && !self.is_from_earlier_run(old)? {
                 versions.push(old.into());
             }
         }
         Ok(versions)
     }
 
-    /// The tick may mean that they've done the work themselves, so it isn't ours to take away.
+    /// Returns the plan's path if the person's own copy has the item ticked. That may mean that they've done the work
+    /// themselves, so the tick isn't ours to take away.
     fn find_persons_tick(&self, entry: &Entry) -> Option<String> {
         let path = self.record.plan.as_ref()?;
         // A plan that's gone has no ticks.
@@ -165,6 +192,7 @@ impl Subject<'_> {
         is_ticked.then(|| path.clone())
     }
 
+    /// Builds a revert, and takes it through the merge queue on a temporary branch.
     async fn revert(
         &self,
         entry: &Entry,
@@ -178,8 +206,9 @@ impl Subject<'_> {
         git.update_refs([(branch_ref(&branch), None)])?;
 
         let commit = match self.build_revert(entry)? {
-            Attempt::Undone(Some(commit)) => commit,
-            attempt => return Ok(attempt),
+            Revert::Built(commit) => commit,
+            Revert::Needless => return Ok(Attempt::Undone(None)),
+            Revert::Stuck(obstacle) => return Ok(Attempt::Stuck(obstacle)),
         };
 
         let side = SideLanding {
@@ -190,29 +219,23 @@ impl Subject<'_> {
             onto: &self.record.target,
         };
         git.update_refs([(branch_ref(&branch), Some(&commit))])?;
-        let landing = side.land(Options::default(), true, explain, stop).await;
-        // It has nothing that the same command wouldn't make again.
-        git.update_refs([(branch_ref(&branch), None)])?;
+        let may_revert = true;
+        let landing = side.land(Options::default(), may_revert, explain, stop).await;
+        let attempt = landing.and_then(judge_landing);
 
-        let submission = match landing? {
-            Landing::Needless => return Ok(Attempt::Undone(None)),
-            Landing::Conflict(paths) => return Ok(Attempt::conflict(&paths)),
-            Landing::Finished(submission) => submission,
-        };
-        match &submission.state {
-            State::Landed { commit, .. } => Ok(Attempt::Undone(Some(commit.clone()))),
-            State::Failed(LandingFailure::CheckFailed(failure))
-                if !failure.is_target_broken && !submission.is_blameless() =>
-            {
-                let obstacle = format!("`{}` fails without it ({})", failure.command, failure.why);
-                Ok(Attempt::Stuck(obstacle, last_lines(&failure.log).join("\n")))
-            }
-            _ => Err(TeamError::NotReverted(agentcoord_land::describe_outcome(&submission))),
+        // The branch has nothing that the same command wouldn't make again.
+        let deletion = git.update_refs([(branch_ref(&branch), None)]);
+        match (&attempt, deletion) {
+            // The work is gone, so the drop has to be recorded and reported. The next drop removes the branch, and so
+            // does landing the run.
+            (Ok(Attempt::Undone(_)), Err(error)) => tracing::warn!(%error, "could not delete the branch {branch}"),
+            (_, deletion) => deletion?,
         }
+        attempt
     }
 
     /// Creates one commit on top of the target that undoes every landing of the entry and its follow-ups.
-    fn build_revert(&self, entry: &Entry) -> Result<Attempt> {
+    fn build_revert(&self, entry: &Entry) -> Result<Revert> {
         let git = self.refs.git();
         let tip = self.tip.as_ref().ok_or(TeamError::Overtaken)?;
         let attributes = Attributes::load(&self.refs.checkout, tip)?;
@@ -227,15 +250,17 @@ impl Subject<'_> {
         let mut message = format!("Revert \"{}\"\n\n", shorten_title(&entry.part.title));
         for (member, commit) in landed.into_iter().rev() {
             let Some(start) = self.find_start(member, commit, &trailers)? else {
-                let obstacle = "the branch doesn't show exactly which commits are the task's own";
-                return Ok(Attempt::Stuck(obstacle.to_owned(), String::new()));
+                return Ok(Revert::Stuck(Obstacle {
+                    reason: "the branch doesn't show exactly which commits are the task's own".to_owned(),
+                    details: String::new(),
+                }));
             };
             // This goes back to how things were before the landing, so merging it undoes that and nothing else.
             let inverse = self.refs.commit(&git.tree_of(&start)?, &[commit], "Undo a landing")?;
             let merged = attributes.merge(&head, &inverse)?;
             if !merged.conflicts.is_empty() || merged.has_structural_conflict {
                 let paths: Vec<String> = merged.conflicts.iter().map(|file| file.path.to_string()).collect();
-                return Ok(Attempt::conflict(&paths));
+                return Ok(Revert::Stuck(Obstacle::conflict(&paths)));
             }
             head = self.refs.commit(&merged.tree, &[&head], "Undo a landing")?;
             message += &format!("This reverts commit {commit}.\n");
@@ -243,11 +268,11 @@ impl Subject<'_> {
 
         let tree = git.tree_of(&head)?;
         if tree == git.tree_of(tip)? {
-            return Ok(Attempt::Undone(None));
+            return Ok(Revert::Needless);
         }
         // The trailer makes the drop a fact of the branch, even if we're killed before it's in the record.
         message += &format!("\n{}", entry.mark.to_drop_trailer());
-        Ok(Attempt::Undone(Some(self.refs.commit(&tree, &[tip], &message)?)))
+        Ok(Revert::Built(self.refs.commit(&tree, &[tip], &message)?))
     }
 
     /// Finds the commit that an entry's own have landed on, if that's certain. An agent may have made several, and a
@@ -256,11 +281,13 @@ impl Subject<'_> {
         let git = self.refs.git();
         let others = trailers.marks().filter(|mark| **mark != entry.mark);
         let mut foreign: Vec<CommitId> = others.filter_map(|mark| trailers.find(mark).cloned()).collect();
+        // A commit that has been squashed with another task's can't be undone by itself.
         if foreign.contains(commit) {
             return Ok(None);
         }
         foreign.extend(self.base.clone());
-        // Whatever landed afterwards has this commit in its own history.
+
+        // Only what came before this commit matters. Whatever landed afterwards has it in its own history.
         let mut earlier = Vec::new();
         for other in foreign {
             if !git.is_ancestor(commit, &other)? {
@@ -299,12 +326,13 @@ impl Subject<'_> {
         Ok(())
     }
 
-    async fn ask_agent(&mut self, entry: &Entry, obstacle: &str, details: &str) -> Result<TaskName> {
+    async fn ask_agent(&mut self, entry: &Entry, obstacle: &Obstacle) -> Result<TaskName> {
+        let Obstacle { reason, details } = obstacle;
         let request = Request {
             about: Some(entry.mark.clone()),
             text: format!(
                 "Undo all the changes of that task and of its follow-ups, which are no longer wanted. Git can't do so \
-                 by itself, because {obstacle}. Keep the other tasks' work, and adapt it where it relies on what \
+                 by itself, because {reason}. Keep the other tasks' work, and adapt it where it relies on what \
                  you remove.\n\n{}",
                 quote(details)
             ),
@@ -320,12 +348,39 @@ impl Subject<'_> {
     }
 }
 
-impl Attempt {
+impl Obstacle {
     fn conflict(paths: &[String]) -> Self {
-        let obstacle = match paths {
+        let reason = match paths {
             [] => "later work conflicts with that".to_owned(),
             paths => format!("later work conflicts with that in {}", summarize_paths(paths)),
         };
-        Self::Stuck(obstacle, String::new())
+        Self {
+            reason,
+            details: String::new(),
+        }
+    }
+}
+
+/// Works out what the landing of a revert means for the drop.
+fn judge_landing(landing: Landing) -> Result<Attempt> {
+    let submission = match landing {
+        Landing::Needless => return Ok(Attempt::Undone(None)),
+        Landing::Conflict(paths) => return Ok(Attempt::Stuck(Obstacle::conflict(&paths))),
+        Landing::Finished(submission) => submission,
+    };
+
+    match &submission.state {
+        State::Landed { commit, .. } => Ok(Attempt::Undone(Some(commit.clone()))),
+        State::Failed(LandingFailure::CheckFailed(failure)) => {
+            // An agent can only help if it's the revert that makes the check fail.
+            if failure.is_target_broken || submission.is_blameless() {
+                return Err(TeamError::NotReverted(agentcoord_land::describe_outcome(&submission)));
+            }
+            Ok(Attempt::Stuck(Obstacle {
+                reason: format!("`{}` fails without it ({})", failure.command, failure.why),
+                details: last_lines(&failure.log).join("\n"),
+            }))
+        }
+        _ => Err(TeamError::NotReverted(agentcoord_land::describe_outcome(&submission))),
     }
 }

@@ -37,7 +37,8 @@ pub fn find_run_name(context: LandContext<'_>, branch: &str, plan: &str) -> Resu
     let mut records = Records(&refs).list()?;
     records.retain(|record| record.target == branch || record.plan.as_deref() == Some(plan));
 
-    // Several branches may each have had a run of the same plan.
+    // Several branches may each have had a run of the same plan. A run whose target is `branch` comes first, and then
+    // one that started from the current branch.
     let best = records
         .into_iter()
         .max_by_key(|record| (record.target == branch, record.base == current));
@@ -61,7 +62,7 @@ impl<'a> Subject<'a> {
         if let Some(base) = &subject.record.base {
             subject.base = subject.refs.fetch_branch(base)?;
         }
-        subject.update(|_| Ok(())).await?;
+        subject.refresh().await?;
         Ok(subject)
     }
 
@@ -82,6 +83,11 @@ impl<'a> Subject<'a> {
             }
         }
         Err(TeamError::NotInRun(task.into()))
+    }
+
+    /// Brings the record, the tasks and the tip up to date, without a change of our own.
+    pub(super) async fn refresh(&mut self) -> Result<()> {
+        self.update(|_| Ok(())).await
     }
 
     /// Changes the latest version of the record, and then makes the queue match it.
@@ -132,10 +138,15 @@ impl<'a> Subject<'a> {
 
     /// Returns whether an entry's work belongs to a run that has ended. For a retired entry, only git can tell.
     pub(super) fn is_from_earlier_run(&self, entry: &Entry) -> Result<bool> {
+        if entry.is_earlier {
+            return Ok(true);
+        }
+
+        let is_retired = self.record.find_entry(&entry.mark).is_none();
         match (entry.commit(), &self.base) {
-            _ if entry.is_earlier => Ok(true),
-            (Some(commit), Some(base)) if self.record.find_entry(&entry.mark).is_none() => {
-                Ok(self.refs.list_absent(vec![(entry, commit)], base)?.is_empty())
+            (Some(commit), Some(base)) if is_retired => {
+                let absent_from_base = self.refs.list_absent(vec![(entry, commit)], base)?;
+                Ok(absent_from_base.is_empty())
             }
             _ => Ok(false),
         }

@@ -156,7 +156,7 @@ impl Subject<'_> {
         let reply = PostMessage::new(question.thread, text).seal();
         invocation.connection().await?.run(&actor, reply).await?;
         // This copies the answer into the record.
-        self.update(|_| Ok(())).await?;
+        self.refresh().await?;
         Ok(true)
     }
 
@@ -165,7 +165,7 @@ impl Subject<'_> {
         let actor = invocation.principal(IfUnknown::Register).await?.actor;
         match invocation.connection().await?.run(&actor, RedriveTask { key }).await {
             // Someone else may have just retried it.
-            Ok(_) | Err(agentcoord::Error::WrongState { .. }) => self.update(|_| Ok(())).await,
+            Ok(_) | Err(agentcoord::Error::WrongState { .. }) => self.refresh().await,
             Err(error) => Err(error.into()),
         }
     }
