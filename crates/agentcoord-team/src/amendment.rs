@@ -31,13 +31,17 @@ pub(crate) fn amend_summary(refs: &Refs, record: &RunRecord, tip: Option<&Commit
     };
 
     for entry in record.entries.iter().filter(|entry| !entry.is_earlier) {
-        let dropped = record.find_dropped(entry);
         let position = |id: &str| summary.tasks.iter().position(|one| one.task.id == id);
+        let own_index = position(&entry.id);
+        let dropped_index = record.find_dropped(entry).and_then(|old| position(&old.id));
+        let is_open_follow_up = entry.request.is_some() && !entry.is_done();
 
-        match (position(&entry.id), dropped.and_then(|old| position(&old.id))) {
+        match (own_index, dropped_index) {
             (Some(index), _) => amend_task(&mut summary.tasks[index], entry),
+            // It succeeds a task whose work was dropped, so it takes that task's place in the list.
             (None, Some(index)) => summary.tasks[index] = describe_new(entry),
-            (None, None) if entry.request.is_some() && !entry.is_done() => summary.tasks.push(describe_new(entry)),
+            // Someone has asked for it since the run stopped.
+            (None, None) if is_open_follow_up => summary.tasks.push(describe_new(entry)),
             (None, None) => {}
         }
     }
@@ -51,6 +55,7 @@ pub(crate) fn amend_summary(refs: &Refs, record: &RunRecord, tip: Option<&Commit
     Ok(file.write(&summary)?)
 }
 
+/// Updates a task that has been cancelled, retried or answered since the summary was written.
 fn amend_task(task: &mut TaskSummary, entry: &Entry) {
     match (&entry.outcome, &task.state) {
         (Some(Outcome::Cancelled), _) => task.state = TaskState::Cancelled,

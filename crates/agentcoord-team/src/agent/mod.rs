@@ -74,16 +74,8 @@ impl Agent {
                 arguments.extend(self.additions().list_arguments(places));
                 arguments.push(product.allow_all.to_owned());
             }
-            (Grant::Only(commands), Some(option)) => {
-                // They ask for permission for each part of a list or a pipeline.
-                let parts = commands.iter().flat_map(|command| command.split(['&', '|', ';', '\n']));
-                for part in parts.map(str::trim) {
-                    let program = part.split(' ').find(|word| !word.contains('='));
-                    if let Some(program) = program.filter(|word| word.contains(char::is_alphabetic)) {
-                        arguments.push(option.replace("$PROGRAM", program).replace("$COMMAND", part));
-                    }
-                }
-            }
+            (Grant::Only(commands), Some(template)) => arguments.extend(list_command_grants(template, commands)),
+            // It has no option for allowing a single command.
             (Grant::Only(_), None) => {}
         }
 
@@ -91,8 +83,10 @@ impl Agent {
         arguments.retain(|argument| !(argument.starts_with('-') && self.words.contains(argument)));
         arguments.extend(self.words.iter().cloned());
 
-        let ending = session.map_or(product.start, |_| product.resume).iter();
-        arguments.extend(ending.map(|word| word.replace("$SESSION", session.unwrap_or_default())));
+        match session {
+            Some(session) => arguments.extend(product.resume.iter().map(|word| word.replace("$SESSION", session))),
+            None => arguments.extend(product.start.iter().map(ToString::to_string)),
+        }
         arguments
     }
 
@@ -141,9 +135,32 @@ impl Agent {
         variables.find(|name| environment.variable(name).is_some())
     }
 
+    /// Returns whether the person's own arguments choose a permission mode, as `--permission-mode=plan` does.
     fn has_own_mode(&self) -> bool {
         let options = self.product.map_or(&[][..], |product| product.mode_options);
         let mut parts = self.words.iter().flat_map(|word| word.split('='));
         parts.any(|part| options.contains(&part))
     }
+}
+
+/// Lists the options that allow `commands`, by filling in `$PROGRAM` and `$COMMAND` in a coding agent's `template`.
+///
+/// Agents ask for permission for each part of a list or a pipeline, so `make && make test` takes two options.
+fn list_command_grants(template: &str, commands: &[&str]) -> Vec<String> {
+    let parts = commands.iter().flat_map(|command| command.split(['&', '|', ';', '\n']));
+
+    let mut options = Vec::new();
+    for part in parts.map(str::trim) {
+        if let Some(program) = find_program(part) {
+            options.push(template.replace("$PROGRAM", program).replace("$COMMAND", part));
+        }
+    }
+    options
+}
+
+/// Finds the program that a simple command runs, such as `cargo` in `CI=1 cargo test`.
+fn find_program(command: &str) -> Option<&str> {
+    let word = command.split(' ').find(|word| !word.contains('='))?;
+    // Splitting a list also leaves pieces that aren't commands, such as the `1` of `2>&1`.
+    word.contains(char::is_alphabetic).then_some(word)
 }

@@ -52,9 +52,11 @@ pub(crate) struct Transcript {
     earlier: VecDeque<String>,
     /// The description of each call, by ID.
     calls: HashMap<String, String>,
+    /// What its session had cost before this turn.
     earlier_cost: f64,
     /// The error that it hasn't recovered from.
     error: Option<String>,
+    /// The HTTP status of that error.
     status: Option<u64>,
     stderr: String,
 }
@@ -184,6 +186,7 @@ impl Transcript {
         }
 
         let mut closing = Closing::parse(&self.message);
+        // This goes back from the newest message. A closing line settles all the questions that came before it.
         let mut is_settled = false;
         for message in self.earlier.iter().rev() {
             let earlier = Closing::parse(message);
@@ -208,10 +211,10 @@ impl Transcript {
         if code == Some(0) && self.error.is_none() {
             return None;
         }
-        let statuses = self.product.map_or(&COMMAND_STATUSES[..], |product| product.statuses);
-        let of_code = statuses.iter().find(|(known, _)| Some(*known) == code);
 
-        match self.status.or(of_code.map(|(_, status)| *status)) {
+        // A status that the agent has reported is more precise than its exit code.
+        let status = self.status.or_else(|| self.translate_exit_code(code?));
+        match status {
             Some(TOO_MANY_REQUESTS) => Some(Outage::Limit),
             Some(401 | 403) => Some(Outage::Login),
             _ if self.resets_at.is_some() => Some(Outage::Limit),
@@ -221,11 +224,21 @@ impl Transcript {
         }
     }
 
-    /// Returns the words that best explain a failure, as one line with its secrets masked.
+    /// Returns the HTTP status that an exit code stands for, if any.
+    fn translate_exit_code(&self, code: i32) -> Option<u64> {
+        let statuses = self.product.map_or(&COMMAND_STATUSES[..], |product| product.statuses);
+        let (_, status) = statuses.iter().find(|(known, _)| *known == code)?;
+        Some(*status)
+    }
+
+    /// Returns the words that best explain a failure, as one line with its secrets masked. That's the error if it has
+    /// reported one, and otherwise the last line of its message or, failing that, of stderr.
     pub(crate) fn find_last_words(&self) -> Option<String> {
-        let lines = [&self.message, &self.stderr].map(|text| text.trim().lines().next_back());
-        let words = self.error.as_deref().or(lines.into_iter().flatten().next());
-        words.map(|words| excerpt(&redact::secrets(words)))
+        let words = match &self.error {
+            Some(error) => error.as_str(),
+            None => find_last_line(&self.message).or_else(|| find_last_line(&self.stderr))?,
+        };
+        Some(excerpt(&redact::secrets(words)))
     }
 
     pub(crate) fn last_words(&self) -> String {
@@ -233,6 +246,12 @@ impl Transcript {
     }
 }
 
+fn find_last_line(text: &str) -> Option<&str> {
+    text.trim().lines().next_back()
+}
+
+/// Compares a value in an event with what a [`Rule`] wants. A value that isn't a string, such as `true` or `null`, is
+/// written as JSON in the rule.
 fn is_match(value: &Value, wanted: &str) -> bool {
     match (value.as_str(), wanted.strip_prefix('*')) {
         (Some(text), Some(part)) => text.contains(part),
@@ -241,7 +260,8 @@ fn is_match(value: &Value, wanted: &str) -> bool {
     }
 }
 
-/// Dropping the start only once the text has doubled keeps this cheap.
+/// Appends to a text of which only the end is kept. To keep that cheap, the start is only dropped once the text has
+/// reached twice the limit.
 fn append(text: &mut String, more: &str) {
     text.push_str(more);
     if text.len() > 2 * MAX_TEXT_BYTES {

@@ -12,8 +12,8 @@ use agentcoord_git::{CommitId, branch_ref};
 use agentcoord_land::{LandContext, LandError, Options, State, WorkerError};
 use agentcoord_system::locks::LockFile;
 
-use self::plan::LandedPlan;
 pub use self::plan::PlanOutcome;
+use self::plan::{LandedPlan, Tips};
 pub use self::side_landing::Landing;
 pub(crate) use self::side_landing::{
     SideLanding, explain_plainly, lock_branch, name_revert_branch, remove_worktree, settle_interrupted_revert, work_on,
@@ -46,18 +46,7 @@ impl<'a> Handover<'a> {
     pub async fn open(context: LandContext<'a>, branch: &str, uses_pull_request: bool) -> Result<Self> {
         let refs = Refs::new(context);
         Records(&refs).fetch()?;
-        let record = Records(&refs).find(branch)?;
-        let Some((base, mut record)) = record.and_then(|record| Some((record.base.clone()?, record))) else {
-            let records = Records(&refs)
-                .list()?
-                .into_iter()
-                .filter(|record| record.base.is_some());
-            let known = records.map(|record| record.target).collect();
-            return Err(TeamError::NoSuchRun {
-                branch: branch.to_owned(),
-                known,
-            });
-        };
+        let (mut record, base) = find_run_and_base(&refs, branch)?;
 
         let dir = context.checkout.common_dir.join(RUNS_DIR).join(&record.name);
         let locks = [lock_runner(&dir)?, lock_branch(&dir, branch)?];
@@ -65,6 +54,7 @@ impl<'a> Handover<'a> {
             ensure_not_running_elsewhere(context, &record.name).await?;
         }
         settle_interrupted_revert(context.landing_on(branch), &record.name).await?;
+
         let tip = find_reviewed_tip(&refs, branch)?;
         let on_base = context.landing_on(&base);
         refs.ensure_base_is_intact(branch, &tip, &base, &on_base.resolve_target()?)?;
@@ -75,11 +65,21 @@ impl<'a> Handover<'a> {
         record.copy_outcomes(&store, refs.git(), Some(&tip)).await?;
         ensure_no_open_follow_up(context, &record, &tip).await?;
         ensure_no_interrupted_drop(&refs, &record, &dir, &tip)?;
+
+        // A reviewer may have taken some of the finished work off the branch, and that isn't to be ticked.
         let absent = refs.list_absent(record.list_landed().collect(), &tip)?;
-        let is_there = |entry: &&Entry| entry.is_done() && absent.iter().all(|(other, _)| other.mark != entry.mark);
-        let done = record.list_items().filter(is_there).collect();
+        let is_absent = |entry: &Entry| absent.iter().any(|(other, _)| other.mark == entry.mark);
+        let done = record
+            .list_items()
+            .filter(|entry| entry.is_done() && !is_absent(entry))
+            .collect();
+        let tips = Tips {
+            run: &tip,
+            base: &base_tip,
+        };
+
         Ok(Self {
-            plan: LandedPlan::prepare(&refs, &dir, &record, done, [&tip, &base_tip])?,
+            plan: LandedPlan::prepare(&refs, &dir, &record, done, tips)?,
             dropped: absent.iter().map(|(entry, _)| entry.part.title.clone()).collect(),
             context,
             refs,
@@ -103,14 +103,7 @@ impl<'a> Handover<'a> {
 
     /// Names the whole run after its plan. If it has just one task, a squash can keep that task's own message.
     fn name_run(&self, is_squashed: bool) -> Result<Option<String>> {
-        let git = self.refs.git();
-        let mut subjects = Vec::new();
-        for (entry, commit) in self.record.list_landed() {
-            if entry.kind() == EntryKind::Item && git.find_commit(commit.as_str())?.is_some() {
-                subjects.extend(git.messages([commit])?.lines().next().map(str::to_owned));
-            }
-        }
-
+        let subjects = self.list_subjects()?;
         if let Some(title) = self.plan.as_ref().and_then(LandedPlan::title) {
             return Ok(Some(to_subject(&title, &subjects)));
         }
@@ -126,6 +119,18 @@ impl<'a> Handover<'a> {
             (all, None) => format!("Finish {} tasks", all.len()),
         };
         Ok(Some(to_subject(&title, &subjects)))
+    }
+
+    /// Lists the subjects of the commits with which the plan's items have landed, as far as this clone has them.
+    fn list_subjects(&self) -> Result<Vec<String>> {
+        let git = self.refs.git();
+        let mut subjects = Vec::new();
+        for (entry, commit) in self.record.list_landed() {
+            if entry.kind() == EntryKind::Item && git.find_commit(commit.as_str())?.is_some() {
+                subjects.extend(git.messages([commit])?.lines().next().map(str::to_owned));
+            }
+        }
+        Ok(subjects)
     }
 
     /// Takes the branch through the merge queue, unless `stop` resolves first.
@@ -182,7 +187,8 @@ impl<'a> Handover<'a> {
         let mut kept = Vec::new();
         for name in git.list_refs(&branch_ref(""))? {
             let branch = name.trim_start_matches("refs/heads/");
-            if branch != target && !prefixes.iter().any(|prefix| branch.starts_with(prefix)) {
+            let belongs_to_run = branch == target || prefixes.iter().any(|prefix| branch.starts_with(prefix));
+            if !belongs_to_run {
                 continue;
             }
             let tip = git.resolve(&name)?;
@@ -223,6 +229,24 @@ impl<'a> Handover<'a> {
     }
 }
 
+/// Finds the run whose target is `branch`, and the branch that it lands on. A run without a base can't be landed.
+fn find_run_and_base(refs: &Refs, branch: &str) -> Result<(RunRecord, String)> {
+    if let Some(record) = Records(refs).find(branch)?
+        && let Some(base) = record.base.clone()
+    {
+        return Ok((record, base));
+    }
+
+    let mut landable = Records(refs).list()?;
+    landable.retain(|record| record.base.is_some());
+    Err(TeamError::NoSuchRun {
+        branch: branch.to_owned(),
+        known: landable.into_iter().map(|record| record.target).collect(),
+    })
+}
+
+/// Returns the commit to land.
+///
 /// The local branch is the one that has been reviewed, so it's never moved. Commits that only the remote has may have
 /// been added by someone else, or dropped by the reviewer.
 fn find_reviewed_tip(refs: &Refs, branch: &str) -> Result<CommitId> {
@@ -246,13 +270,13 @@ fn find_reviewed_tip(refs: &Refs, branch: &str) -> Result<CommitId> {
     }
 }
 
-/// Someone has asked for a change, so the branch isn't what they want yet.
+/// Fails if someone has asked for a change that's still to be made, because the branch isn't what they want yet.
 async fn ensure_no_open_follow_up(context: LandContext<'_>, record: &RunRecord, tip: &CommitId) -> Result<()> {
     if record.list_open_follow_ups().next().is_none() {
         return Ok(());
     }
 
-    // After a crash, a follow-up may not have the task that it takes to cancel it.
+    // After a crash, a follow-up may not be in the queue yet. It's queued here, so that the person can cancel it.
     let refs = Refs::new(context);
     let store = context.invocation.store().await?;
     let copy = async |record: &mut RunRecord| record.copy_outcomes(&store, refs.git(), Some(tip)).await.map(drop);
@@ -269,6 +293,8 @@ async fn ensure_no_open_follow_up(context: LandContext<'_>, record: &RunRecord, 
     })
 }
 
+/// Fails if a revert was built but never landed.
+///
 /// The caller has the lock on the branch, so a revert that's there has been left by a command that was killed.
 fn ensure_no_interrupted_drop(refs: &Refs, record: &RunRecord, dir: &Path, tip: &CommitId) -> Result<()> {
     let git = refs.git();
@@ -285,7 +311,7 @@ fn ensure_no_interrupted_drop(refs: &Refs, record: &RunRecord, dir: &Path, tip: 
     Err(TeamError::DropInterrupted { branch, leftover })
 }
 
-/// Each machine's runner holds a shared lock.
+/// Fails if another machine is running the plan. Each runner holds a shared lock, which keeps us from getting it alone.
 async fn ensure_not_running_elsewhere(context: LandContext<'_>, name: &str) -> Result<()> {
     let connection = context.invocation.long_lived_connection().await?.clone();
     let client = CoordinationClient::session("team")

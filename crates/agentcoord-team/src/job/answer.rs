@@ -1,5 +1,6 @@
 //! Decides what an agent's final message means for its job.
 
+use agentcoord_git::CommitId;
 use agentcoord_util::text::summarize;
 
 use super::state::{Change, State};
@@ -187,24 +188,18 @@ impl Job<'_> {
                 ),
             ));
         }
-        if is_needless && !has_work {
-            return self.finish_as_needless(closing).await.map(Response::Proceed);
-        }
-        // A plain command's changes land whatever it says, and so does work whose conflict needed nothing more.
-        let lands_anyway = is_plain || is_midway;
-        if is_needless && !lands_anyway {
-            // The agent may mean that nothing *more* is needed, so its changes are only dropped if it insists.
-            let insists = is_repeated && self.state() == State::Unclear;
-            if !insists {
-                return Ok(Response::object(
-                    "its agent made changes, but called them needless",
-                    "You said that nothing is needed, but the worktree has changes. If they should land, end \
-                    with `DONE:`. If you say `NOTHING NEEDED:` again, none of them will.",
-                ));
+
+        if is_needless {
+            if !has_work {
+                return self.finish_as_needless(closing).await.map(Response::Proceed);
             }
-            self.branch(&target).keep_copy()?;
-            return self.finish_as_needless(closing).await.map(Response::Proceed);
+            // A plain command's changes land whatever it says, and so does work whose conflict needed nothing more.
+            let lands_anyway = is_plain || is_midway;
+            if !lands_anyway {
+                return self.question_needless_work(closing, &target, is_repeated).await;
+            }
         }
+
         if !has_work {
             return Ok(Response::object(
                 "it changed nothing",
@@ -213,25 +208,56 @@ impl Job<'_> {
             ));
         }
         // The merge queue looks for markers itself, but only while the agent leaves git to it.
-        let has_had_conflict = self.record.progress.conflicts > 0 || !self.record.marked.is_empty();
-        let may_have_markers = has_had_conflict && !is_midway;
-        if may_have_markers && self.branch(&target).has_new_markers()? {
+        if !is_midway && self.has_left_markers(&target)? {
             return Ok(Response::object(
                 "its agent left conflict markers",
                 "Some files still have conflict markers.",
             ));
         }
 
+        self.record_finished_work(closing, &target, is_midway)?;
+        Ok(Response::Proceed(Next::Work))
+    }
+
+    /// Deals with an agent that says that nothing is needed, although it has made changes. It may mean that nothing
+    /// *more* is needed, so its changes are only dropped if it insists after a reminder.
+    async fn question_needless_work(
+        &mut self,
+        closing: &Closing,
+        target: &CommitId,
+        is_repeated: bool,
+    ) -> Result<Response> {
+        let insists = is_repeated && self.state() == State::Unclear;
+        if !insists {
+            return Ok(Response::object(
+                "its agent made changes, but called them needless",
+                "You said that nothing is needed, but the worktree has changes. If they should land, end \
+                with `DONE:`. If you say `NOTHING NEEDED:` again, none of them will.",
+            ));
+        }
+
+        self.branch(target).keep_copy()?;
+        self.finish_as_needless(closing).await.map(Response::Proceed)
+    }
+
+    /// Returns whether the job has had a conflict whose markers are still in the files.
+    fn has_left_markers(&self, target: &CommitId) -> Result<bool> {
+        let has_had_conflict = self.record.progress.conflicts > 0 || !self.record.marked.is_empty();
+        Ok(has_had_conflict && self.branch(target).has_new_markers()?)
+    }
+
+    /// Stores what the commit will say, and moves the job on to being submitted.
+    fn record_finished_work(&mut self, closing: &Closing, target: &CommitId, is_midway: bool) -> Result<()> {
         self.record.summary = Some(self.write_summary(is_midway));
         if closing.keyword == Some(Keyword::Done) && !is_midway {
             self.record.subject = Some(closing.line.chars().take(MAX_SUBJECT_CHARS).collect());
         }
 
-        self.record_submodule_commits(&target)?;
+        self.record_submodule_commits(target)?;
         self.record.marked.clear();
         self.set_feedback(None, None);
         self.apply(Change::Finish)?;
-        Ok(Response::Proceed(Next::Work))
+        Ok(())
     }
 
     async fn finish_as_needless(&self, closing: &Closing) -> Result<Next> {

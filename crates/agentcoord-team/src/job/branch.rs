@@ -22,6 +22,19 @@ pub(crate) enum Parked {
     Midway,
 }
 
+/// The commits that an agent has made directly on the target during its turn.
+enum DirectCommits {
+    None,
+    /// The target's last `count` moves are such commits, which have taken it from `before` to `tip`.
+    OnTop {
+        tip: CommitId,
+        before: CommitId,
+        count: usize,
+    },
+    /// Something else has landed on top of this one, so it can't be taken back.
+    Buried(CommitId),
+}
+
 /// A task's branch, in the worktree that the task has.
 pub(crate) struct Branch<'a> {
     pub(crate) name: &'a str,
@@ -145,19 +158,19 @@ impl Branch<'_> {
         let unresolved: Vec<RepoPath> = conflicted.filter(|path| !is_sure || has_markers(path)).collect();
         let changes = git.status(&["--untracked-files=all", "--ignore-submodules=dirty"], &[])?;
 
-        let mut own = Vec::new();
-        let mut provided = Vec::new();
+        let mut to_stage = Vec::new();
+        let mut to_unstage = Vec::new();
         for change in changes.into_iter().filter(|change| !unresolved.contains(&change.path)) {
             if self.is_provided(&change.path) {
                 if change.is_staged() {
-                    provided.push(change.path);
+                    to_unstage.push(change.path);
                 }
             } else if change.is_unstaged() {
-                own.push(change.path);
+                to_stage.push(change.path);
             }
         }
-        git.reset_index("HEAD", &provided)?;
-        Ok(git.add(&own)?)
+        git.reset_index("HEAD", &to_unstage)?;
+        Ok(git.add(&to_stage)?)
     }
 
     /// Returns whether the agent has changed anything, whether or not it has committed that.
@@ -225,59 +238,69 @@ impl Branch<'_> {
             return Ok(());
         }
 
-        // The reflog starts with the latest move, so the first `count` have happened during the turn.
-        let moves = git.reflog(&name)?;
-        let count = moves.iter().take_while(|(commit, _)| commit != self.target).count();
-        if count == 0 {
-            return Ok(());
-        }
-
-        // Git logs a commit for the branch, and for the worktree that it was made in.
-        let here = git.reflog("HEAD")?;
-        let is_own = |entry: &&(CommitId, String)| entry.1.starts_with("commit") && here.contains(entry);
-        let on_top = moves[..count].iter().take_while(is_own).count();
-
-        // A commit that something else has landed on top of can't be taken back.
-        if let Some((commit, _)) = moves[on_top..count].iter().find(is_own) {
-            let commit = commit.clone();
-            let branch = target.to_owned();
-            return Err(TeamError::UncheckedCommit { commit, branch });
-        }
-        if on_top > 0
-            && let Some((before, _)) = moves.get(on_top)
-        {
-            if git.is_ancestor(&git.resolve_head()?, before)? {
-                git.command(["switch", "--quiet", "--merge", "--detach", &name]).run()?;
+        let (tip, before, count) = match self.find_direct_commits(&name)? {
+            DirectCommits::None => return Ok(()),
+            DirectCommits::Buried(commit) => {
+                let branch = target.to_owned();
+                return Err(TeamError::UncheckedCommit { commit, branch });
             }
-            self.snapshot()?;
-            git.compare_and_swap(&name, &moves[0].0, before, "team: take back an agent's commits")?;
+            DirectCommits::OnTop { tip, before, count } => (tip, before, count),
+        };
 
-            // Otherwise the merge queue would take them for commits that a person has removed.
-            let entries = std::iter::repeat_n(format!("{name}@{{1}}"), on_top);
-            git.command(["reflog", "delete", "--rewrite"]).args(entries).run()?;
+        // The agent may have left the target since, so the worktree may have to go back there to get the commits.
+        if git.is_ancestor(&git.resolve_head()?, &before)? {
+            git.command(["switch", "--quiet", "--merge", "--detach", &name]).run()?;
         }
+        // This puts the commits on the task's branch, so that they're safe before the target loses them.
+        self.snapshot()?;
+        git.compare_and_swap(&name, &tip, &before, "team: take back an agent's commits")?;
+
+        // The commits have to leave the reflog too, or the merge queue would think that a person has removed them. Entry 0
+        // is the move that we've just made, and each deletion brings the next commit up to entry 1.
+        let entries = std::iter::repeat_n(format!("{name}@{{1}}"), count);
+        git.command(["reflog", "delete", "--rewrite"]).args(entries).run()?;
         Ok(())
+    }
+
+    /// Searches the reflog of `target_ref` for commits that were made in this worktree during the turn.
+    fn find_direct_commits(&self, target_ref: &str) -> Result<DirectCommits> {
+        let git = self.git();
+
+        // The reflog starts with the latest move, so the moves during the turn come first.
+        let moves = git.reflog(target_ref)?;
+        let moves_in_turn = moves.iter().take_while(|(commit, _)| commit != self.target).count();
+        if moves_in_turn == 0 {
+            return Ok(DirectCommits::None);
+        }
+
+        // Git logs a commit both for the branch and for the `HEAD` of the worktree that it was made in.
+        let moves_here = git.reflog("HEAD")?;
+        let is_own = |entry: &&(CommitId, String)| {
+            let (_, reason) = entry;
+            reason.starts_with("commit") && moves_here.contains(entry)
+        };
+        let count = moves[..moves_in_turn].iter().take_while(is_own).count();
+
+        if let Some((commit, _)) = moves[count..moves_in_turn].iter().find(is_own) {
+            return Ok(DirectCommits::Buried(commit.clone()));
+        }
+        match (&moves[..count], moves.get(count)) {
+            ([(tip, _), ..], Some((before, _))) => Ok(DirectCommits::OnTop {
+                tip: tip.clone(),
+                before: before.clone(),
+                count,
+            }),
+            // Either all the moves are someone else's, or the reflog doesn't say where to go back to.
+            _ => Ok(DirectCommits::None),
+        }
     }
 
     /// Puts the worktree on the branch, stages everything, and returns that as a tree.
     pub(crate) fn snapshot(&self) -> Result<TreeId> {
         let git = self.git();
-        let name = branch_ref(self.name);
+        self.return_to_branch()?;
 
-        // The agent may have switched branches. What it ended on is its work.
-        if git.symbolic_ref("HEAD")?.as_ref() != Some(&name) {
-            let head = git.resolve_head()?;
-            if let Some(left) = git.find_commit(&name)?
-                && !git.is_ancestor(&left, &head)?
-                && !git.is_ancestor(&left, self.target)?
-            {
-                self.keep(&left)?;
-            }
-            git.update_refs([(name.clone(), Some(&head))])?;
-            git.command(["symbolic-ref", "HEAD", &name]).run()?;
-        }
-
-        // If it has committed a file that was provided, its commits are replaced by one that lacks it.
+        // If the agent has committed a file that was provided, its commits are replaced by one that lacks it.
         let fork = self.fork()?;
         let commits = git.rev_list(&git.resolve_head()?, Some(&fork))?;
         let touched = git.paths_touched_by(commits.iter().map(|commit| &commit.id))?;
@@ -288,13 +311,36 @@ impl Branch<'_> {
         self.stage()
     }
 
+    /// Checks out the task's branch again if the agent has switched away. What it ended on is its work, so the branch
+    /// moves there.
+    fn return_to_branch(&self) -> Result<()> {
+        let git = self.git();
+        let name = branch_ref(self.name);
+        if git.symbolic_ref("HEAD")?.as_ref() == Some(&name) {
+            return Ok(());
+        }
+
+        let head = git.resolve_head()?;
+        if let Some(old_tip) = git.find_commit(&name)? {
+            let is_reachable = git.is_ancestor(&old_tip, &head)? || git.is_ancestor(&old_tip, self.target)?;
+            if !is_reachable {
+                self.keep(&old_tip)?;
+            }
+        }
+
+        git.update_refs([(name.clone(), Some(&head))])?;
+        git.command(["symbolic-ref", "HEAD", &name]).run()?;
+        Ok(())
+    }
+
+    /// Stages everything except the files that were provided, and returns that as a tree.
     fn stage(&self) -> Result<TreeId> {
         let git = self.git();
         self.update_submodules()?;
         absorb_new_repositories(self.worktree, &self.fork()?)?;
         git.command(["add", "--all", "--sparse"]).run()?;
 
-        // A file such as `.env` may have moved along with its directory.
+        // A file such as `.env` may have moved along with its directory. If one is missing, no file of that name is staged.
         let foreign = self.provided.iter().chain(self.installed);
         let has_moved =
             |path: &&RepoPath| path.file_name().starts_with(".env") && !path.under(&self.worktree.root).exists();
@@ -332,6 +378,7 @@ impl Branch<'_> {
             return true;
         }
         let originals = &self.team.refs.checkout.root;
+        // The copies come from the person's checkout, so a file that's missing from a directory there is the agent's.
         let is_new_in =
             |dir: &RepoPath| dir.under(originals).is_dir() && path.under(originals).symlink_metadata().is_err();
         let is_copied = |prefix: &RepoPath| self.provided.contains(prefix) && !is_new_in(prefix);

@@ -1,7 +1,7 @@
 //! Commits a job's work with its agent's message and the project's hooks.
 
 use agentcoord_commit::lock_conflicts::OWN_COMMIT_VARIABLE;
-use agentcoord_git::{CommitId, GitError};
+use agentcoord_git::{CommitId, GitError, TreeId};
 use agentcoord_util::text::shorten_title;
 
 use super::Job;
@@ -13,40 +13,70 @@ const MAX_HOOK_RUNS: usize = 3;
 /// Linters of commit messages refuse long lines.
 const MAX_LINE_CHARS: usize = 72;
 
+/// Whether a commit runs the project's hooks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Hooks {
+    Run,
+    Skip,
+}
+
+/// A commit that a hook has refused.
+struct Refusal {
+    /// The files as they were before the hook ran.
+    tree: TreeId,
+    /// What the hook has said.
+    output: String,
+}
+
 impl Job<'_> {
     /// Commits what's uncommitted, and marks the last commit as the task's. Returns what a hook has said if it refuses.
     pub(super) fn commit(&mut self, target: &CommitId) -> Result<Option<String>> {
-        let mut refusal = None;
-        let mut refused_tree = None;
+        let refusal = self.commit_until_clean(target)?;
 
-        // Hooks can change files, so this commits until nothing is left, or a hook keeps refusing.
-        for runs in 0..=MAX_HOOK_RUNS {
-            let tree = self.branch(target).snapshot()?;
-            // A refusal only deserves another run if the hook has changed the files.
-            if let Some(refused) = &refused_tree
-                && (*refused == tree || runs == MAX_HOOK_RUNS)
-            {
-                break;
-            }
-            // Everything is committed.
-            if tree == self.worktree.git.tree_of(&self.worktree.git.resolve_head()?)? {
-                refusal = None;
-                break;
-            }
-            // A hook that passes, but stages everything each time, would commit files that have to stay out. So the last
-            // round does without hooks.
-            let runs_hooks = runs < MAX_HOOK_RUNS;
-            refusal = self.commit_staged(target, runs_hooks)?;
-            refused_tree = if refusal.is_some() { Some(tree) } else { None };
-        }
-
-        // The agent has made the last commit itself, so that still needs the trailer.
+        // If the agent has made the last commit itself, that still needs the trailer.
         if refusal.is_none() && self.branch(target).has_changes()? && !self.has_trailer()? {
             self.add_trailer()?;
             self.record.has_own_commit = false;
         }
         self.save()?;
         Ok(refusal)
+    }
+
+    /// Hooks can change files, so this commits until nothing is left. Returns what a hook has said if it keeps refusing.
+    fn commit_until_clean(&mut self, target: &CommitId) -> Result<Option<String>> {
+        let mut last_refusal: Option<Refusal> = None;
+
+        for _ in 0..MAX_HOOK_RUNS {
+            let tree = self.branch(target).snapshot()?;
+            // A refusal only deserves another run if the hook has changed the files.
+            if let Some(refusal) = &last_refusal
+                && refusal.tree == tree
+            {
+                return Ok(Some(refusal.output.clone()));
+            }
+            if self.is_committed(&tree)? {
+                return Ok(None);
+            }
+
+            let output = self.commit_staged(target, Hooks::Run)?;
+            last_refusal = output.map(|output| Refusal { tree, output });
+        }
+
+        let tree = self.branch(target).snapshot()?;
+        if let Some(refusal) = last_refusal {
+            return Ok(Some(refusal.output));
+        }
+        if self.is_committed(&tree)? {
+            return Ok(None);
+        }
+        // A hook that passes, but stages everything each time, would commit files that have to stay out. So the last
+        // commit does without hooks.
+        self.commit_staged(target, Hooks::Skip)
+    }
+
+    fn is_committed(&self, tree: &TreeId) -> Result<bool> {
+        let git = &self.worktree.git;
+        Ok(*tree == git.tree_of(&git.resolve_head()?)?)
     }
 
     /// Amends the last commit, so that it's marked as the task's.
@@ -68,9 +98,10 @@ impl Job<'_> {
     }
 
     /// Makes one attempt at a commit. Returns what a hook has said if it refuses.
-    fn commit_staged(&mut self, target: &CommitId, runs_hooks: bool) -> Result<Option<String>> {
-        // A task has one commit, however many tries it takes.
-        if self.record.has_own_commit && self.has_trailer()? && self.branch(target).has_changes()? {
+    fn commit_staged(&mut self, target: &CommitId, hooks: Hooks) -> Result<Option<String>> {
+        // A task has one commit, however many tries it takes, so our earlier one is taken apart first.
+        let is_head_ours = self.record.has_own_commit && self.has_trailer()?;
+        if is_head_ours && self.branch(target).has_changes()? {
             self.record.has_own_commit = false;
             self.save()?;
             let git = self.worktree.git.without_hooks();
@@ -78,7 +109,7 @@ impl Job<'_> {
         }
 
         let mut git = self.worktree.git.with_env(OWN_COMMIT_VARIABLE, "1");
-        if !runs_hooks {
+        if hooks == Hooks::Skip {
             git = git.without_hooks();
         }
         for (name, value) in self.run.team.runner().variables() {
@@ -113,7 +144,8 @@ impl Job<'_> {
         Ok(message.lines().any(|line| line == self.mark.to_trailer()))
     }
 
-    /// The output of a command that doesn't say `DONE:` wasn't written for a commit.
+    /// Writes the commit's message from the agent's closing line and summary. Without a `DONE:`, its output wasn't written
+    /// for a commit, so the message is just the task's title.
     fn write_message(&self) -> String {
         let trailer = self.mark.to_trailer();
         let title = shorten_title(&self.task.title);

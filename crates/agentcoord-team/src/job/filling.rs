@@ -12,30 +12,25 @@ use crate::error::{Result, TeamError};
 use crate::record::EntryKind;
 use crate::tasks::quote;
 
-impl Job<'_> {
-    pub(super) async fn fill(&mut self, target: &CommitId, kind: EntryKind) -> Result<()> {
-        let team = &self.run.team;
-        let name = branch_ref(&self.branch);
-        let git = team.refs.git();
+/// How a job has come by its branch.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Start {
+    /// The branch has just been created at the target, so it has no work yet.
+    New,
+    /// The branch was there already.
+    Resumed,
+    /// The job merges the run's base into the target, so its branch has work from the start.
+    CatchUp,
+}
 
-        let has_branch = git.find_commit(&name)?.is_some();
-        if !has_branch {
-            match kind {
-                EntryKind::Item | EntryKind::FollowUp => git.update_refs([(name.clone(), Some(target))])?,
-                EntryKind::CatchUp => {
-                    git.update_refs([(name.clone(), Some(&self.begin_catch_up(target)?))])?;
-                    self.record.progress.state = State::Ready;
-                    self.save()?;
-                }
-            }
-        }
-        let is_catch_up = kind == EntryKind::CatchUp;
-        let is_new = !has_branch && !is_catch_up;
-        let is_resumed = has_branch && !is_catch_up;
+impl Job<'_> {
+    /// Checks out the job's branch, runs the setup, and records which files aren't the agent's work.
+    pub(super) async fn fill(&mut self, target: &CommitId, kind: EntryKind) -> Result<()> {
+        let start = self.ensure_branch(target, kind)?;
 
         // What has landed in the meantime may have other dependencies.
         let mut prepared = self.prepare_worktree()?;
-        if is_resumed && self.state() != State::Ready {
+        if start == Start::Resumed && self.state() != State::Ready {
             self.record_foreign_files(&prepared)?;
             if self.bring_up_to_date(target)? {
                 drop(prepared);
@@ -46,11 +41,15 @@ impl Job<'_> {
         if prepared.needs_setup() {
             let log = self.log_path().with_extension("setup.log");
             let verdict = self.set_up(&mut prepared, &log).await?;
-            if is_new {
+            if start == Start::New {
                 // The branch has no work yet, so a failure is the target's, and there's nothing worth keeping.
                 let result = self.run.require_setup(verdict, target, &log);
                 if result.is_err() {
-                    git.update_refs([(name, None)])?;
+                    self.run
+                        .team
+                        .refs
+                        .git()
+                        .update_refs([(branch_ref(&self.branch), None)])?;
                 }
                 result?;
             } else if verdict != Verdict::Passed {
@@ -63,6 +62,28 @@ impl Job<'_> {
         self.restore_ignored_work();
         self.record.worktree = Some(self.number);
         self.save()
+    }
+
+    /// Creates the job's branch, unless it exists.
+    fn ensure_branch(&mut self, target: &CommitId, kind: EntryKind) -> Result<Start> {
+        let git = self.run.team.refs.git();
+        let name = branch_ref(&self.branch);
+        let has_branch = git.find_commit(&name)?.is_some();
+
+        match kind {
+            EntryKind::Item | EntryKind::FollowUp if has_branch => Ok(Start::Resumed),
+            EntryKind::Item | EntryKind::FollowUp => {
+                git.update_refs([(name, Some(target))])?;
+                Ok(Start::New)
+            }
+            EntryKind::CatchUp if has_branch => Ok(Start::CatchUp),
+            EntryKind::CatchUp => {
+                git.update_refs([(name, Some(&self.begin_catch_up(target)?))])?;
+                self.record.progress.state = State::Ready;
+                self.save()?;
+                Ok(Start::CatchUp)
+            }
+        }
     }
 
     async fn set_up(&self, prepared: &mut PreparedWorktree, log: &Path) -> Result<Verdict> {

@@ -14,29 +14,18 @@ use crate::prompt::ATTACHMENTS_DIR;
 impl Job<'_> {
     /// Records what the worktree has besides the branch. That stays out of it, whatever becomes of `.gitignore`.
     pub(super) fn record_foreign_files(&mut self, prepared: &PreparedWorktree) -> Result<()> {
-        let git = &self.worktree.git;
-        let copied = prepared.provided_paths();
         let options = ["--ignored=matching", "--untracked-files=all", "--ignore-submodules=all"];
-        let status = git.status(&options, &[])?;
-        let select = |is_wanted: fn(&StatusEntry) -> bool| {
-            let wanted = status.iter().filter(move |entry| is_wanted(entry));
-            wanted.map(|entry| entry.path.clone())
-        };
+        let status = self.worktree.git.status(&options, &[])?;
 
-        // An agent may add source files to an ignored directory, but not to dependencies.
-        let ignored = select(StatusEntry::is_ignored).filter(|path| !copied.iter().any(|copy| path.starts_with(copy)));
-        let (mut installed, others): (Vec<RepoPath>, Vec<RepoPath>) = ignored.partition(|path| self.is_generated(path));
-        if !others.is_empty() {
-            installed.extend(git.files_outside_index(&others)?);
-        }
-        // The same goes for dependencies that the project doesn't ignore, such as a new `.venv`.
-        let listing = git.command(["ls-files", "--others", "--directory", "--exclude-standard", "-z"]);
-        let mut unignored = listing.list_paths()?;
-        unignored.retain(|path| holds_installation(&path.under(&self.worktree.root)));
-        let is_loose = |path: &RepoPath| !unignored.iter().any(|dir| path.starts_with(dir));
-        let loose: Vec<RepoPath> = select(StatusEntry::is_untracked).filter(is_loose).collect();
+        // The setup can add three kinds of things: what git ignores, dependencies that it doesn't, and loose files.
+        let mut installed = self.list_ignored_installations(&status, prepared)?;
+        let unignored = self.list_unignored_installations()?;
+        let mut loose = select_paths(&status, StatusEntry::is_untracked);
+        loose.retain(|path| !unignored.iter().any(|dir| path.starts_with(dir)));
+
         installed.extend(unignored);
-        installed.extend(loose.iter().cloned().chain([RepoPath::new(ATTACHMENTS_DIR)]));
+        installed.extend(loose.iter().cloned());
+        installed.push(RepoPath::new(ATTACHMENTS_DIR));
 
         self.record.submodules.clear();
         for path in prepared.submodules() {
@@ -48,11 +37,37 @@ impl Job<'_> {
         self.record.provided = prepared.provided_files().into_iter().collect();
         self.record.stamps = self.stamp_foreign_files();
         self.record.loose = loose.into_iter().map(|path| self.digest(path)).collect();
-        self.record.setup_edits = select(StatusEntry::is_only_edited)
-            .map(|path| self.digest(path))
-            .collect();
-        self.record.filled_from = Some(git.resolve_head()?);
+
+        let edited = select_paths(&status, StatusEntry::is_only_edited);
+        self.record.setup_edits = edited.into_iter().map(|path| self.digest(path)).collect();
+        self.record.filled_from = Some(self.worktree.git.resolve_head()?);
         Ok(())
+    }
+
+    /// Lists what git ignores in the worktree, apart from what was copied there.
+    ///
+    /// A generated directory, such as `node_modules`, is listed as a whole. Any other is listed file by file, because an
+    /// agent may add source files to it.
+    fn list_ignored_installations(&self, status: &[StatusEntry], prepared: &PreparedWorktree) -> Result<Vec<RepoPath>> {
+        let copied = prepared.provided_paths();
+        let mut ignored = select_paths(status, StatusEntry::is_ignored);
+        ignored.retain(|path| !copied.iter().any(|copy| path.starts_with(copy)));
+
+        let (mut installed, others): (Vec<RepoPath>, Vec<RepoPath>) =
+            ignored.into_iter().partition(|path| self.is_generated(path));
+        if !others.is_empty() {
+            installed.extend(self.worktree.git.files_outside_index(&others)?);
+        }
+        Ok(installed)
+    }
+
+    /// Lists the directories of dependencies that the project doesn't ignore, such as a new `.venv`.
+    fn list_unignored_installations(&self) -> Result<Vec<RepoPath>> {
+        let git = &self.worktree.git;
+        let listing = git.command(["ls-files", "--others", "--directory", "--exclude-standard", "-z"]);
+        let mut dirs = listing.list_paths()?;
+        dirs.retain(|path| holds_installation(&path.under(&self.worktree.root)));
+        Ok(dirs)
     }
 
     /// Restores the tracked files that the setup has changed, unless an agent has changed them further.
@@ -82,11 +97,17 @@ impl Job<'_> {
         )
     }
 
+    /// Pairs a path with a digest of what the file has now, so that a later change can be noticed.
     pub(super) fn digest(&self, path: RepoPath) -> (RepoPath, String) {
         // A file that's gone counts as empty.
         let content = std::fs::read(path.under(&self.worktree.root)).unwrap_or_default();
         (path, short_digest([content]))
     }
+}
+
+fn select_paths(status: &[StatusEntry], is_wanted: fn(&StatusEntry) -> bool) -> Vec<RepoPath> {
+    let wanted = status.iter().filter(|entry| is_wanted(entry));
+    wanted.map(|entry| entry.path.clone()).collect()
 }
 
 fn holds_installation(dir: &Path) -> bool {

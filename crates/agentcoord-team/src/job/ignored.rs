@@ -22,6 +22,18 @@ const AMBIGUOUS_DIRS: [&str; 4] = ["build", "coverage", "out", "target"];
 /// What tools leave behind, besides the caches and build output that checks know about.
 const LITTER: [&str; 5] = [".DS_Store", ".cache", ".hypothesis", ".nyc_output", ".vite"];
 
+/// What a path that git ignores turns out to be.
+enum Ignored {
+    /// A file that the agent has added or edited.
+    Work,
+    /// Something that the worktree was given, such as dependencies or a link into the person's checkout.
+    Foreign,
+    /// It looks like the output of a tool, so it's only work if the agent's log says so.
+    Output,
+    /// A directory whose entries have to be judged one by one.
+    Directory,
+}
+
 impl Job<'_> {
     /// Notes how the files look that the worktree was given, so that an agent's edits to them can be found.
     pub(super) fn stamp_foreign_files(&self) -> Vec<(RepoPath, String)> {
@@ -32,7 +44,8 @@ impl Job<'_> {
             .collect()
     }
 
-    /// Returns `None` for anything but a regular file. The copies can be large, so this doesn't read them.
+    /// Describes a regular file by its size and modification time, because the copies can be too large to read. Returns
+    /// `None` for anything else.
     fn stamp(&self, path: &RepoPath) -> Option<String> {
         let metadata = match path.under(&self.worktree.root).symlink_metadata() {
             Ok(metadata) if metadata.is_file() => metadata,
@@ -74,15 +87,16 @@ impl Job<'_> {
         let mut paths = self.list_ignored_work()?;
 
         for entry in self.worktree.git.status(&["--untracked-files=all"], &[])? {
-            let path = &entry.path;
-            if entry.is_untracked()
-                && !self.is_generated(path)
-                && !self.record.loose.contains(&self.digest(path.clone()))
-            {
+            if entry.is_untracked() && self.is_untracked_work(&entry.path) {
                 paths.push(entry.path);
             }
         }
         Ok(paths)
+    }
+
+    /// Returns whether an untracked file is neither generated, nor still as the setup has left it.
+    fn is_untracked_work(&self, path: &RepoPath) -> bool {
+        !self.is_generated(path) && !self.record.loose.contains(&self.digest(path.clone()))
     }
 
     /// Lists the ignored files that the agent has added or edited, apart from the usual output of tools.
@@ -94,24 +108,17 @@ impl Job<'_> {
         let mut outputs = Vec::new();
 
         while let Some(path) = pending.pop() {
-            let file = path.under(&self.worktree.root);
-            let is_foreign = record.provided.contains(&path) || record.installed.contains(&path);
-
-            if let Some(stamp) = stamps.get(&path) {
-                if self.stamp(&path).as_ref() != Some(*stamp) {
-                    work.push(path);
+            match self.classify_ignored(&path, stamps.get(&path).copied()) {
+                Ignored::Work => work.push(path),
+                Ignored::Foreign => {}
+                Ignored::Output => outputs.push(path),
+                Ignored::Directory => {
+                    let dir = path.under(&self.worktree.root);
+                    for entry in fs::read_dir(&dir).map_err(TeamError::io("list", &dir))? {
+                        let entry = entry.map_err(TeamError::io("list", &dir))?;
+                        pending.push(path.join(entry.file_name().as_encoded_bytes()));
+                    }
                 }
-            } else if is_foreign {
-                // Dependencies and links into the person's checkout are nobody's work.
-            } else if self.is_output(&path) && !is_among_sources(&path) {
-                outputs.push(path);
-            } else if file.is_dir() && !file.is_symlink() {
-                for entry in fs::read_dir(&file).map_err(TeamError::io("list", &file))? {
-                    let entry = entry.map_err(TeamError::io("list", &file))?;
-                    pending.push(path.join(entry.file_name().as_encoded_bytes()));
-                }
-            } else {
-                work.push(path);
             }
         }
 
@@ -121,6 +128,27 @@ impl Job<'_> {
         work.sort();
         work.dedup();
         Ok(work)
+    }
+
+    /// A path has an `original_stamp` if it's a file that the worktree was given, and that an agent might edit.
+    fn classify_ignored(&self, path: &RepoPath, original_stamp: Option<&String>) -> Ignored {
+        if original_stamp.is_some() {
+            let is_untouched = self.stamp(path).as_ref() == original_stamp;
+            return if is_untouched { Ignored::Foreign } else { Ignored::Work };
+        }
+        if self.record.provided.contains(path) || self.record.installed.contains(path) {
+            return Ignored::Foreign;
+        }
+        if self.is_output(path) && !is_among_sources(path) {
+            return Ignored::Output;
+        }
+
+        let file = path.under(&self.worktree.root);
+        if file.is_dir() && !file.is_symlink() {
+            Ignored::Directory
+        } else {
+            Ignored::Work
+        }
     }
 
     /// Finds the files in what looks like build output that a coding agent has written itself, as its log shows.
@@ -174,13 +202,17 @@ impl Job<'_> {
         let root = &self.worktree.root;
         let aside = self.aside_dir();
 
-        self.record.set_aside.retain(|path| {
+        for path in std::mem::take(&mut self.record.set_aside) {
             // A link leads into the person's checkout, whose files are never overwritten.
             let is_behind_link = path.parents().any(|dir| dir.under(root).is_symlink());
-            is_behind_link || move_file(&path.under(&aside), &path.under(root)).is_err()
-        });
+            if !is_behind_link && move_file(&path.under(&aside), &path.under(root)).is_ok() {
+                continue;
+            }
+            self.record.set_aside.push(path);
+        }
+
         if self.record.set_aside.is_empty() {
-            // Most jobs have none.
+            // For most jobs, the directory doesn't even exist.
             drop(fs::remove_dir_all(aside));
         }
     }
