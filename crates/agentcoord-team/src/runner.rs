@@ -1,6 +1,6 @@
 //! Starts the seats, picks up after an earlier runner, and decides when a run is over.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::thread::Scope;
 use std::time::Duration;
@@ -10,15 +10,14 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::limits;
 use agentcoord::core::task::{Task, TaskStatus, WakeTask};
 use agentcoord_caller::{Invocation, NoticeLog};
-use agentcoord_land::{Seen, Withdrawal};
+use agentcoord_land::{Seen, Submission, Withdrawal};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
 use crate::crew::Crew;
 use crate::error::Result;
 use crate::event::{Event, Stop, TaskName};
-use crate::job::Job;
-use crate::job::Next;
+use crate::job::{Job, Next};
 use crate::marks::Mark;
 use crate::questions::{is_waiting_for_answer, wake_answered};
 use crate::review::close_review;
@@ -31,7 +30,8 @@ use crate::workload::Workload;
 
 /// How often to look for answers, and for what other machines have done.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// A list isn't a snapshot, and a task is unblocked a moment after its dependency ends. So one look proves nothing.
+/// How many looks in a row must find nothing to do before the run ends. One isn't enough, because a list of tasks isn't
+/// a snapshot, and a task is only unblocked a moment after its dependency ends.
 const MIN_IDLE_LOOKS: u32 = 2;
 
 /// Works on the tasks of a run, and any others that get its tag, until nothing more can be done or
@@ -79,6 +79,8 @@ pub fn run(
     })
 }
 
+/// Starts the seats, and waits for the run to end. Returns the reason to stop, or `None` if there's nothing left to do
+/// or the run has been stopped already.
 async fn lead<'scope, 'run>(
     run: &'run Run,
     workloads: &'scope [Workload<'run>],
@@ -90,20 +92,9 @@ async fn lead<'scope, 'run>(
     let landings = recover(run, &client).await?;
     client.close().await?;
 
-    let mut names = BTreeSet::new();
-    for workload in workloads {
-        let crew = &workload.crew;
-        for _ in 0..crew.agent.seats {
-            let mut candidates = (1..).map(|number| format!("{}-{number}", crew.agent.name()));
-            let name = candidates
-                .find(|name| names.insert(name.clone()))
-                .expect("the numbers never end");
-
-            let runtime = Handle::current();
-            scope.spawn(move || runtime.block_on(occupy_seat(workload, &name, scope)));
-        }
-    }
+    spawn_seats(workloads, scope);
     for (job, id) in landings {
+        // If the landing fails, the kind of agent that did the work fixes it, or else the first kind.
         let agent = job.record.session.as_ref().map(|session| session.agent.as_str());
         let workload = workloads.iter().find(|one| Some(one.crew.agent.name()) == agent);
         let workload = workload.unwrap_or(&workloads[0]);
@@ -126,6 +117,22 @@ async fn lead<'scope, 'run>(
     })
 }
 
+/// Gives each seat a thread, and a name such as `claude-2` that no other seat has.
+fn spawn_seats<'scope>(workloads: &'scope [Workload<'_>], scope: &'scope Scope<'scope, '_>) {
+    let mut seats_so_far: HashMap<&str, usize> = HashMap::new();
+    for workload in workloads {
+        let agent = &workload.crew.agent;
+        for _ in 0..agent.seats {
+            let number = seats_so_far.entry(agent.name()).or_default();
+            *number += 1;
+            let name = format!("{}-{number}", agent.name());
+
+            let runtime = Handle::current();
+            scope.spawn(move || runtime.block_on(occupy_seat(workload, &name, scope)));
+        }
+    }
+}
+
 /// Parks the work that an earlier runner has left in worktrees. Returns the jobs that were in the merge queue instead.
 async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Vec<(Job<'run>, Id)>> {
     let submissions = run.team.queue.submissions()?;
@@ -134,19 +141,18 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
 
     for mark in run.list_jobs() {
         let task = tasks.iter().find(|task| Mark::of_task(task) == mark);
-        // Whatever it was snoozed for may be over. This fails if its time has just come.
-        if let Some(task) = task.filter(|task| task.status == TaskStatus::Scheduled && !is_waiting_for_answer(task)) {
+        if let Some(task) = task
+            && task.status == TaskStatus::Scheduled
+            && !is_waiting_for_answer(task)
+        {
+            // Whatever it was snoozed for may be over. This fails harmlessly if it has just woken up by itself.
             drop(client.run(WakeTask { key: task.key.clone() }).await);
         }
 
-        let retired = run.baseline.record.retired.iter().find(|entry| entry.mark == mark);
         let name = match task {
             Some(task) => task.into(),
             // Its task has been deleted, but its work still has to be parked.
-            None => TaskName {
-                id: mark.to_string(),
-                title: retired.map_or_else(String::new, |entry| entry.part.title.clone()),
-            },
+            None => name_deleted_task(run, &mark),
         };
         let Some(job) = Job::take_over(run, name, &mark)? else {
             continue;
@@ -160,9 +166,7 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
         let last = submissions
             .iter()
             .rfind(|one| one.branch == branch && one.root == job.worktree.root);
-        // A failure that the earlier runner has dealt with needs no more attention, but a landing always has to be
-        // finished.
-        match last.filter(|one| !one.is_settled || one.seen != Seen::Shown || one.state.is_landed()) {
+        match last.filter(|submission| needs_attention(submission)) {
             Some(submission) if is_wanted || submission.state.is_landed() => {
                 landings.push((job, submission.id.clone()));
             }
@@ -174,6 +178,21 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
         }
     }
     Ok(landings)
+}
+
+/// Names a task that's gone from the queue, with the title that the record has for it, if any.
+fn name_deleted_task(run: &Run, mark: &Mark) -> TaskName {
+    let retired = run.baseline.record.retired.iter().find(|entry| entry.mark == *mark);
+    TaskName {
+        id: mark.to_string(),
+        title: retired.map_or_else(String::new, |entry| entry.part.title.clone()),
+    }
+}
+
+/// A failure that the earlier runner has dealt with needs no more attention, but a landing always has to be finished.
+fn needs_attention(submission: &Submission) -> bool {
+    let is_dealt_with = submission.is_settled && submission.seen == Seen::Shown;
+    submission.state.is_landed() || !is_dealt_with
 }
 
 /// Whether a run continues.
@@ -189,12 +208,14 @@ struct Watch<'a, 'run> {
     workloads: &'a [Workload<'run>],
     /// How many tasks the run began with.
     task_count: usize,
+    /// The keys of the tasks that have been retried after crashes. Each one only gets that once.
     revived: BTreeSet<String>,
     /// How many times in a row there was nothing that could make progress.
     idle_looks: u32,
 }
 
 impl Watch<'_, '_> {
+    /// Keeps looking until the run is over. An outage of the queue is reported once, and waited out.
     async fn until_over(mut self) -> Option<Stop> {
         let mut was_failing = false;
         loop {
@@ -233,42 +254,51 @@ impl Watch<'_, '_> {
             return Ok(Look::Continue);
         }
         let mut tasks = run.list_tasks(&[]).await?;
-        let is_done = |task: &Task| task.status == TaskStatus::Completed;
 
         // The other tasks can only make progress once the base has been merged.
         if let Some(mark) = self.find_awaited_catch_up() {
             if tasks.iter().any(|task| Mark::of_task(task) == mark && is_done(task)) {
-                // From now on, seats claim any of the run's tasks.
+                // From now on, seats claim by the run's first tag, which all of its tasks have.
                 run.tag.send_replace(run.baseline.record.tags().swap_remove(0));
             } else {
                 tasks.retain(|task| Mark::of_task(task) == mark);
             }
         }
 
-        if tasks
-            .iter()
-            .any(|task| can_make_progress(task) && !is_waiting_for_others(task, &tasks))
-        {
-            if self.workloads.iter().all(|workload| workload.crew.is_retired()) {
-                return Ok(Look::Over(Some(Stop::NoAgents)));
-            }
-            if run.is_over_budget() {
-                return Ok(Look::Over(Some(Stop::CostCap)));
-            }
-            return Ok(Look::Continue);
+        if tasks.iter().any(|task| can_make_progress(task, &tasks)) {
+            return Ok(self.decide_with_work_left());
+        }
+        self.idle_looks = idle_looks;
+        self.decide_while_idle(&tasks).await
+    }
+
+    /// Continues for as long as there's an agent to do the work, and money to pay for it.
+    fn decide_with_work_left(&self) -> Look {
+        if self.workloads.iter().all(|workload| workload.crew.is_retired()) {
+            Look::Over(Some(Stop::NoAgents))
+        } else if self.run.is_over_budget() {
+            Look::Over(Some(Stop::CostCap))
+        } else {
+            Look::Continue
+        }
+    }
+
+    /// Decides whether the run is over, given that none of `tasks` can make progress at the moment.
+    async fn decide_while_idle(&self, tasks: &[Task]) -> Result<Look> {
+        let awaits_answers = self.run.team.options.waits_for_answers && tasks.iter().any(is_waiting_for_answer);
+        if awaits_answers && self.idle_looks == MIN_IDLE_LOOKS {
+            self.run.report(Event::WaitingForAnswers);
         }
 
-        self.idle_looks = idle_looks;
-        let is_waiting = run.team.options.waits_for_answers && tasks.iter().any(is_waiting_for_answer);
-        if is_waiting && idle_looks == MIN_IDLE_LOOKS {
-            run.report(Event::WaitingForAnswers);
-        }
         let is_complete = tasks.iter().all(is_done) && tasks.len() >= self.task_count;
-        let is_idle = is_complete || idle_looks >= MIN_IDLE_LOOKS && !is_waiting;
-        if is_idle && !self.has_late_feedback().await? {
-            return Ok(Look::Over(None));
+        let is_stuck = self.idle_looks >= MIN_IDLE_LOOKS && !awaits_answers;
+        if !is_complete && !is_stuck {
+            return Ok(Look::Continue);
         }
-        Ok(Look::Continue)
+        if self.queue_late_feedback().await? {
+            return Ok(Look::Continue);
+        }
+        Ok(Look::Over(None))
     }
 
     /// Returns the mark of the task that merges the base, for as long as that's the only one that seats may claim.
@@ -279,7 +309,7 @@ impl Watch<'_, '_> {
     }
 
     /// Looks for messages once more, now that the last task is over, and returns whether they make for more work.
-    async fn has_late_feedback(&self) -> Result<bool> {
+    async fn queue_late_feedback(&self) -> Result<bool> {
         self.run.fetch_feedback().await;
         self.run.queue_follow_ups().await
     }
@@ -295,6 +325,17 @@ impl Watch<'_, '_> {
     }
 }
 
-fn can_make_progress(task: &Task) -> bool {
-    !(task.status.is_final() || task.status == TaskStatus::Blocked || task.stranded || is_waiting_for_answer(task))
+fn is_done(task: &Task) -> bool {
+    task.status == TaskStatus::Completed
+}
+
+/// Returns whether a task is unfinished, and is waiting neither for a person nor for any other of `tasks`.
+fn can_make_progress(task: &Task, tasks: &[Task]) -> bool {
+    if task.status.is_final() {
+        return false;
+    }
+    if task.status == TaskStatus::Blocked || task.stranded {
+        return false;
+    }
+    !is_waiting_for_answer(task) && !is_waiting_for_others(task, tasks)
 }

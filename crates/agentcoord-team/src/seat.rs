@@ -6,14 +6,13 @@ use std::time::Duration;
 use agentcoord::CoordinationClient;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{DelegateTask, TaskDetail};
+use agentcoord_git::CommitId;
 use tokio::sync::SemaphorePermit;
 
 use crate::crew::Crew;
-use crate::error::Result;
+use crate::error::{Result, TeamError};
 use crate::event::Stop;
-use crate::job::Next;
-use crate::job::Turn;
-use crate::job::{Job, State};
+use crate::job::{Job, Next, State, Turn};
 use crate::marks::Mark;
 use crate::questions::{list_questions, until_answered};
 use crate::run::{RETRY_DELAY, Release, Run, pause_after};
@@ -49,7 +48,23 @@ struct Seat<'scope, 'run> {
     client: CoordinationClient,
 }
 
+/// A task that a seat has claimed, but hasn't started yet.
+struct Claimed<'run> {
+    detail: TaskDetail,
+    /// The reservation of a worktree for it.
+    room: Option<SemaphorePermit<'run>>,
+}
+
+/// Whether an agent can start on a task that has just been claimed.
+enum Readiness {
+    /// It can, from this commit of the target.
+    Ready(CommitId),
+    /// There's nothing for an agent to do, so the claim ends in this way.
+    NotReady(Release),
+}
+
 impl<'scope, 'run> Seat<'scope, 'run> {
+    /// Takes one job after another, until the run stops or the session is lost. Fixes come before new tasks.
     async fn serve(&self, scope: &'scope Scope<'scope, '_>) {
         let mut tag = self.run.tag.subscribe();
         loop {
@@ -58,6 +73,7 @@ impl<'scope, 'run> Seat<'scope, 'run> {
                 () = self.run.stopped() => return,
                 () = self.client.lost() => return,
                 job = self.workload.next_fix() => job,
+                // The pending claim is for the old tag, so it has to start again.
                 _ = tag.changed() => None,
                 claimed = self.claim() => self.start(claimed).await,
             };
@@ -69,7 +85,8 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         }
     }
 
-    async fn claim(&self) -> (TaskDetail, Option<SemaphorePermit<'run>>) {
+    /// Waits until the seat may start another task, and then until it has claimed one.
+    async fn claim(&self) -> Claimed<'run> {
         loop {
             self.crew.wait_until_available().await;
             self.run.outages.wait_until_over().await;
@@ -77,42 +94,60 @@ impl<'scope, 'run> Seat<'scope, 'run> {
 
             let tag = self.run.tag.borrow().clone();
             match self.client.claim_task(tag.as_str()).wait(Duration::MAX).await {
-                Ok(Some(task)) => return (task.detail().clone(), room),
+                Ok(Some(task)) => {
+                    let detail = task.detail().clone();
+                    return Claimed { detail, room };
+                }
                 Ok(None) => {}
                 Err(error) => pause_after(&error.into()).await,
             }
         }
     }
 
-    async fn start(&self, (detail, room): (TaskDetail, Option<SemaphorePermit<'run>>)) -> Option<Job<'run>> {
-        let release = match self.try_start(&detail, room).await {
-            Ok(Ok(job)) => return Some(job),
-            Ok(Err(release)) => release,
-            // Every other task would run into the same problem.
-            Err(error) if error.is_tampering() => {
-                self.run.stop(Some(Stop::Outage(error.to_string())));
-                Release::Requeue
+    /// Turns a claimed task into a job. If that isn't possible, this frees its room, ends the claim and returns `None`.
+    async fn start(&self, Claimed { detail, room }: Claimed<'run>) -> Option<Job<'run>> {
+        let release = match self.check_readiness(&detail).await {
+            Ok(Readiness::Ready(target)) => match Job::start(self.run, &detail, &target, room).await {
+                Ok(job) => return Some(job),
+                Err(error) => self.recover_from(&detail, &error),
+            },
+            Ok(Readiness::NotReady(release)) => {
+                drop(room);
+                release
             }
-            Err(error) => self.run.recover_from(&(&detail.task).into(), &error),
+            Err(error) => {
+                drop(room);
+                self.recover_from(&detail, &error)
+            }
         };
         self.run.release(&(&detail.task).into(), release).await;
         None
     }
 
-    /// Returns how to end the claim instead, if there's nothing for an agent to do.
-    async fn try_start(
-        &self,
-        detail: &TaskDetail,
-        room: Option<SemaphorePermit<'run>>,
-    ) -> Result<Result<Job<'run>, Release>> {
+    /// Decides how to end the claim on a task that couldn't be started.
+    fn recover_from(&self, detail: &TaskDetail, error: &TeamError) -> Release {
+        // Every other task would run into the same problem.
+        if error.is_tampering() {
+            self.run.stop(Some(Stop::Outage(error.to_string())));
+            return Release::Requeue;
+        }
+        self.run.recover_from(&(&detail.task).into(), error)
+    }
+
+    /// Finds out whether a task needs an agent now. If its work turns out to have landed, this also completes it.
+    async fn check_readiness(&self, detail: &TaskDetail) -> Result<Readiness> {
         let run = self.run;
         let task = &detail.task;
         let mark = Mark::of_task(task);
-        // The claim has ended behind the back of the job that had it, which still has to park its work.
+
+        // An earlier job has lost its claim on this task, and still has to park its work.
         if run.has_job(&mark) {
-            return Ok(Err(Release::Snooze(RETRY_DELAY, "its work is being saved".to_owned())));
+            let note = "its work is being saved".to_owned();
+            return Ok(Readiness::NotReady(Release::Snooze(RETRY_DELAY, note)));
         }
-        // Tasks land before they're done, so only a target that's read after this is sure to have their work.
+
+        // The order matters here. A task lands before it's marked as done, so if the awaited tasks are done, a target
+        // that's fetched afterwards is sure to have their work.
         let is_waiting = run.list_awaited(task).await?.iter().any(is_open);
         let target = run.fetch_target()?;
 
@@ -121,22 +156,23 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         let record = run.team.read_job(&mark)?;
         let is_submitted = record.progress.state == State::Ready && record.is_for(detail);
         if !is_submitted && run.complete_if_landed(&task.into(), &mark, &target).await? {
-            return Ok(Err(Release::Requeue));
+            return Ok(Readiness::NotReady(Release::Requeue));
         }
 
         let questions = list_questions(run, &mark).await?;
         if questions.iter().any(|question| question.answer.is_none()) {
-            return Ok(Err(until_answered()));
+            return Ok(Readiness::NotReady(until_answered()));
         }
         if is_waiting {
-            return Ok(Err(until_others_are_done()));
+            return Ok(Readiness::NotReady(until_others_are_done()));
         }
         if !self.crew.is_available() {
-            return Ok(Err(Release::Requeue));
+            return Ok(Readiness::NotReady(Release::Requeue));
         }
-        Job::start(run, detail, &target, room).await.map(Ok)
+        Ok(Readiness::Ready(target))
     }
 
+    /// Takes steps until the job no longer needs a seat, and returns what it needs instead.
     async fn work(&self, job: &mut Job<'run>) -> Result<Next> {
         loop {
             match self.take_step(job).await? {
@@ -146,6 +182,7 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         }
     }
 
+    /// Gives the agent one turn, or submits the work if that's ready.
     async fn take_step(&self, job: &mut Job<'run>) -> Result<Next> {
         let Some((holder, token, task)) = self.run.find_claim(&job.task.id).await? else {
             return Ok(Next::Release(Release::Requeue));
@@ -154,31 +191,31 @@ impl<'scope, 'run> Seat<'scope, 'run> {
             job.check_for_messages(&self.client).await?;
         }
         let needs_agent = job.state() != State::Ready;
-        if self.run.is_stopping() || needs_agent && !self.crew.is_available() {
+        let lacks_agent = needs_agent && !self.crew.is_available();
+        if self.run.is_stopping() || lacks_agent {
             return Ok(Next::Release(Release::Requeue));
         }
 
-        // The merge queue returns a task to the seat that submitted it, which has moved on.
-        let to = self.client.session_id().clone();
-        if holder != Actor::Session(to.clone()) {
-            let key = task.key;
-            let lease = None;
-            let note = None;
+        // The merge queue returns a task to the seat that submitted it. If that was another seat, take over its claim.
+        let own_session = self.client.session_id().clone();
+        if holder != Actor::Session(own_session.clone()) {
             let request = DelegateTask {
-                key,
+                key: task.key,
                 token,
-                to,
-                lease,
-                note,
+                to: own_session,
+                lease: None,
+                note: None,
             };
             self.run.connection.run(&holder, request).await?;
         }
 
         if needs_agent {
-            let run = self.run;
-            let crew = self.crew;
-            let client = &self.client;
-            Turn { run, crew, client }.take(job).await
+            let turn = Turn {
+                run: self.run,
+                crew: self.crew,
+                client: &self.client,
+            };
+            turn.take(job).await
         } else {
             job.submit(&self.client).await
         }

@@ -62,7 +62,8 @@ pub(crate) fn to_note(text: &str) -> String {
     excerpt(&redact::secrets(text))
 }
 
-/// A message ends with its conclusion, and a command's output with its result.
+/// Shortens a text to its last `max_bytes`, since a message ends with its conclusion and a command's output with its
+/// result.
 pub(crate) fn keep_end(text: &str, max_bytes: usize) -> &str {
     let start = (text.len().saturating_sub(max_bytes)..=text.len()).find(|at| text.is_char_boundary(*at));
     text[start.unwrap_or_default()..].trim()

@@ -302,23 +302,32 @@ impl Team {
         }
     }
 
-    /// Deletes every run's logs once they're as old as the tasks that get pruned. Any that stay go the next time.
+    /// Deletes every run's logs once they're as old as the tasks that get pruned.
+    ///
+    /// Errors are ignored, because the next start tries again.
     pub(crate) fn prune_logs(&self) {
-        let list = |dir: PathBuf| {
-            fs::read_dir(dir)
-                .into_iter()
-                .flatten()
-                .flatten()
-                .map(|entry| entry.path())
-        };
-        let age = |log: &Path| log.metadata().ok()?.modified().ok()?.elapsed().ok();
-
-        for log in list(self.dir().with_file_name("")).flat_map(|run| list(run.join("logs"))) {
-            if age(&log).is_some_and(|age| age > self.settings.duration(RETENTION)) {
-                drop(fs::remove_file(log));
+        let retention = self.settings.duration(RETENTION);
+        for run_dir in list_dir(&self.refs.checkout.common_dir.join(RUNS_DIR)) {
+            for log in list_dir(&run_dir.join("logs")) {
+                if read_age(&log).is_some_and(|age| age > retention) {
+                    drop(fs::remove_file(log));
+                }
             }
         }
     }
+}
+
+/// Lists the paths in a directory, as far as it can be read.
+fn list_dir(dir: &Path) -> Vec<PathBuf> {
+    match fs::read_dir(dir) {
+        Ok(entries) => entries.flatten().map(|entry| entry.path()).collect(),
+        Err(_) => Vec::new(),
+    }
+}
+
+/// Returns how long ago a file was last modified.
+fn read_age(path: &Path) -> Option<Duration> {
+    path.metadata().ok()?.modified().ok()?.elapsed().ok()
 }
 
 /// Keeps the `tasks` that a run without a plan takes, and returns its name and its target.

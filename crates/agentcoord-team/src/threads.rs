@@ -85,7 +85,7 @@ impl Threads {
     }
 
     fn about(&self, mark: &Mark) -> impl Iterator<Item = &Thread> {
-        // 27a4bb2c only linked a question to its task, whose ID has become its mark.
+        // Release 27a4bb2c didn't tag a question, but only linked it to its task. Such a task's ID is also its mark.
         self.0.iter().filter(
             move |thread| match thread.record.tags.iter().find(|tag| is_mark_tag(tag)) {
                 Some(tag) => *tag == mark.to_tag(),

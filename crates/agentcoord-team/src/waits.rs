@@ -30,6 +30,7 @@ pub(crate) fn is_waiting_for_others<'a>(task: &Task, tasks: impl IntoIterator<It
     task.status == TaskStatus::Scheduled && tasks.into_iter().any(|other| waits_for(task, other) && is_open(other))
 }
 
+/// Returns whether a task still has to be waited for. A failed one does, because it can be retried.
 pub(crate) fn is_open(task: &Task) -> bool {
     !matches!(task.status, TaskStatus::Completed | TaskStatus::Cancelled)
 }
@@ -45,14 +46,16 @@ fn list_awaited_marks(task: &Task) -> impl Iterator<Item = Mark> {
         .map(Mark::new)
 }
 
-/// Finds the tasks that a closing line names by their IDs or labels.
+/// Finds the tasks that an agent's closing line names by their IDs or labels, as in `T1/T2` or `Task 2, Task 3`.
 pub(crate) fn find_named(line: &str, mut tasks: Vec<Task>) -> Vec<Task> {
-    // A label such as `Task 2` has a space.
-    let words = line.split(',').chain(line.split([',', ' ', '/', '&']));
-    let words: Vec<&str> = words
-        .map(|word| word.trim_matches(|letter: char| !letter.is_alphanumeric()))
+    // A label such as `Task 2` has a space, so the phrases between commas are candidates as well as single words.
+    let phrases = line.split(',');
+    let words = line.split([',', ' ', '/', '&']);
+    let names: Vec<&str> = phrases
+        .chain(words)
+        .map(|name| name.trim_matches(|letter: char| !letter.is_alphanumeric()))
         .collect();
-    let labels: Vec<TaskLabel> = words.iter().filter_map(|word| TaskLabel::parse(word)).collect();
+    let labels: Vec<TaskLabel> = names.iter().filter_map(|name| TaskLabel::parse(name)).collect();
 
     let mut labelled = Vec::new();
     for label in labels {
@@ -61,7 +64,7 @@ pub(crate) fn find_named(line: &str, mut tasks: Vec<Task>) -> Vec<Task> {
         labelled.extend(candidates.into_iter().map(|task| task.key));
     }
 
-    tasks.retain(|task| words.contains(&task.key.as_str()) || labelled.contains(&task.key));
+    tasks.retain(|task| names.contains(&task.key.as_str()) || labelled.contains(&task.key));
     tasks.sort_by_key(|task| task.seq);
     tasks
 }
@@ -99,6 +102,7 @@ impl Run {
     pub(crate) async fn start_waiting(&self, task: &Task, others: &[Task]) -> Result<bool> {
         // Tagging it first shows the cycle to at least one of two agents that ask at once.
         self.tag_awaited(task, others).await?;
+        // Every other task waits for the one that merges the base, so that one can never wait for them.
         let has_cycle = EntryKind::of_task(task) == EntryKind::CatchUp || self.leads_to(task, others).await?;
         if has_cycle {
             self.tag_awaited(task, &[]).await?;
@@ -106,7 +110,10 @@ impl Run {
         Ok(!has_cycle)
     }
 
-    /// If there's no room for all of them, the last are the likeliest to finish last. The agent can then ask again.
+    /// Replaces the tags that say which tasks `task` is waiting for.
+    ///
+    /// A task can only have so many tags. If there's no room for all of `others`, the open ones come first, starting
+    /// with the latest, which is likely to finish last. If the task is woken too early, its agent can ask again.
     async fn tag_awaited(&self, task: &Task, others: &[Task]) -> Result<()> {
         let kept = task.tags.iter().filter(|tag| !tag.starts_with(TAG_PREFIX)).cloned();
         let (open, done): (Vec<&Task>, Vec<&Task>) = others.iter().rev().partition(|other| is_open(other));

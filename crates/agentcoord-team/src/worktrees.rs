@@ -45,14 +45,8 @@ impl Pool {
         Ok(pool)
     }
 
-    /// The pool is named after the repository's path. If that has changed, or the setting for its place has, unfinished
-    /// work is still in the old one.
+    /// Moves in any worktrees that are still in an earlier location of the pool, because they may have unfinished work.
     fn follow_moved_repository(&self, team: &Team) -> Result<()> {
-        let is_pool_of_team = |dir: &Path| {
-            let name = dir.file_name().and_then(|name| name.to_str()?.rsplit_once('-'));
-            let is_renamed = dir.parent() == self.dir.parent() && name.is_some_and(|(name, _)| name == team.name);
-            is_renamed || dir.file_name() == self.dir.file_name()
-        };
         let common_dir = &team.refs.checkout.common_dir;
         let common_dir = files::real(common_dir).map_err(TeamError::io("open", common_dir))?;
 
@@ -60,19 +54,36 @@ impl Pool {
             let old = worktree.root;
             let Some(number) = old.file_name() else { continue };
             let new = self.dir.join(number);
+            let is_in_pool = old.parent().is_some_and(|dir| self.is_pool_of(team, dir));
+            let can_move = old.exists() && !new.exists();
+            if !is_in_pool || !can_move {
+                continue;
+            }
+
             // If the repository was copied instead, the worktree still belongs to the original.
             let is_ours = match files::real(&common_dir_of(&old)) {
                 Ok(owner) => owner == common_dir,
                 // It points to where the repository was before it moved.
                 Err(_) => true,
             };
-
-            if old.parent().is_some_and(is_pool_of_team) && is_ours && old.exists() && !new.exists() {
+            if is_ours {
                 std::fs::rename(&old, &new).map_err(TeamError::io("move", &old))?;
                 self.git.command(["worktree", "repair"]).arg(&new).run()?;
             }
         }
         Ok(())
+    }
+
+    /// Returns whether `dir` is this team's pool, either where it is now or where it used to be.
+    ///
+    /// A pool's path is `<parent>/<run>-<hash>`. The hash changes when the repository is moved, and the parent changes
+    /// with the setting that says where worktrees go.
+    fn is_pool_of(&self, team: &Team, dir: &Path) -> bool {
+        if dir.file_name() == self.dir.file_name() {
+            return true;
+        }
+        let run_and_hash = dir.file_name().and_then(|name| name.to_str()?.rsplit_once('-'));
+        dir.parent() == self.dir.parent() && run_and_hash.is_some_and(|(run, _)| run == team.name)
     }
 
     /// Waits until another task may start. The semaphore is never closed, so there's always a permit in the end.
@@ -93,6 +104,7 @@ impl Pool {
 
         let root = self.root_of(number);
         if !root.exists() {
+            // With `--force` twice, git reuses a path that it still has registered, even if that's locked.
             let add = [
                 "worktree",
                 "add",
@@ -155,7 +167,7 @@ impl Pool {
         self.dir.join(number.to_string())
     }
 
-    /// Git won't remove one that's damaged, but it forgets one that's gone.
+    /// Deletes the directory first, because git won't remove a damaged worktree, but does forget one that's gone.
     fn remove(&self, root: &Path) {
         let deleted = std::fs::remove_dir_all(root);
         let forgotten = self

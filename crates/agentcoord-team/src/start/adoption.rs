@@ -14,7 +14,8 @@ use crate::tasks::list_open_tasks;
 use crate::team::{Team, Work};
 
 impl Team {
-    /// Gives the entries that have none of `tasks` the ones that were imported or queued for them, with their outcomes.
+    /// Looks for a task for each entry that has none in `tasks`, among those that someone has imported or queued
+    /// already. If there is one, it's added to `tasks`, and the entry takes over its outcome.
     pub(super) async fn adopt_tasks(
         &self,
         store: &Store,
@@ -38,6 +39,7 @@ impl Team {
             if !is_part_of_run(&task) && self.job_path(&Mark::of_task(&task)).exists() {
                 entry.mark = Mark::of_task(&task);
             }
+            // A task that was completed before the run counts as earlier work, and can't be done a second time.
             if entry.outcome.is_none() && task.status == TaskStatus::Completed {
                 if self.options.starts_over || self.options.repeats_missing {
                     return Err(TeamError::StillCompleted(task.key));
@@ -45,6 +47,8 @@ impl Team {
                 entry.is_earlier = true;
             }
             entry.copy_outcome(store, &task).await?;
+
+            // From now on, the task goes by its entry's mark rather than by its own.
             tasks.remove(&Mark::of_task(&task));
             tasks.insert(entry.mark.clone(), task);
         }
@@ -66,6 +70,7 @@ async fn find_imported_tasks(
     let mut imported = HashMap::new();
     for task in list_open_tasks(store).await? {
         let mark = Mark::of_task(&task);
+        // A task whose mark isn't its own ID belongs to a run already, as do those in `own`.
         let is_taken = !mark.is_id_of(&task) || own.contains_key(&mark);
         if is_taken {
             continue;
@@ -74,7 +79,7 @@ async fn find_imported_tasks(
             continue;
         };
 
-        // The description ends with the plan's path.
+        // The description ends with the plan's path, so an item with the same title in another plan doesn't match.
         let description = store.tasks().show(&IdPrefix::from(&task.id)).await?.description;
         let has_text = |item: &&Part| item.task.as_ref().is_some_and(|own| own.description == description);
         if let Some(position) = items.iter().position(has_text) {

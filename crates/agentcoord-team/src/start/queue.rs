@@ -20,6 +20,7 @@ use crate::plan;
 use crate::record::{Entry, RunRecord};
 use crate::threads::Threads;
 
+/// Changes the queue on behalf of a run.
 struct Writer<'a> {
     connection: &'a Connection,
     store: Store,
@@ -32,6 +33,8 @@ struct Writer<'a> {
     landed: BTreeSet<String>,
 }
 
+/// Creates, updates and removes tasks, so that the queue has what the record asks for.
+///
 /// Returns the marks of the entries that get no task, because they wait for one that has failed or was cancelled and
 /// is gone from the queue.
 pub(super) async fn queue_tasks(context: LandContext<'_>, revision: &Revision) -> Result<BTreeSet<Mark>> {
@@ -48,46 +51,37 @@ pub(super) async fn queue_tasks(context: LandContext<'_>, revision: &Revision) -
     writer.remove_retired(record, tasks).await?;
     writer.close_questions(record).await?;
 
-    // For each entry that others have to wait for, the ID of its task if it has one.
-    let mut awaited: HashMap<&PartKey, Option<String>> = HashMap::new();
-    let mut open = Vec::new();
     for entry in &record.entries {
-        let task = tasks.get(&entry.mark);
-        if let Some(task) = task {
+        if let Some(task) = tasks.get(&entry.mark) {
             writer.update(entry, task).await?;
             if entry.commit().is_some() && task.session.is_some() {
                 writer.landed.insert(task.key.clone());
             }
         }
-        match entry.outcome {
-            None => open.push(entry),
-            Some(_) if entry.is_done() => {}
-            // It has failed or was cancelled, so it blocks whatever comes after it.
-            Some(_) => {
-                awaited.insert(&entry.part.key, task.map(|task| task.key.clone()));
-            }
-        }
     }
 
-    let mut unqueued = BTreeSet::new();
-    for entry in sort_by_dependencies(&open) {
-        // This is `None` if any entry that it has to wait for has no task.
-        let after = &entry.part.after;
-        let depends_on: Option<BTreeSet<String>> = after.iter().filter_map(|key| awaited.get(key).cloned()).collect();
-
-        let id = writer.place(entry, tasks.get(&entry.mark), depends_on).await?;
-        if id.is_none() && entry.part.task.is_some() {
-            unqueued.insert(entry.mark.clone());
-        }
-        awaited.insert(&entry.part.key, id);
-    }
-
-    while !writer.new.is_empty() {
-        let count = CreateTasks::chunk(writer.new.iter());
-        let request = CreateTasks::new(writer.new.drain(..count).collect());
-        writer.connection.run(&writer.actor, request).await?;
-    }
+    let unqueued = writer.place_open_entries(record, tasks).await?;
+    writer.create_new_tasks().await?;
     Ok(unqueued)
+}
+
+/// The entries that others have to wait for, each with the ID of its task, or with `None` if it has no task.
+type Awaited<'a> = HashMap<&'a PartKey, Option<String>>;
+
+/// Lists the IDs of the tasks that an entry has to wait for. Returns `None` if it waits for an entry without a task.
+fn resolve_dependencies(entry: &Entry, awaited: &Awaited<'_>) -> Option<BTreeSet<String>> {
+    let mut ids = BTreeSet::new();
+    for key in &entry.part.after {
+        match awaited.get(key) {
+            Some(Some(id)) => {
+                ids.insert(id.clone());
+            }
+            Some(None) => return None,
+            // That part is done, or isn't in the run.
+            None => {}
+        }
+    }
+    Some(ids)
 }
 
 /// Puts each entry after those that it waits for, because its task needs their IDs. Any that are held up by a cycle are
@@ -111,10 +105,46 @@ fn sort_by_dependencies<'a>(entries: &[&'a Entry]) -> Vec<&'a Entry> {
 }
 
 impl Writer<'_> {
+    /// Gives each open entry a task with the right dependencies. Returns the marks of those that can't have one.
+    async fn place_open_entries(&mut self, record: &RunRecord, tasks: &HashMap<Mark, Task>) -> Result<BTreeSet<Mark>> {
+        let (open, ended): (Vec<&Entry>, Vec<&Entry>) =
+            record.entries.iter().partition(|entry| entry.outcome.is_none());
+
+        // An entry that has failed or was cancelled blocks whatever comes after it.
+        let mut awaited = Awaited::new();
+        for entry in ended {
+            if !entry.is_done() {
+                let id = tasks.get(&entry.mark).map(|task| task.key.clone());
+                awaited.insert(&entry.part.key, id);
+            }
+        }
+
+        let mut unqueued = BTreeSet::new();
+        for entry in sort_by_dependencies(&open) {
+            let depends_on = resolve_dependencies(entry, &awaited);
+            let id = self.place(entry, tasks.get(&entry.mark), depends_on).await?;
+            if id.is_none() && entry.part.task.is_some() {
+                unqueued.insert(entry.mark.clone());
+            }
+            awaited.insert(&entry.part.key, id);
+        }
+        Ok(unqueued)
+    }
+
+    /// Creates the tasks that [`Self::place`] has collected, as many at a time as fit into a request.
+    async fn create_new_tasks(&mut self) -> Result<()> {
+        while !self.new.is_empty() {
+            let count = CreateTasks::chunk(self.new.iter());
+            let request = CreateTasks::new(self.new.drain(..count).collect());
+            self.connection.run(&self.actor, request).await?;
+        }
+        Ok(())
+    }
+
     async fn remove_retired(&self, record: &RunRecord, tasks: &HashMap<Mark, Task>) -> Result<()> {
         for entry in &record.retired {
             let Some(task) = tasks.get(&entry.mark) else { continue };
-            // Finished work keeps its task, for the history. But after a crash, that may be open although it has landed.
+            // Finished work keeps its task, for the history. After a crash, though, that task may still be open.
             if !(entry.is_done() && task.status.is_final()) {
                 self.remove(task, "it's no longer part of the run").await?;
             }
@@ -165,6 +195,7 @@ impl Writer<'_> {
             return Ok(());
         };
         let old = self.store.tasks().show(&IdPrefix::from(&task.id)).await?.description;
+        // A digest ignores ticks and spacing, so two texts with the same digest have the same wording.
         let digest = |text: &str| Some(plan::parse(text.into(), "")?.digest);
 
         if old.is_some_and(|old| old != *new && digest(&old) == digest(new)) {
@@ -187,7 +218,8 @@ impl Writer<'_> {
             return Ok(task.map(|task| task.key.clone()));
         };
 
-        // A task's dependencies are fixed, so it takes another task to change them. The work goes with the mark.
+        // A task's dependencies are fixed, so changing them means replacing the task, unless someone is working on it.
+        // The replacement has the same mark, and so inherits any unfinished work.
         if let Some(task) = task {
             if task.session.is_some() || Some(self.list_dependencies(task).await?) == depends_on {
                 return Ok(Some(task.key.clone()));
@@ -212,6 +244,7 @@ impl Writer<'_> {
         Ok(Some(id.to_string()))
     }
 
+    /// Lists the IDs of the tasks that a task is still waiting for.
     async fn list_dependencies(&self, task: &Task) -> Result<BTreeSet<String>> {
         if task.waits_for.is_none() {
             return Ok(BTreeSet::new());

@@ -38,6 +38,7 @@ pub(super) struct Revision {
 }
 
 impl Team {
+    /// Works out the record for the coming run from today's plan and from what became of the last run.
     pub(super) async fn revise(&self, store: &Store, survey: &Survey) -> Result<Revision> {
         let Division {
             parts,
@@ -64,14 +65,9 @@ impl Team {
             set_earlier_work_aside(&mut entries, decision.has_ended, &survey.absent);
         }
 
+        // Before the split, the list would only be a guess.
         let mut earlier = list_earlier_work(&decision, self.options.starts_over);
-        let continues = !self.is_plan_edited(&survey.record)
-            && self.overrulings.is_empty()
-            && earlier
-                .iter()
-                .all(|work| matches!(work.treatment, Treatment::DoneEarlier | Treatment::Cancelled));
-        // Before the split, it would only be a guess.
-        if continues || is_provisional {
+        if is_provisional || self.simply_continues(&survey.record, &earlier) {
             earlier.clear();
         }
 
@@ -84,6 +80,16 @@ impl Team {
             is_provisional,
             is_over,
         })
+    }
+
+    /// Returns whether the run picks up where it left off, so that there's nothing to say about `earlier` work.
+    fn simply_continues(&self, old: &RunRecord, earlier: &[EarlierWork]) -> bool {
+        if self.is_plan_edited(old) || !self.overrulings.is_empty() {
+            return false;
+        }
+        let stays_finished =
+            |work: &EarlierWork| matches!(work.treatment, Treatment::DoneEarlier | Treatment::Cancelled);
+        earlier.iter().all(stays_finished)
     }
 
     /// The plan has no say about follow-ups, so they stay until the run ends or starts over.
@@ -133,36 +139,55 @@ impl Team {
 
     /// Refuses a run that has no tasks, or that would have to guess what became of some.
     pub(super) fn ensure_runnable(&self, survey: &Survey, revision: &Revision) -> Result<()> {
-        let record = &revision.record;
-        if !revision.missing.is_empty() && !self.options.repeats_missing {
-            let tip = survey.target.tip.as_ref();
-            let trailers = tip.map_or(Ok(Trailers::default()), |tip| Trailers::scan(self.refs.git(), tip))?;
-            let commits = revision.missing.iter().filter_map(Entry::commit);
-            return Err(TeamError::WorkMissing {
-                branch: self.target.clone(),
-                titles: revision.missing.iter().map(|entry| entry.part.title.clone()).collect(),
-                commit: record.tip.clone().or(revision.missing[0].commit().cloned()),
-                reverts: commits
-                    .filter_map(|commit| trailers.find_revert(commit).cloned())
-                    .collect(),
-                has_branch: tip.or(survey.target.local.as_ref()).is_some(),
-                remote: self.refs.remote.clone(),
-            });
+        self.ensure_nothing_is_missing(survey, revision)?;
+        self.ensure_has_work(revision)
+    }
+
+    /// Work that has landed and then disappeared is only done again if the person has asked for that.
+    fn ensure_nothing_is_missing(&self, survey: &Survey, revision: &Revision) -> Result<()> {
+        if revision.missing.is_empty() || self.options.repeats_missing {
+            return Ok(());
         }
 
-        let is_required = |part: &Part| !part.is_ticked && part.left_out.as_ref().is_some_and(|one| one.is_required);
-        if record.entries.is_empty() && !revision.is_provisional && !record.left_out.iter().any(is_required) {
-            let plan = self.options.plan.clone().unwrap_or_else(|| "the queue".to_owned());
-            let items: Vec<_> = list_left_out(record)
-                .into_iter()
-                .map(|item| (item.title, item.reason))
-                .collect();
-            if items.is_empty() {
-                return Err(TeamError::NoTasks(plan));
-            }
-            return Err(TeamError::AllLeftOut { plan, items });
+        let tip = survey.target.tip.as_ref();
+        let trailers = match tip {
+            Some(tip) => Trailers::scan(self.refs.git(), tip)?,
+            None => Trailers::default(),
+        };
+        let commits = revision.missing.iter().filter_map(Entry::commit);
+        Err(TeamError::WorkMissing {
+            branch: self.target.clone(),
+            titles: revision.missing.iter().map(|entry| entry.part.title.clone()).collect(),
+            commit: revision.record.tip.clone().or(revision.missing[0].commit().cloned()),
+            reverts: commits
+                .filter_map(|commit| trailers.find_revert(commit).cloned())
+                .collect(),
+            has_branch: tip.is_some() || survey.target.local.is_some(),
+            remote: self.refs.remote.clone(),
+        })
+    }
+
+    fn ensure_has_work(&self, revision: &Revision) -> Result<()> {
+        let record = &revision.record;
+        // A plan that has yet to be split may still turn out to have tasks.
+        if !record.entries.is_empty() || revision.is_provisional {
+            return Ok(());
         }
-        Ok(())
+        // A required part that's left out is still work, even though it gets no task.
+        let is_required = |part: &Part| !part.is_ticked && part.left_out.as_ref().is_some_and(|one| one.is_required);
+        if record.left_out.iter().any(is_required) {
+            return Ok(());
+        }
+
+        let plan = self.options.plan.clone().unwrap_or_else(|| "the queue".to_owned());
+        let items: Vec<_> = list_left_out(record)
+            .into_iter()
+            .map(|item| (item.title, item.reason))
+            .collect();
+        if items.is_empty() {
+            return Err(TeamError::NoTasks(plan));
+        }
+        Err(TeamError::AllLeftOut { plan, items })
     }
 }
 
@@ -192,7 +217,8 @@ fn build_entries(decision: &Decision<'_>, head: Option<&CommitId>, copy: &str) -
         });
     }
 
-    // Any tick in the history so far was for the work that these have yet to do again.
+    // If an entry repeats finished work, any tick in the history so far was for the first time that it was done. So
+    // only the commits after `head` may count as having ticked it.
     for entry in entries
         .iter_mut()
         .filter(|entry| entry.repeats.is_some() && !entry.is_done())

@@ -1,7 +1,7 @@
 //! Has an agent split the plan, once, and remembers its answer until that's in the record.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use agentcoord::state_file::{self, DurableFile};
 use agentcoord_land::LandContext;
@@ -12,7 +12,7 @@ use agentcoord_util::digest::short_digest;
 use agentcoord_util::duration::{millis, now_millis};
 
 use super::survey::{Role, Survey};
-use crate::agent::{Ending, Finished, Health, Outage};
+use crate::agent::{Agent, Ending, Finished, Health, Outage};
 use crate::errand::Errand;
 use crate::error::{Result, TeamError};
 use crate::event::Event;
@@ -37,6 +37,24 @@ impl Division {
             is_provisional: false,
         }
     }
+}
+
+/// What came of asking one agent to split the plan.
+enum Reply {
+    Answer(String),
+    Failure {
+        reason: String,
+        /// How long to wait before asking it again, or `None` if waiting wouldn't help.
+        retry_after: Option<Duration>,
+    },
+}
+
+/// A wait after which an agent may be able to answer. The shortest one sorts first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Pause {
+    duration: Duration,
+    agent: String,
+    reason: String,
 }
 
 impl Team {
@@ -94,15 +112,9 @@ impl Team {
         let kept = self.list_kept(file, old);
         if !self.splits_with_agent() {
             let mut parts = file.split_literally(kept.clone()).map_err(TeamError::Plan)?;
-            // In a plan that needed an agent, the importer's silence doesn't show that there's no work.
+            // The importer only sees checkboxes. If an agent split the plan before, new prose may be work too.
             if kept.iter().any(Part::is_from_agent) && file.has_new_text(&[&parts[..], &kept].concat(), &old.rest) {
-                let mut part = Part::named(PartKey::default(), "new text without checkboxes");
-                part.left_out = Some(LeftOut {
-                    reason: "it takes --split agent".to_owned(),
-                    is_required: true,
-                    is_deferred: false,
-                });
-                parts.push(part);
+                parts.push(leave_out_new_text());
             }
             return Ok(Division::settled(parts));
         }
@@ -111,21 +123,31 @@ impl Team {
         }
 
         let earlier = self.describe_last_run(survey);
-        let digest = short_digest([self.write_split_prompt(file, &earlier)?]);
-        let answer = self.split_file().read()?.filter(|(asked, _)| *asked == digest);
-        Ok(match answer.map(|(_, answer)| file.read_split(&earlier, &answer)) {
-            Some(Ok(AgentSplit { parts, rulings })) => Division {
+        if let Some(answer) = self.read_saved_answer(file, &earlier)?
+            && let Ok(AgentSplit { parts, rulings }) = file.read_split(&earlier, &answer)
+        {
+            return Ok(Division {
                 parts,
                 rulings,
                 is_provisional: false,
-            },
-            // The agent may make sense of what the importer can't.
-            _ => Division {
-                parts: file.split_literally(kept.clone()).unwrap_or(kept),
-                rulings: BTreeMap::new(),
-                is_provisional: true,
-            },
+            });
+        }
+
+        // This is only a preview, so the importer's errors don't matter: the agent may make sense of what it can't.
+        Ok(Division {
+            parts: file.split_literally(kept.clone()).unwrap_or(kept),
+            rulings: BTreeMap::new(),
+            is_provisional: true,
         })
+    }
+
+    /// Returns the agent's last answer, provided that it would be asked exactly the same today.
+    fn read_saved_answer(&self, file: &PlanFile, earlier: &EarlierRun<'_>) -> Result<Option<String>> {
+        let digest = short_digest([self.write_split_prompt(file, earlier)?]);
+        match self.split_file().read()? {
+            Some((saved_digest, answer)) if saved_digest == digest => Ok(Some(answer)),
+            _ => Ok(None),
+        }
     }
 
     /// Even deleting a sentence can change what there is to do, so only an edit of ticks and spacing needs no agent.
@@ -161,6 +183,7 @@ impl Team {
         }
     }
 
+    /// Lists the parts of the last run that are still in today's plan.
     fn list_kept(&self, file: &PlanFile, old: &RunRecord) -> Vec<Part> {
         if self.options.starts_over {
             return Vec::new();
@@ -182,7 +205,6 @@ impl Team {
         let base = survey.base.as_ref().map(|base| &base.commit);
         let commit = base.or(survey.target.tip.as_ref()).ok_or(TeamError::NoBase)?;
         let log = &self.log_dir().join("split.log");
-        let limits = &self.options.limits;
         let started = Instant::now();
         let mut health = Health::default();
 
@@ -193,35 +215,71 @@ impl Team {
                 let text = format!("{} is splitting the plan into tasks", agent.name());
                 report(Event::Note { text });
 
-                let errand = Errand { prompt, commit, log };
-                let Finished { ending, transcript } = self.send_on(agent, errand, std::future::pending()).await?;
-                let (how, pause) = match ending {
-                    Ending::Succeeded => return Ok(transcript.find_message_with("\"tasks\"").to_owned()),
-                    Ending::Failed(how) => (how, None),
-                    Ending::Outage(Outage::Login)
-                        if agent.product.is_none() || !self.proven_agents.lock().contains(agent.name()) =>
-                    {
-                        ("it isn't logged in".to_owned(), None)
+                match self.ask(agent, Errand { prompt, commit, log }, &mut health).await? {
+                    Reply::Answer(answer) => return Ok(answer),
+                    Reply::Failure { reason, retry_after } => {
+                        problems.push(format!("{}: {reason}", agent.name()));
+                        if let Some(duration) = retry_after {
+                            let agent = agent.name().to_owned();
+                            pauses.push(Pause {
+                                duration,
+                                agent,
+                                reason,
+                            });
+                        }
                     }
-                    Ending::Outage(Outage::Limit) => ("it has hit a usage limit".to_owned(), Some(limits.pause)),
-                    Ending::Outage(Outage::Error | Outage::Login) | Ending::Stopped => {
-                        let now = Instant::now();
-                        let pause = (!health.is_hopeless(now)).then(|| health.record_error(now, limits.pause));
-                        ("it has failed".to_owned(), pause)
-                    }
-                };
-                let reason = format!("{how}: {}", transcript.last_words());
-                problems.push(format!("{}: {reason}", agent.name()));
-                pauses.extend(pause.map(|pause| (pause, agent.name().to_owned(), reason)));
+                }
             }
 
-            let has_time = |pause| limits.run.is_none_or(|deadline| started.elapsed() + pause < deadline);
-            let shortest = pauses.into_iter().min().filter(|(pause, ..)| has_time(*pause));
-            let (pause, agent, reason) = shortest.ok_or_else(|| self.split_failure(problems))?;
-            let until = now_millis() + millis(pause);
+            // Wait for the agent that may be back first, unless the run would be out of time by then.
+            let Some(Pause {
+                duration,
+                agent,
+                reason,
+            }) = pauses.into_iter().min()
+            else {
+                return Err(self.split_failure(problems));
+            };
+            let time_limit = self.options.limits.run;
+            if time_limit.is_some_and(|limit| started.elapsed() + duration >= limit) {
+                return Err(self.split_failure(problems));
+            }
+
+            let until = now_millis() + millis(duration);
             report(Event::Paused { agent, until, reason });
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(duration).await;
         }
+    }
+
+    /// Asks one agent once. Errors that may pass are recorded in `health`, which makes each pause longer than the last.
+    async fn ask(&self, agent: &Agent, errand: Errand<'_>, health: &mut Health) -> Result<Reply> {
+        let Finished { ending, transcript } = self.send_on(agent, errand, std::future::pending()).await?;
+        let max_pause = self.options.limits.pause;
+        let fail = |how: &str, retry_after: Option<Duration>| Reply::Failure {
+            reason: format!("{how}: {}", transcript.last_words()),
+            retry_after,
+        };
+
+        Ok(match ending {
+            Ending::Succeeded => Reply::Answer(transcript.find_message_with("\"tasks\"").to_owned()),
+            Ending::Failed(how) => fail(&how, None),
+            Ending::Outage(Outage::Limit) => fail("it has hit a usage limit", Some(max_pause)),
+            Ending::Outage(Outage::Login) if self.trusts_login_error(agent) => fail("it isn't logged in", None),
+            Ending::Outage(Outage::Error | Outage::Login) | Ending::Stopped => {
+                let now = Instant::now();
+                if health.is_hopeless(now) {
+                    fail("it has failed", None)
+                } else {
+                    fail("it has failed", Some(health.record_error(now, max_pause)))
+                }
+            }
+        })
+    }
+
+    /// Returns whether to believe an agent that says it isn't logged in. A coding agent that has already answered was
+    /// logged in a moment ago, so its error is treated as one that may pass.
+    fn trusts_login_error(&self, agent: &Agent) -> bool {
+        agent.product.is_none() || !self.proven_agents.lock().contains(agent.name())
     }
 
     fn split_failure(&self, problems: Vec<String>) -> TeamError {
@@ -233,4 +291,15 @@ impl Team {
     fn split_file(&self) -> DurableFile<(String, String)> {
         DurableFile::new(self.dir().join("split.json"))
     }
+}
+
+/// Returns a part that stands for text which only an agent could split, so that it's reported as left out.
+fn leave_out_new_text() -> Part {
+    let mut part = Part::named(PartKey::default(), "new text without checkboxes");
+    part.left_out = Some(LeftOut {
+        reason: "it takes --split agent".to_owned(),
+        is_required: true,
+        is_deferred: false,
+    });
+    part
 }

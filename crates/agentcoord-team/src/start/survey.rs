@@ -14,6 +14,7 @@ use crate::record::{Entry, EntryKind, Records, RunRecord};
 use crate::refs::Position;
 use crate::team::Team;
 
+/// What the record, the queue and git say about the last run.
 #[derive(Debug)]
 pub(super) struct Survey {
     /// The last run's record, with the latest outcomes.
@@ -37,6 +38,7 @@ impl Survey {
     }
 }
 
+/// The branch that the run's work is meant for, and its latest commit.
 #[derive(Clone, Debug)]
 pub(super) struct Base {
     pub(super) branch: String,
@@ -85,12 +87,19 @@ impl Team {
             .await?;
 
         let merge = self.find_merge(&record, base.as_ref(), &target, role)?;
-        let mut absent: Vec<(&Entry, &CommitId)> = record.list_landed().collect();
-        if let Some(tip) = &target.tip {
-            absent = self.refs.list_absent(absent, tip)?;
-        }
-        let missing = match base.as_ref().map(|base| &base.commit).or(target.tip.as_ref()) {
-            Some(home) if !absent.is_empty() => self.find_missing(&record, &absent, home)?,
+        let landed: Vec<(&Entry, &CommitId)> = record.list_landed().collect();
+        let absent = match &target.tip {
+            Some(tip) => self.refs.list_absent(landed, tip)?,
+            None => landed,
+        };
+
+        // The work is meant for the base. Without one, the target itself is its destination.
+        let destination = match &base {
+            Some(base) => Some(&base.commit),
+            None => target.tip.as_ref(),
+        };
+        let missing = match destination {
+            Some(destination) if !absent.is_empty() => self.find_missing(&record, &absent, destination)?,
             _ => BTreeSet::new(),
         };
 
@@ -106,6 +115,7 @@ impl Team {
         })
     }
 
+    /// Creates the record for a run that has none, with any work that was done by a release that kept no records.
     async fn begin_record(&self, context: LandContext<'_>, target: &Position) -> Result<RunRecord> {
         let mut record = RunRecord {
             name: self.name.clone(),
@@ -117,7 +127,7 @@ impl Team {
             return Ok(record);
         };
 
-        // A run without a record has started from the usual target, if there is one.
+        // Such a run started from the branch that `land` uses by default. If there's none, its base stays unknown.
         let usual = match self.options.onto {
             Some(_) => None,
             None => context.target(false).ok().map(|usual| usual.branch),
@@ -128,15 +138,17 @@ impl Team {
         };
         let store = context.invocation.store().await?;
         let tips = [base.as_ref(), target.tip.as_ref()];
-        if record
+        let continues_old_run = record
             .upgrade(&store, self.refs.git(), &self.job_dir(), file, tips)
-            .await?
-        {
+            .await?;
+        if continues_old_run {
             record.base = usual;
         }
         Ok(record)
     }
 
+    /// Finds the branch that the work is meant for. A run that continues keeps its base, and a new one takes the
+    /// current branch. Returns `None` if the person has chosen to land on an existing branch, which needs no base.
     fn find_base(&self, context: LandContext<'_>, record: &RunRecord, target: &Position) -> Result<Option<Base>> {
         let continues = record.target == self.target && !self.options.starts_over;
         if continues
@@ -160,6 +172,7 @@ impl Team {
         }
     }
 
+    /// Finds out whether the target's work has been merged into the base.
     fn find_merge(&self, record: &RunRecord, base: Option<&Base>, target: &Position, role: Role) -> Result<Merge> {
         let git = self.refs.git();
         if role == Role::Joining && target.tip.is_some() {
@@ -180,7 +193,8 @@ impl Team {
             return Ok(Merge::Unmerged);
         }
 
-        // A review may have changed the work, but it leaves the trailers on their new commits, or else the ticks.
+        // A review may have changed the work before it was merged. In that case, the base has new commits with the
+        // tasks' trailers. If those were lost in a squash, it still has the ticks in the plan.
         let trailers = Trailers::scan(git, base)?;
         let has_new_copy = |entry: &&Entry| {
             trailers
@@ -199,28 +213,33 @@ impl Team {
         Ok(if has_ticks { Merge::Edited } else { Merge::Unmerged })
     }
 
-    /// Finds which of the entries that are `absent` from the target haven't been merged into `home` either.
+    /// Finds which of the entries that are `absent` from the target haven't been merged into `destination` either.
     fn find_missing(
         &self,
         record: &RunRecord,
         absent: &[(&Entry, &CommitId)],
-        home: &CommitId,
+        destination: &CommitId,
     ) -> Result<BTreeSet<Mark>> {
         let refs = &self.refs;
+        let absent_from_both = refs.list_absent(absent.to_vec(), destination)?;
 
-        // The target may have been squashed as a whole, or up to any of its commits.
-        let absent = refs.list_absent(absent.to_vec(), home)?;
-        let mut merged = Vec::new();
-        for tip in record.tip.iter().chain(absent.iter().map(|(_, commit)| *commit)) {
-            if !refs.contains(home, tip)? && refs.is_merged(tip, home)? {
-                merged.push(tip);
+        // The target may have been squashed as a whole, or up to any of its commits. Such a commit isn't in the
+        // destination's history, although its changes are.
+        let commits = absent_from_both.iter().map(|(_, commit)| *commit);
+        let mut squashed_tips = Vec::new();
+        for tip in record.tip.iter().chain(commits) {
+            if !refs.contains(destination, tip)? && refs.is_merged(tip, destination)? {
+                squashed_tips.push(tip);
             }
         }
 
         let mut missing = BTreeSet::new();
-        for (entry, commit) in absent {
-            let covers: Result<Vec<bool>> = merged.iter().map(|tip| refs.contains(tip, commit)).collect();
-            if !covers?.contains(&true) {
+        for (entry, commit) in absent_from_both {
+            let mut was_squashed = false;
+            for tip in &squashed_tips {
+                was_squashed |= refs.contains(tip, commit)?;
+            }
+            if !was_squashed {
                 missing.insert(entry.mark.clone());
             }
         }

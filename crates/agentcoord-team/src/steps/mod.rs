@@ -50,7 +50,8 @@ impl StepReader {
         };
         let length = file.metadata()?.len();
 
-        // A log that has shrunk has been renamed, along with whatever we hadn't read yet.
+        // A log that has shrunk has been rotated, so the lines after `offset` are now in the earlier log. Read the rest
+        // of that one, or all of it the first time, and then start at the top of the new log.
         if self.offset.is_none_or(|offset| offset > length) {
             let earlier = to_earlier_log(&self.path);
             // An agent could make that a link to any other file.
@@ -62,7 +63,7 @@ impl StepReader {
         self.read_lines(file)
     }
 
-    /// Leaves a line that's still being written for the next time.
+    /// Reads the complete lines after `offset`, and advances it. A line that's still being written is left for later.
     fn read_lines(&mut self, mut file: File) -> io::Result<()> {
         let offset = self.offset.get_or_insert(0);
         file.seek(SeekFrom::Start(*offset))?;

@@ -18,13 +18,15 @@ const MAX_MESSAGE_CHARS: usize = 8_000;
 /// The limit for a command, a diff or any other text.
 const MAX_DETAIL_CHARS: usize = 1_500;
 
+/// Reads a log one line at a time. Each turn in it consists of an optional header, the prompt and the agent's output.
 #[derive(Debug, Default)]
 pub(super) struct Parser {
     /// The latest session of a coding agent on the task.
     pub(super) session: Option<Session>,
 
-    /// The header of the next turn, and of the current one.
+    /// The header that has been read for a turn whose prompt hasn't begun yet.
     next_header: Option<TurnHeader>,
+    /// The header of the current turn, if it has one.
     header: Option<TurnHeader>,
     is_in_prompt: bool,
     is_in_private_key: bool,
@@ -32,14 +34,18 @@ pub(super) struct Parser {
     known_messages: HashSet<String>,
     /// The number and kind of each call of this turn, by ID.
     calls: HashMap<String, (u64, StepKind)>,
+    /// The pieces so far of a message that's being streamed.
     partial_message: String,
 
     step_count: u64,
+    /// The original text of the latest step, by which a repeat is recognized.
     last_text: String,
+    /// The steps that the current line has produced.
     new_steps: Vec<Step>,
 }
 
 impl Parser {
+    /// Returns the steps that a line adds.
     pub(super) fn read_line(&mut self, line: &str) -> Vec<Step> {
         match LogLine::parse(line) {
             LogLine::Turn(header) => self.next_header = Some(header),
@@ -108,6 +114,7 @@ impl Parser {
                 Fact::Message(text) => self.add(StepKind::Said, &text, None),
                 Fact::Error(text) => self.add(StepKind::Error, &text, None),
                 Fact::Notice(text) => self.add(StepKind::Text, &text, None),
+                // Some agents report a call when it starts, and again when it ends.
                 Fact::Call { id, .. } if self.calls.contains_key(&id) => {}
                 Fact::Call { call, .. } if call.subject.trim().is_empty() => {}
                 Fact::Call { id, call } => {
@@ -134,7 +141,8 @@ impl Parser {
         }
     }
 
-    /// Only errors and the output of commands are of interest. A command's output ends with its result.
+    /// Adds a step for a call that has failed, or for a command's output. If the text is too long, its end is kept,
+    /// because that's where a command prints its result.
     fn record_result(&mut self, id: &str, output: &str, has_failed: bool) {
         let call = self.calls.get(id).copied();
         let kind = match call {
@@ -152,7 +160,8 @@ impl Parser {
         self.push(kind, text, call.map(|(number, _)| number));
     }
 
-    /// Each line is masked by itself, so only we can know that it's inside a private key.
+    /// Adds a line of plain text, unless it's part of a private key. Secrets are masked one line at a time, which
+    /// wouldn't catch the lines between a key's `BEGIN` and `END` markers.
     fn record_text(&mut self, line: &str) {
         let has_key_marker = |marker: &str| line.contains(marker) && line.contains("PRIVATE KEY");
 
@@ -203,9 +212,10 @@ impl Parser {
         });
     }
 
-    /// Removes terminal escapes first, because one could hide a secret from the mask.
+    /// Removes terminal escapes, makes paths relative to the worktree, and masks secrets. The escapes go first, because
+    /// one in the middle of a secret would keep it from being recognized.
     fn clean(&self, text: &str) -> String {
-        // A progress bar redraws its line after each carriage return.
+        // A progress bar redraws its line after each carriage return, so only the text after the last one is kept.
         let lines = text.lines().filter_map(|line| line.trim_end().rsplit('\r').next());
         let lines: Vec<String> = lines.map(|line| strip_str(line).to_string()).collect();
         let mut text = lines.join("\n");

@@ -88,11 +88,12 @@ pub(super) fn decide<'a>(facts: &Facts<'a>) -> Decision<'a> {
     let mut verdicts = Vec::new();
     let mut continued: BTreeSet<Mark> = BTreeSet::new();
     for part in facts.parts {
-        let verdict = match entries.get(&part.key) {
-            // An entry can only stand for one part.
-            Some(entry)
-                if !continued.contains(&entry.mark) && facts.still_counts(part, entry, &missing, is_new_plan) =>
-            {
+        let entry = entries.get(&part.key).copied();
+        // An entry can only stand for one part.
+        let is_free = |entry: &Entry| !continued.contains(&entry.mark);
+
+        let verdict = match entry {
+            Some(entry) if is_free(entry) && facts.still_counts(part, entry, &missing, is_new_plan) => {
                 continued.insert(entry.mark.clone());
                 facts.carry_over(entry, part, is_new_plan)
             }
@@ -159,15 +160,16 @@ impl<'a> Facts<'a> {
             return false;
         }
         let same = matches.iter().filter(|(part, entry)| self.is_same_text(part, entry));
-        let (kept_parts, kept): (BTreeSet<&PartKey>, BTreeSet<&Mark>) =
+        let (kept_parts, kept_entries): (BTreeSet<&PartKey>, BTreeSet<&Mark>) =
             same.map(|(part, entry)| (&part.key, &entry.mark)).unzip();
         let gone: Vec<&Entry> = self
             .record
             .list_items()
-            .filter(|entry| !kept.contains(&entry.mark))
+            .filter(|entry| !kept_entries.contains(&entry.mark))
             .collect();
 
-        // An agent would have said so if it saw a reason to repeat the rest of a plan that has lost one item.
+        // Once a run has ended, a plan that has lost any of its items counts as new. That doesn't apply if an agent has
+        // split it, because the agent would have said so if it saw a reason to repeat the remaining items.
         if has_ended && !self.is_split_by_agent {
             return !gone.is_empty();
         }
@@ -175,7 +177,7 @@ impl<'a> Facts<'a> {
         let removed = gone.iter().filter(|entry| entry.is_finished()).count();
         let open = self.parts.iter().filter(|part| !part.is_ticked);
         let added = open.filter(|part| !kept_parts.contains(&part.key)).count();
-        is_replaced(kept.len(), removed, added)
+        is_replaced(kept_entries.len(), removed, added)
     }
 
     /// Returns whether what has been done for an entry counts towards a part of today's plan.
@@ -191,7 +193,8 @@ impl<'a> Facts<'a> {
             return false;
         }
 
-        // The person has the last word, and taking a tick away is their word too. Then comes the agent.
+        // What the person wants comes first, whether they have said so or have taken a tick away. Only then does the
+        // agent's ruling count.
         if let Some(overruling) = self.overrulings.get(&part.key) {
             return matches!(overruling, Ruling::Same(_));
         }
