@@ -3,7 +3,7 @@
 //! The work is stored in the format of a stash, but not on the stack of stashes. All worktrees share that, so another
 //! agent could pop it.
 
-use std::fs;
+use std::{fs, io};
 
 use agentcoord_git::{Checkout, Commit, CommitId, Git, GitError, RepoPath, StatusEntry, branch_ref, split_nul};
 
@@ -16,7 +16,7 @@ const LEFT_BEHIND: &str = "agentcoord-ignored";
 /// Lists the uncommitted work on the current branch. That excludes nested repositories, which git can't store,
 /// submodule updates that aren't staged, and files that are only untracked because another branch ignores them.
 pub(super) fn list_work(checkout: &Checkout) -> Result<Vec<StatusEntry>> {
-    let left_behind = read_left_behind(checkout);
+    let left_behind = read_left_behind(checkout)?;
     let stays = |entry: &StatusEntry| {
         let is_left_behind = left_behind.iter().any(|ignored| entry.path.starts_with(ignored));
         let is_repository = entry.path.under(&checkout.root).join(".git").exists();
@@ -35,7 +35,7 @@ pub(super) fn list_work(checkout: &Checkout) -> Result<Vec<StatusEntry>> {
 
 /// Remembers what the current branch ignores, so that it's never taken for the next branch's work.
 pub(super) fn record_left_behind(checkout: &Checkout) -> Result<()> {
-    let mut paths = read_left_behind(checkout);
+    let mut paths = read_left_behind(checkout)?;
     paths.retain(|path| path.under(&checkout.root).symlink_metadata().is_ok());
     paths.extend(checkout.git.ignored_paths()?);
     paths.sort();
@@ -46,10 +46,15 @@ pub(super) fn record_left_behind(checkout: &Checkout) -> Result<()> {
     fs::write(&file, records.join(&0)).map_err(LandError::io("write", &file))
 }
 
-fn read_left_behind(checkout: &Checkout) -> Vec<RepoPath> {
-    // The file doesn't exist until the worktree first switches.
-    let records = fs::read(checkout.git_dir.join(LEFT_BEHIND)).unwrap_or_default();
-    split_nul(&records).map(RepoPath::new).collect()
+fn read_left_behind(checkout: &Checkout) -> Result<Vec<RepoPath>> {
+    let file = checkout.git_dir.join(LEFT_BEHIND);
+    match fs::read(&file) {
+        Ok(records) => Ok(split_nul(&records).map(RepoPath::new).collect()),
+        // The file doesn't exist until the worktree first switches.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        // Without the list, an ignored file such as `.env` would be taken for work and set aside.
+        Err(error) => Err(LandError::io("read", &file)(error)),
+    }
 }
 
 /// Fails if writing `paths` from `commit` would destroy something that git has no copy of.
@@ -128,32 +133,35 @@ pub(super) fn restore(checkout: &Checkout, branch: &str) -> Result<bool> {
     let base = git.parent_of(&work)?;
     ensure_nothing_in_the_way(checkout, &git.changed_paths(&base, &work)?, &work)?;
 
-    let apply = || -> Result<_, GitError> {
-        if base != git.resolve_head()? {
-            // The branch has moved, as it does when it lands.
-            return git
-                .command(["stash", "apply", "--quiet", "--index", work.as_str()])
-                .run();
-        }
-
-        // Write the files, and then restore the index from the second parent, which has what was staged.
-        git.command([
-            "read-tree",
-            "-m",
-            "-u",
-            "--no-recurse-submodules",
-            "HEAD",
-            work.as_str(),
-        ])
-        .run()?;
-        git.command(["reset", "--quiet", &format!("{work}^2"), "--", ":/"])
-            .run()
-    };
-    match apply() {
-        Ok(_) => git.update_refs([(name, None)])?,
+    match apply_work(git, &work, &base) {
+        Ok(()) => git.update_refs([(name, None)])?,
         Err(source) => return Err(LandError::NotRestored { name, source }),
     }
     Ok(true)
+}
+
+/// Puts `work`, which was set aside when the branch was at `base`, back into the files and the index.
+fn apply_work(git: &Git, work: &CommitId, base: &CommitId) -> Result<(), GitError> {
+    if *base != git.resolve_head()? {
+        // The branch has moved, as it does when it lands.
+        git.command(["stash", "apply", "--quiet", "--index", work.as_str()])
+            .run()?;
+        return Ok(());
+    }
+
+    // Write the files, and then restore the index from the second parent, which has what was staged.
+    git.command([
+        "read-tree",
+        "-m",
+        "-u",
+        "--no-recurse-submodules",
+        "HEAD",
+        work.as_str(),
+    ])
+    .run()?;
+    git.command(["reset", "--quiet", &format!("{work}^2"), "--", ":/"])
+        .run()?;
+    Ok(())
 }
 
 pub(super) fn aside_ref(branch: &str) -> String {
