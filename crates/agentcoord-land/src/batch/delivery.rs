@@ -37,7 +37,8 @@ pub(crate) async fn recover_delivery(environment: Environment<'_>, own: &Submiss
     conclude_delivery(environment.context, own, by)
 }
 
-/// Ends a submission's part in the delivery by `by`, with whatever git says has become of it.
+/// Marks a submission as landed if git shows it on the target, and otherwise puts it back in the queue. `by` is the
+/// submission whose worker was delivering it.
 fn conclude_delivery(context: LandContext<'_>, submission: &Submission, by: &Id) -> Result<()> {
     let landing = submission.find_landing(&context.checkout.git)?;
 
@@ -65,7 +66,7 @@ impl Deliverer<'_> {
     pub(super) async fn deliver(&self, stack: &[Stacked], pass: Pass) -> Result<()> {
         let context = self.environment.context;
         for Stacked { submission, .. } in stack {
-            if !may_land(context, submission).await? {
+            if !confirm_landing(context, submission).await? {
                 return Ok(());
             }
         }
@@ -148,7 +149,7 @@ impl Deliverer<'_> {
             let is_waiting = |one: &Stacked| {
                 contents
                     .find(&one.submission.id)
-                    .is_some_and(|one| one.state.is_waiting())
+                    .is_some_and(|stored| stored.state.is_waiting())
             };
             if !stack.iter().all(is_waiting) {
                 return false;
@@ -180,27 +181,17 @@ impl Deliverer<'_> {
         let reason = format!("land: {}", branches.join(", "));
 
         // Record the commits before moving the target, so that a crash can't lose them.
-        let mut base = &self.state.base;
-        for (one, commit) in stack.iter().zip(commits) {
-            if !git.is_ancestor(&one.submission.tip, commit)? {
-                LandedCommits::record(git, one.series.ids(), commit)?;
-            }
-            record_dependency_changes(checkout, &one.submission, [base, commit]);
-            base = commit;
-        }
+        self.record_commits(stack, commits)?;
 
         if self.own.target.delivery != Delivery::Local {
             // A push can't be taken back, so make sure that the local branch will be able to follow.
-            ensure_movable(checkout, &self.own.target.branch)?;
-            self.own.ensure_home_can_follow(checkout, [&self.state.local, top])?;
-            if let Some(shared) = SharedCheckout::find(self.environment.context, self.own).await? {
-                shared.ensure_can_follow(&self.own.list_written(checkout, [&self.state.local, top])?)?;
-            }
+            self.ensure_local_can_follow(top).await?;
             if self.own.target.state(git)? != *self.state {
                 return Ok(false);
             }
         }
 
+        // This is the target's new commit on the remote, or `None` if someone else moved it first.
         let landed = match &self.own.target.delivery {
             Delivery::Local => return self.advance_local(top, &reason, notes).await,
             Delivery::Push(remote) => {
@@ -216,6 +207,36 @@ impl Deliverer<'_> {
         let Some(landed) = landed else { return Ok(false) };
         self.catch_up(&landed, &reason, notes).await;
         Ok(true)
+    }
+
+    /// Records which of the `commits` each branch lands as, and which dependencies it changes.
+    fn record_commits(&self, stack: &[Stacked], commits: &[CommitId]) -> Result<()> {
+        let checkout = self.environment.context.checkout;
+        let git = &checkout.git;
+
+        let mut base = &self.state.base;
+        for (one, commit) in stack.iter().zip(commits) {
+            let keeps_its_ids = git.is_ancestor(&one.submission.tip, commit)?;
+            if !keeps_its_ids {
+                LandedCommits::record(git, one.series.ids(), commit)?;
+            }
+            record_dependency_changes(checkout, &one.submission, [base, commit]);
+            base = commit;
+        }
+        Ok(())
+    }
+
+    /// Fails if the local target couldn't move to `to`, or would leave behind a checkout that has to stay on it.
+    async fn ensure_local_can_follow(&self, to: &CommitId) -> Result<()> {
+        let checkout = self.environment.context.checkout;
+        let from = &self.state.local;
+
+        ensure_movable(checkout, &self.own.target.branch)?;
+        self.own.ensure_home_can_follow(checkout, [from, to])?;
+        if let Some(shared) = SharedCheckout::find(self.environment.context, self.own).await? {
+            shared.ensure_can_follow(&self.own.list_written(checkout, [from, to])?)?;
+        }
+        Ok(())
     }
 
     /// Lands one submission through a pull request. Returns the commit that it was merged as, if it was merged.
@@ -357,8 +378,9 @@ impl Deliverer<'_> {
     }
 }
 
-/// Looks at what could have changed during the check, as late as possible.
-async fn may_land(context: LandContext<'_>, submission: &Submission) -> Result<bool> {
+/// Returns whether a submission is still allowed to land, which may have changed during the check. If its task has
+/// been cancelled, this also withdraws it.
+async fn confirm_landing(context: LandContext<'_>, submission: &Submission) -> Result<bool> {
     let LandContext { checkout, queue, .. } = context;
     if (Custody { context, submission }).is_cancelled().await? {
         queue.apply(&submission.id, Event::Withdraw(Withdrawal::TaskCancelled))?;

@@ -54,6 +54,8 @@ impl Head<'_> {
 
     /// Checks or delivers one stack. Breaks with the event that ends the submission, or continues if the queue has to
     /// be read again. It continues after a delivery too, which stores the outcome there.
+    ///
+    /// After an error that another branch may have caused, this clears `may_batch`, so that later rounds go on alone.
     async fn run_round(&self, may_batch: &mut bool) -> Result<ControlFlow<Event>> {
         let Self { environment, lock, own } = *self;
         let LandContext { checkout, queue, .. } = environment.context;
@@ -80,8 +82,8 @@ impl Head<'_> {
             Vec::new()
         };
         let stack = match build_stack(environment.context, own, companions, &state.base)? {
-            Ok(stack) => stack,
-            Err(event) => return Ok(ControlFlow::Break(event)),
+            ControlFlow::Continue(stack) => stack,
+            ControlFlow::Break(event) => return Ok(ControlFlow::Break(event)),
         };
 
         own.ensure_home_can_follow(checkout, [&state.local, &stack[0].replayed.commit])?;
@@ -95,30 +97,19 @@ impl Head<'_> {
         let known = queue.read()?;
 
         let (top, result) = match choose_next_step(&stack, &known) {
-            NextStep::Deliver(top) => {
-                let run = CheckRun {
-                    command: stack[top].recipe.check.clone(),
-                    is_cached: true,
-                    ..CheckRun::default()
-                };
-                let pass = Pass { run, notes: Vec::new() };
-                (top, deliverer.deliver(&stack[..=top], pass).await)
-            }
+            NextStep::Deliver(top) => (top, deliver_without_check(&deliverer, &stack[..=top]).await),
             NextStep::Check(top) => (top, check_and_deliver(&checker, &deliverer, &stack[..=top]).await),
             NextStep::Fail(failure) => {
-                let mut failure = failure.clone();
-                failure.commit = Some(stack[0].replayed.commit.clone());
-                if let Some(of_target) = checker.check_target(&stack[0]).await? {
-                    add_target_failure(&mut failure, of_target);
-                }
+                let failure = complete_failure(&checker, &stack[0], failure.clone()).await?;
                 return Ok(ControlFlow::Break(Event::Fail(LandingFailure::CheckFailed(failure))));
             }
         };
 
+        let has_companions = top > 0;
         match result {
             Ok(()) => Ok(ControlFlow::Continue(())),
             // It may be another branch's error, such as a commit that the server rejects. Continuing alone finds out.
-            Err(error) if top > 0 && !error.is_cancellation() && !is_busy(&error) => {
+            Err(error) if has_companions && may_be_caused_by_branch(&error) => {
                 tracing::info!("continuing without the other branches: {error}");
                 *may_batch = false;
                 Ok(ControlFlow::Continue(()))
@@ -135,6 +126,7 @@ impl Head<'_> {
         loop {
             let obstacle = match ensure_movable(checkout, &own.target.branch) {
                 Err(error) if is_busy(&error) && !environment.interrupt.is_cancelled() => Some(error.to_string()),
+                // Nothing is left to wait for. If there's another error, the next attempt to land runs into it.
                 _ => None,
             };
             queue.update_one(&own.id, |own| own.obstacle.clone_from(&obstacle))?;
@@ -173,6 +165,15 @@ fn find_failure<'a>(known: &'a Contents, stacked: &Stacked) -> Option<&'a Failed
     stored.failures.iter().find(|failure| failure.key == stacked.key)
 }
 
+/// Adds what the agent needs to know to a stored failure: the commit that failed, and whether the target fails too.
+async fn complete_failure(checker: &Checker<'_>, own: &Stacked, mut failure: FailedCheck) -> Result<FailedCheck> {
+    failure.commit = Some(own.replayed.commit.clone());
+    if let Some(of_target) = checker.check_target(own).await? {
+        add_target_failure(&mut failure, of_target);
+    }
+    Ok(failure)
+}
+
 /// Adds to a branch's failure that the target fails the check by itself too.
 fn add_target_failure(failure: &mut FailedCheck, of_target: FailedCheck) {
     failure.is_target_broken = true;
@@ -189,6 +190,20 @@ async fn check_and_deliver(checker: &Checker<'_>, deliverer: &Deliverer<'_>, bat
         // The failure has been stored, and the next round acts on it.
         None => Ok(()),
     }
+}
+
+/// Delivers a batch whose top has already passed the check.
+async fn deliver_without_check(deliverer: &Deliverer<'_>, batch: &[Stacked]) -> Result<()> {
+    let run = CheckRun {
+        command: batch[batch.len() - 1].recipe.check.clone(),
+        is_cached: true,
+        ..CheckRun::default()
+    };
+    deliverer.deliver(batch, Pass { run, notes: Vec::new() }).await
+}
+
+fn may_be_caused_by_branch(error: &LandError) -> bool {
+    !error.is_cancellation() && !is_busy(error)
 }
 
 fn is_busy(error: &LandError) -> bool {

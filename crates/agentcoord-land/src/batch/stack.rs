@@ -1,7 +1,9 @@
 //! Replays waiting submissions on top of each other.
 
+use std::ops::ControlFlow;
+
 use agentcoord_check::Recipe;
-use agentcoord_git::CommitId;
+use agentcoord_git::{CommitId, Git};
 
 use crate::context::LandContext;
 use crate::error::Result;
@@ -38,69 +40,81 @@ pub(super) fn find_companions(context: LandContext<'_>, own: &Submission) -> Res
     Ok(companions)
 }
 
-/// Stacks `own` and as many companions as fit on `base`. If `own` can't go there, this returns the event that ends it.
+/// Stacks `own` and as many companions as fit on `base`. If `own` can't go there, this breaks with the event that ends
+/// it.
 pub(super) fn build_stack(
     context: LandContext<'_>,
     own: &Submission,
     companions: Vec<Submission>,
     base: &CommitId,
-) -> Result<Result<Vec<Stacked>, Event>> {
+) -> Result<ControlFlow<Event, Vec<Stacked>>> {
     let git = &context.checkout.git;
-    let upstream = own.target.upstream(git)?;
-    let mut records = LandedCommits::load(git)?;
-    let removed = RemovedCommits::load(git, &own.target, base)?;
+    let mut stacker = Stacker {
+        context,
+        upstream: own.target.upstream(git)?,
+        records: LandedCommits::load(git)?,
+        removed: RemovedCommits::load(git, &own.target, base)?,
+    };
 
-    let mut stack: Vec<Stacked> = Vec::new();
-    for submission in std::iter::once(own.clone()).chain(companions) {
-        let onto = stack.last().map_or(base, |below| &below.replayed.commit);
-        match stack_on(context, submission, onto, &records, &removed, upstream.as_ref()) {
-            Ok(Ok(stacked)) => {
-                // A later branch may have been started on top of this one.
-                records.assume(stacked.series.ids(), &stacked.replayed.commit);
-                stack.push(stacked);
-            }
-            Ok(Err(event)) if stack.is_empty() => return Ok(Err(event)),
-            Err(error) if stack.is_empty() => return Err(error),
-            // A companion's own worker reports its problem, if it still has one by then.
-            Ok(Err(_)) | Err(_) => {}
-        }
+    let mut stack = match stacker.stack_on(own.clone(), base)? {
+        ControlFlow::Continue(bottom) => vec![bottom],
+        ControlFlow::Break(event) => return Ok(ControlFlow::Break(event)),
+    };
+
+    for companion in companions {
         if stack.len() == MAX_BATCH {
             break;
         }
+
+        // A companion that doesn't fit is left out. Its own worker reports the problem, if it still has one by then.
+        let top = &stack[stack.len() - 1].replayed.commit;
+        if let Ok(ControlFlow::Continue(stacked)) = stacker.stack_on(companion, top) {
+            stack.push(stacked);
+        }
     }
-    Ok(Ok(stack))
+    Ok(ControlFlow::Continue(stack))
 }
 
-/// Like [`replay_on`], but also finds the commands that check the result.
-fn stack_on(
-    context: LandContext<'_>,
-    submission: Submission,
-    onto: &CommitId,
-    records: &LandedCommits,
-    removed: &RemovedCommits<'_>,
-    upstream: Option<&CommitId>,
-) -> Result<Result<Stacked, Event>> {
-    let (series, replayed) = match replay_on(context, &submission, onto, records, upstream)? {
-        Ok(replay) => replay,
-        Err(event) => return Ok(Err(event)),
-    };
-
-    // The target may have been rewritten while the submission waited.
-    if !submission.options.keeps_removed {
-        removed.ensure_absent_from(&series, records)?;
-    }
-
-    let recipe = context.recipe_for(replayed.tree.as_str())?;
-    Ok(Ok(Stacked {
-        key: recipe.key_for(&replayed.tree),
-        submission,
-        series,
-        replayed,
-        recipe,
-    }))
+/// What's known about the target while a stack is being built on it.
+struct Stacker<'a> {
+    context: LandContext<'a>,
+    upstream: Option<CommitId>,
+    /// The commits that have landed, and those that will land with the stack so far.
+    records: LandedCommits,
+    removed: RemovedCommits<'a>,
 }
 
-/// Replays a submission on a commit. If it can't land there, this returns the event that ends it.
+impl Stacker<'_> {
+    /// Replays a submission on a commit, and finds the commands that check the result. If it can't land there, this
+    /// breaks with the event that ends it.
+    fn stack_on(&mut self, submission: Submission, onto: &CommitId) -> Result<ControlFlow<Event, Stacked>> {
+        let upstream = self.upstream.as_ref();
+        let (series, replayed) = match replay_on(self.context, &submission, onto, &self.records, upstream)? {
+            Ok(replay) => replay,
+            Err(event) => return Ok(ControlFlow::Break(event)),
+        };
+
+        // The target may have been rewritten while the submission waited.
+        if !submission.options.keeps_removed {
+            self.removed.ensure_absent_from(&series, &self.records)?;
+        }
+        let recipe = self.context.recipe_for(replayed.tree.as_str())?;
+
+        // A later branch may have been started on top of this one.
+        self.records.assume(series.ids(), &replayed.commit);
+        Ok(ControlFlow::Continue(Stacked {
+            key: recipe.key_for(&replayed.tree),
+            submission,
+            series,
+            replayed,
+            recipe,
+        }))
+    }
+}
+
+/// Replays a submission on a commit.
+///
+/// The inner `Err` is an ordinary outcome that ends the submission, such as a conflict or having nothing to land.
 pub(crate) fn replay_on(
     context: LandContext<'_>,
     submission: &Submission,
@@ -113,21 +127,19 @@ pub(crate) fn replay_on(
         return Ok(Err(Event::Fail(LandingFailure::Rewritten)));
     }
 
-    if let Some((trailer, since)) = &submission.options.unique_trailer {
-        let search = checkout
-            .git
-            .command(["rev-list", "-1", "--fixed-strings", "--grep", trailer]);
-        if !search.arg(format!("{since}..{onto}")).text()?.is_empty() {
-            return Ok(Err(Event::Withdraw(Withdrawal::NothingToLand)));
-        }
+    if has_unique_trailer_landed(&checkout.git, submission, onto)? {
+        return Ok(Err(Event::Withdraw(Withdrawal::NothingToLand)));
     }
 
-    // Otherwise a branch on top of one that failed would land the failed commits too, and complete only its own task.
     let series = Series::find(&checkout.git, records, &submission.tip, onto, upstream)?;
+
+    // The submissions that this one was built on have to land first. Otherwise a branch on top of one that failed would
+    // land the failed commits too, and complete only its own task.
     for base in &submission.bases {
         let base = queue.get(base)?;
         if series.contains(&base.tip) {
-            return Err(base.stacking_error(base.state == State::Withdrawn(Withdrawal::TaskCancelled)));
+            let is_cancelled = base.state == State::Withdrawn(Withdrawal::TaskCancelled);
+            return Err(base.stacking_error(is_cancelled));
         }
     }
 
@@ -136,6 +148,17 @@ pub(crate) fn replay_on(
         Replay::Done(replayed) if replayed.commit == *onto => Ok(Err(Event::Withdraw(Withdrawal::NothingToLand))),
         Replay::Done(replayed) => Ok(Ok((series, replayed))),
     }
+}
+
+/// Returns whether `onto` already has a commit with the trailer that keeps a submission's work from landing twice.
+fn has_unique_trailer_landed(git: &Git, submission: &Submission, onto: &CommitId) -> Result<bool> {
+    let Some((trailer, since)) = &submission.options.unique_trailer else {
+        return Ok(false);
+    };
+
+    let search = git.command(["rev-list", "-1", "--fixed-strings", "--grep", trailer]);
+    let found = search.arg(format!("{since}..{onto}")).text()?;
+    Ok(!found.is_empty())
 }
 
 /// Chooses the position to check next, given the lowest one that's known to fail. That's the top of the stack

@@ -22,6 +22,8 @@ use crate::target::target_of;
 const MAX_FETCH_TIME: Duration = Duration::from_secs(10);
 /// How many words of a task's title go into the name of its branch.
 const MAX_NAME_WORDS: usize = 4;
+/// Longer words, such as hashes, are left out of a branch's name.
+const MAX_WORD_LENGTH: usize = 19;
 
 /// What to switch to.
 #[derive(Clone, Copy, Debug)]
@@ -277,15 +279,18 @@ pub(crate) fn find_way_back(checkout: &Checkout, submission: &Submission) -> Res
         return Ok(None);
     }
 
-    Ok(Some(match &submission.options.task {
-        Some(key) if !matches!(submission.state, State::Withdrawn(_)) => key.clone(),
-        _ if is_usable => shell_quote(branch).to_string(),
-        _ => format!(
-            "{} --from {}",
-            shell_quote(&find_free_name(git, &format!("{branch}-fix"))?),
-            tip.short()
-        ),
-    }))
+    if let Some(key) = &submission.options.task
+        && !matches!(submission.state, State::Withdrawn(_))
+    {
+        return Ok(Some(key.clone()));
+    }
+    if is_usable {
+        return Ok(Some(shell_quote(branch).to_string()));
+    }
+
+    // The branch is in use for something else, so the submitted commits need a new one.
+    let name = find_free_name(git, &format!("{branch}-fix"))?;
+    Ok(Some(format!("{} --from {}", shell_quote(&name), tip.short())))
 }
 
 /// Returns whether a submission's branch can be used to fix it. An agent that didn't wait may have begun other work
@@ -335,7 +340,7 @@ fn name_branch(task: &Task) -> String {
     let title = task.title.to_lowercase();
     let words = title.split(|letter: char| !letter.is_alphanumeric());
     let words = words
-        .filter(|word| word.is_ascii() && (1..20).contains(&word.len()))
+        .filter(|word| word.is_ascii() && (1..=MAX_WORD_LENGTH).contains(&word.len()))
         .take(MAX_NAME_WORDS);
     words.chain([task.key.as_str()]).collect::<Vec<_>>().join("-")
 }

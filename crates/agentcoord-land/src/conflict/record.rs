@@ -47,44 +47,66 @@ impl Record {
     }
 
     /// Loads the record if its operation is still open, or the agent has finished it by hand.
+    ///
+    /// This also brings what's stored up to date: it claims an operation that a killed `land` has started, links the
+    /// commits of a rebase that the agent has finished, and removes the record of an operation that was abandoned.
     pub(crate) fn load(checkout: &Checkout) -> Result<Option<Self>> {
         adopt_legacy(checkout)?;
         let Some(mut record) = record_file(checkout).read()? else {
             return Ok(None);
         };
 
-        // We were killed right after starting git.
-        if let Some([tip, other]) = &record.starting
-            && names_other_side(checkout, other.as_str())
-            && checkout.git.find_commit("ORIG_HEAD")?.as_ref() == Some(tip)
-        {
+        if record.is_awaiting_claim(checkout)? {
             record.claim_operation(checkout)?;
         }
         if record.is_open(checkout) {
             return Ok(Some(record));
         }
 
-        let git = &checkout.git;
-        let is_finished = git.current_branch()?.as_ref() == Some(&record.branch)
-            && git.find_commit(record.onto.as_str())?.is_some()
-            && git.is_ancestor(&record.onto, &git.resolve("HEAD")?)?;
-        if !is_finished {
+        if !record.is_finished(checkout)? {
             Self::remove(checkout)?;
             return Ok(None);
         }
 
         // The agent may instead have given up and started over, so only git's own account of the rebase counts.
-        let reflog = git.reflog(&branch_ref(&record.branch))?;
+        let reflog = checkout.git.reflog(&branch_ref(&record.branch))?;
         if let Some(rebased) = record.find_rebased_tip(&reflog) {
             record.link_rebased_commits(checkout, rebased)?;
         }
         Ok(Some(record))
     }
 
+    /// Returns whether we started the operation that's in progress, but were killed before we could claim it.
+    fn is_awaiting_claim(&self, checkout: &Checkout) -> Result<bool> {
+        let Some([tip, other_side]) = &self.starting else {
+            return Ok(false);
+        };
+        if !is_in_progress_with(checkout, other_side.as_str()) {
+            return Ok(false);
+        }
+        Ok(checkout.git.find_commit("ORIG_HEAD")?.as_ref() == Some(tip))
+    }
+
+    /// Returns whether the worktree is on the branch, and the branch now contains `onto`.
+    fn is_finished(&self, checkout: &Checkout) -> Result<bool> {
+        let git = &checkout.git;
+        if git.current_branch()?.as_ref() != Some(&self.branch) {
+            return Ok(false);
+        }
+
+        // Git may have garbage-collected the commit since.
+        if git.find_commit(self.onto.as_str())?.is_none() {
+            return Ok(false);
+        }
+        Ok(git.is_ancestor(&self.onto, &git.resolve("HEAD")?)?)
+    }
+
     /// Finds where our rebase took the branch, in the branch's reflog, which has its newest entry first.
     fn find_rebased_tip<'a>(&self, reflog: &'a [(CommitId, String)]) -> Option<&'a CommitId> {
         let old_tip = self.commits.last()?;
 
+        // A rebase ends with an entry such as `rebase (finish): refs/heads/BRANCH onto COMMIT`. The next older entry
+        // says where the branch was before it.
         for ((after, reason), (before, _)) in reflog.iter().zip(reflog.iter().skip(1)) {
             if before == old_tip && reason.starts_with("rebase") && reason.ends_with(self.onto.as_str()) {
                 return Some(after);
@@ -144,7 +166,8 @@ fn record_file(checkout: &Checkout) -> DurableFile<Record> {
     DurableFile::new(checkout.git_dir.join("agentcoord/conflict.json"))
 }
 
-/// Includes the file's time, because someone could abort our merge and start their own with the same commit.
+/// Identifies the merge that's in progress, if there is one, by its `MERGE_HEAD` file. That includes the file's time,
+/// because someone could abort our merge and start their own with the same commit.
 fn identify_merge_head(checkout: &Checkout) -> Option<String> {
     let file = checkout.git_dir.join("MERGE_HEAD");
     let commit = std::fs::read_to_string(&file).ok()?;
@@ -157,7 +180,7 @@ fn identify_merge_head(checkout: &Checkout) -> Option<String> {
 }
 
 /// Returns whether a rebase onto this commit, or a merge of it, is in progress.
-fn names_other_side(checkout: &Checkout, commit: &str) -> bool {
+fn is_in_progress_with(checkout: &Checkout, commit: &str) -> bool {
     let names_it =
         |file: &&str| std::fs::read_to_string(checkout.git_dir.join(file)).is_ok_and(|id| id.trim() == commit);
     ["rebase-merge/onto", "MERGE_HEAD"].iter().any(names_it)
@@ -168,7 +191,7 @@ fn adopt_legacy(checkout: &Checkout) -> Result<()> {
     let read = |file: &str| std::fs::read_to_string(checkout.git_dir.join(file)).ok();
     let Some(onto) = read(LEGACY_FILE) else { return Ok(()) };
 
-    if names_other_side(checkout, onto.trim()) {
+    if is_in_progress_with(checkout, onto.trim()) {
         let rebased = read("rebase-merge/head-name").map(|name| name.trim().replacen("refs/heads/", "", 1));
         let branch = rebased.or(checkout.git.current_branch()?).unwrap_or_default();
         Record::new(&branch, Options::default(), Vec::new(), CommitId::parse(onto)?).claim_operation(checkout)?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use agentcoord_git::{Checkout, CommitId, Mode, RepoPath, UnmergedFile, list_in_batches};
+use agentcoord_git::{Checkout, CommitId, Git, Mode, RepoPath, UnmergedFile, list_in_batches};
 use agentcoord_system::files::path_of;
 use agentcoord_util::digest::short_digest;
 use serde::{Deserialize, Serialize};
@@ -68,6 +68,14 @@ struct StoppedFile {
     markers: BTreeSet<String>,
 }
 
+/// How far the agent has got with a conflicted file.
+enum Progress {
+    Unresolved,
+    /// It's resolved in the worktree, but the index may not have that version yet.
+    NeedsStaging,
+    Staged,
+}
+
 impl Stop {
     pub(super) fn observe(checkout: &Checkout, picked: Option<CommitId>, unmerged: &[UnmergedFile]) -> Result<Self> {
         let files = unmerged
@@ -96,30 +104,20 @@ impl Stop {
         let mut resolved = Vec::new();
         let mut unresolved = Vec::new();
         for file in &self.files {
-            let fingerprint = fingerprint(checkout, &file.path);
-            // A file that's merely missing doesn't count as resolved. To delete it, the agent has to run `git rm`.
-            let is_edited = fingerprint.is_some() && fingerprint != file.fingerprint;
-            let is_unmerged = unmerged.contains(&file.path);
-
-            let is_untouched_conflict = is_unmerged && !is_edited;
-            // The agent may have staged a file while it still had markers, and only then fixed it.
-            let has_removed_markers = is_edited && file.kind == ConflictKind::Markers;
-
-            if file.has_markers(checkout) || is_untouched_conflict {
-                let last_change = git.describe_last_change(onto, &file.path)?;
-                unresolved.push(ConflictedFile {
+            match file.assess(checkout, &unmerged) {
+                Progress::Unresolved => unresolved.push(ConflictedFile {
                     path: file.path.clone(),
                     kind: file.kind,
-                    last_change,
-                });
-            } else if is_unmerged || has_removed_markers {
-                resolved.push(file.path.clone());
+                    last_change: git.describe_last_change(onto, &file.path)?,
+                }),
+                Progress::NeedsStaging => resolved.push(file.path.clone()),
+                Progress::Staged => {}
             }
         }
 
         stage_tracked(checkout, resolved)?;
         if unresolved.is_empty() {
-            self.find_staged_markers(checkout, onto)
+            self.add_staged_markers(checkout, onto)
         } else {
             Ok(unresolved)
         }
@@ -127,7 +125,7 @@ impl Stop {
 
     /// Finds staged files with conflict markers that neither side has, and adds them to this stop. Git puts markers in
     /// places where the index doesn't show them, such as in both copies of a file that was renamed twice.
-    fn find_staged_markers(&mut self, checkout: &Checkout, onto: &CommitId) -> Result<Vec<ConflictedFile>> {
+    fn add_staged_markers(&mut self, checkout: &Checkout, onto: &CommitId) -> Result<Vec<ConflictedFile>> {
         let git = &checkout.git;
         let other_side = self.picked.as_ref().map_or("MERGE_HEAD", CommitId::as_str);
         let search = [
@@ -142,21 +140,12 @@ impl Stop {
 
         let mut found = Vec::new();
         for path in git.command(search).args(["HEAD", "--"]).list_paths()? {
-            let staged = git
-                .command(["cat-file", "blob"])
-                .arg(path_of(&[b":0:", path.as_bytes()].concat()))
-                .run()?;
-            let mut markers = marker_lines(&staged, DEFAULT_MARKER_SIZE);
-            for side in ["HEAD", other_side] {
-                // A side may have a directory there, which has no lines.
-                let content = git.read_file(side, &path).ok().flatten().unwrap_or_default();
-                markers = &markers - &marker_lines(&content, DEFAULT_MARKER_SIZE);
-            }
+            let markers = read_new_staged_markers(git, &path, other_side)?;
             // Git always names our side, whereas documentation about conflicts can have any labels.
-            if !markers
+            let is_from_git = markers
                 .iter()
-                .any(|marker| marker.contains(" HEAD") || marker.ends_with(" ours"))
-            {
+                .any(|marker| marker.contains(" HEAD") || marker.ends_with(" ours"));
+            if !is_from_git {
                 continue;
             }
 
@@ -220,6 +209,31 @@ impl StoppedFile {
         })
     }
 
+    /// `unmerged` has the files that are still conflicted in the index.
+    fn assess(&self, checkout: &Checkout, unmerged: &BTreeSet<RepoPath>) -> Progress {
+        let fingerprint = fingerprint(checkout, &self.path);
+        // A file that's merely missing doesn't count as resolved. To delete it, the agent has to run `git rm`.
+        let is_edited = fingerprint.is_some() && fingerprint != self.fingerprint;
+        if self.has_markers(checkout) {
+            return Progress::Unresolved;
+        }
+
+        if unmerged.contains(&self.path) {
+            return if is_edited {
+                Progress::NeedsStaging
+            } else {
+                Progress::Unresolved
+            };
+        }
+
+        // The agent may have staged the file while it still had markers, and only then fixed it.
+        if is_edited && self.kind == ConflictKind::Markers {
+            Progress::NeedsStaging
+        } else {
+            Progress::Staged
+        }
+    }
+
     fn has_markers(&self, checkout: &Checkout) -> bool {
         if self.kind != ConflictKind::Markers {
             return false;
@@ -234,6 +248,23 @@ impl StoppedFile {
                 self.markers.contains(line) || line.ends_with("<<<<<<< ours") || line.ends_with(">>>>>>> theirs")
             })
     }
+}
+
+/// Lists the marker lines in the staged version of a file that neither HEAD nor `other_side` has there.
+fn read_new_staged_markers(git: &Git, path: &RepoPath, other_side: &str) -> Result<BTreeSet<String>> {
+    // To git, `:0:PATH` means the staged version.
+    let staged = git
+        .command(["cat-file", "blob"])
+        .arg(path_of(&[b":0:", path.as_bytes()].concat()))
+        .run()?;
+
+    let mut markers = marker_lines(&staged, DEFAULT_MARKER_SIZE);
+    for side in ["HEAD", other_side] {
+        // A side may have a directory there, which has no lines.
+        let content = git.read_file(side, path).ok().flatten().unwrap_or_default();
+        markers = &markers - &marker_lines(&content, DEFAULT_MARKER_SIZE);
+    }
+    Ok(markers)
 }
 
 /// Stages the `paths` that are still in the index. The agent may have removed the others with `git rm`.
@@ -257,6 +288,7 @@ fn read_if_edited(checkout: &Checkout, file: &UnmergedFile) -> Result<Option<Vec
     let is_text_conflict = [&file.ours, &file.theirs]
         .iter()
         .all(|side| side.as_ref().is_some_and(|side| side.mode.is_file()));
+    // `AUTO_MERGE` is the tree that git wrote to the worktree, with the conflict markers in it.
     let has_result = git
         .command(["rev-parse", "--verify", "--quiet", "AUTO_MERGE"])
         .run_optional()?
@@ -282,19 +314,19 @@ fn read_if_edited(checkout: &Checkout, file: &UnmergedFile) -> Result<Option<Vec
 /// Lists the lines that look like conflict markers, such as `<<<<<<< HEAD`. It leaves out the line of equals signs,
 /// which can just as well underline a heading.
 fn marker_lines(content: &[u8], size: usize) -> BTreeSet<String> {
-    let is_marker = |line: &&str| {
-        let run = line.split(' ').next().unwrap_or_default();
-        run.len() >= size
-            && ['<', '|', '>']
-                .iter()
-                .any(|sign| run.chars().all(|letter| letter == *sign))
-    };
     String::from_utf8_lossy(content)
         .lines()
         .map(str::trim_end)
-        .filter(is_marker)
+        .filter(|line| is_marker(line, size))
         .map(str::to_owned)
         .collect()
+}
+
+/// Returns whether a line's first word is `<`, `|` or `>`, repeated at least `size` times.
+fn is_marker(line: &str, size: usize) -> bool {
+    let word = line.split(' ').next().unwrap_or_default();
+    let consists_of = |sign: char| word.chars().all(|letter| letter == sign);
+    word.len() >= size && ['<', '|', '>'].into_iter().any(consists_of)
 }
 
 fn read_regular_file(checkout: &Checkout, path: &RepoPath) -> Vec<u8> {

@@ -9,17 +9,19 @@ use crate::error::Result;
 
 const REASON: &str = "land: follow";
 
-/// Moves a branch from `old` to `new` unless that could lose something. If it stays, this returns why.
+/// Moves a branch from `old` to `new` unless that could lose something. Returns the reason if the branch has to stay
+/// behind, and `None` if it has moved or doesn't need to.
 ///
-/// No single git command both updates a worktree and fails if the branch has moved, so the files go first and the ref
-/// follows by compare-and-swap. After a kill in between, calling this again finishes the job.
+/// If this is killed halfway, calling it again finishes the job.
 pub fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 2]) -> Result<Option<String>> {
     let name = branch_ref(branch);
     match checkout.git.find_commit(&name)? {
         // The branch has been deleted, or has followed already.
         None => return Ok(None),
         Some(current) if current == *new => return Ok(None),
+        // It's still where it was queued, which is the only place that it's moved from.
         Some(current) if current == *old => {}
+        // It has followed already, and has gained commits since.
         Some(current) if checkout.git.is_ancestor(new, &current)? => return Ok(None),
         Some(_) => return Ok(Some("it has changed since it was queued".to_owned())),
     }
@@ -33,7 +35,14 @@ pub fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 2]) -> 
         checkout.git.compare_and_swap(&name, old, new, REASON)?;
         return Ok(None);
     };
+    move_with_worktree(holder, &name, [old, new])
+}
 
+/// Moves the ref `name` along with the files of `holder`, which has it checked out. Returns the reason if it can't.
+///
+/// No single git command both updates a worktree and fails if the branch has moved, so the files go first and the ref
+/// follows by compare-and-swap.
+fn move_with_worktree(holder: &Checkout, name: &str, [old, new]: [&CommitId; 2]) -> Result<Option<String>> {
     if !holder.is_reachable() {
         return Ok(Some("its worktree has been moved or deleted".to_owned()));
     }
@@ -66,7 +75,7 @@ pub fn follow(checkout: &Checkout, branch: &str, [old, new]: [&CommitId; 2]) -> 
         )));
     }
 
-    let swapped = git.compare_and_swap(&name, old, new, REASON);
+    let swapped = git.compare_and_swap(name, old, new, REASON);
     // The agent may have committed or switched branches in that moment. The files must match whatever HEAD is now.
     if git.resolve("HEAD")? != *new {
         switch(new.as_str(), "HEAD")?;

@@ -98,32 +98,19 @@ impl Listing {
 impl GitHub {
     /// Works out which repository on GitHub a remote stands for.
     pub(crate) fn for_remote(git: &Git, remote: &str, interrupt: &Interrupt) -> Result<Self> {
-        // Git's `insteadOf` setting rewrites URLs. It may redirect a real URL to a mirror, and then the configured URL
-        // names the server. Or it may expand an abbreviation such as `gh:acme/shop`, whose "host" has no dot, and then
-        // only the expanded URL does.
-        let configured = git
-            .config(&format!("remote.{remote}.pushurl"))?
-            .or(git.config(&format!("remote.{remote}.url"))?);
+        // Git's `insteadOf` setting rewrites URLs. It may redirect a real URL to a mirror, so the configured URL comes
+        // first. But it may also expand an abbreviation, and then only the expanded URL names the server.
+        let configured = parse_configured_url(git, remote)?;
         let expanded = git.command(["remote", "get-url", "--push", "--", remote]).text()?;
-        let parsed = configured
-            .as_deref()
-            .and_then(parse_url)
-            .filter(|[host, ..]| host.contains('.'));
-        let git = git.with_env("GH_PROMPT_DISABLED", "1").in_own_process_group();
+        let parsed = configured.or_else(|| parse_url(&expanded));
 
-        let [host, owner, name] = match parsed.or_else(|| parse_url(&expanded)) {
+        let git = git.with_env("GH_PROMPT_DISABLED", "1").in_own_process_group();
+        let [host, owner, name] = match parsed {
             Some(repository) if expanded.starts_with("http") => repository,
             // Any other URL goes through SSH, where the host may be an alias.
             Some([alias, owner, name]) => [resolve_ssh_alias(&git, alias, interrupt), owner, name],
             // With a mirror or a remote helper, only gh's own settings can say which repository is meant.
-            None => {
-                let view = git
-                    .tool("gh", ["repo", "view", "--json", "url", "--jq", ".url"])
-                    .until(interrupt);
-                let unknown =
-                    || LandError::PullRequest(format!("the URL of {remote} doesn't name a GitHub repository"));
-                parse_url(&view.text().map_err(explain)?).ok_or_else(unknown)?
-            }
+            None => ask_gh_for_repository(&git, remote, interrupt)?,
         };
         Ok(Self { git, host, owner, name })
     }
@@ -215,20 +202,45 @@ fn explain(error: GitError) -> LandError {
     }
 }
 
+/// The host, the owner and the name of a repository, such as `["github.com", "acme", "shop"]`.
+type Repository = [String; 3];
+
+/// Parses the URL that a remote pushes to, as it's written in git's configuration. Returns `None` if that names no
+/// server, as with the abbreviation `gh:acme/shop`, whose "host" has no dot.
+fn parse_configured_url(git: &Git, remote: &str) -> Result<Option<Repository>> {
+    let push_url = git.config(&format!("remote.{remote}.pushurl"))?;
+    let fetch_url = git.config(&format!("remote.{remote}.url"))?;
+
+    // Git pushes to the URL that it fetches from, unless there's one for pushing.
+    let Some(url) = push_url.or(fetch_url) else {
+        return Ok(None);
+    };
+    Ok(parse_url(&url).filter(|[host, ..]| host.contains('.')))
+}
+
+fn ask_gh_for_repository(git: &Git, remote: &str, interrupt: &Interrupt) -> Result<Repository> {
+    let view = git.tool("gh", ["repo", "view", "--json", "url", "--jq", ".url"]);
+    let url = view.until(interrupt).text().map_err(explain)?;
+
+    let unknown = || LandError::PullRequest(format!("the URL of {remote} doesn't name a GitHub repository"));
+    parse_url(&url).ok_or_else(unknown)
+}
+
 /// Splits a remote URL into the host, the owner and the repository. It accepts both `ssh://git@host:22/acme/shop` and
 /// the short form `git@host:acme/shop.git`, but not a local path.
-fn parse_url(url: &str) -> Option<[String; 3]> {
+fn parse_url(url: &str) -> Option<Repository> {
     let (authority, path) = match url.split_once("://") {
         Some((_, rest)) => rest.split_once('/')?,
+        // A slash before the first colon makes it a local path.
         None => url.split_once(':').filter(|(authority, _)| !authority.contains('/'))?,
     };
+
     // The authority has the form `[user@]host[:port]`.
-    let host = authority
-        .rsplit('@')
-        .next()?
-        .split(':')
-        .next()
-        .filter(|host| !host.is_empty())?;
+    let address = authority.rsplit_once('@').map_or(authority, |(_user, address)| address);
+    let host = address.split_once(':').map_or(address, |(host, _port)| host);
+    if host.is_empty() {
+        return None;
+    }
 
     let path = path.trim_matches('/');
     let (owner, name) = path.strip_suffix(".git").unwrap_or(path).split_once('/')?;

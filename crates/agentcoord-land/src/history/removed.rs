@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use agentcoord_git::{CommitId, Git, branch_ref};
 
 use super::landed::LandedCommits;
-use super::origins::list_origins;
+use super::origins::{Origin, list_origins};
 use super::series::Series;
 use super::squash::list_squashes;
 use crate::error::{LandError, Result, Returning};
@@ -20,8 +20,8 @@ pub(crate) struct RemovedCommits<'a> {
     git: &'a Git,
     target: &'a Target,
     base: &'a CommitId,
-    /// The origin of each removed commit: its author, date and subject, separated by tabs.
-    origins: BTreeMap<CommitId, String>,
+    /// Each removed commit, with its origin.
+    origins: BTreeMap<CommitId, Origin>,
 }
 
 impl<'a> RemovedCommits<'a> {
@@ -44,33 +44,103 @@ impl<'a> RemovedCommits<'a> {
         })
     }
 
-    /// Like [`Self::ensure_absent_from`] for the branch that's checked out, which may have squashed them into its own work.
+    /// Fails if any of the removed commits would land with `series`.
+    pub(crate) fn ensure_absent_from(&self, series: &Series, records: &LandedCommits) -> Result<()> {
+        match self.find_returning(series, records)? {
+            Some(returning) => Err(LandError::RestoresRemoved(Box::new(returning))),
+            None => Ok(()),
+        }
+    }
+
+    /// Like [`Self::ensure_absent_from`] for the branch that's checked out, which may have squashed them into its own
+    /// work.
     pub(crate) fn ensure_absent_from_head(&self, series: &Series) -> Result<()> {
         if self.origins.is_empty() {
             return Ok(());
         }
+
         let records = LandedCommits::load(self.git)?;
         self.ensure_absent_from(series, &records)?;
+        match self.find_squashed(series, &records)? {
+            Some(returning) => Err(LandError::RestoresRemoved(Box::new(returning))),
+            None => Ok(()),
+        }
+    }
 
-        let git = self.git;
-        for squash in list_squashes(series, &git.former_commits("HEAD")?) {
+    /// Finds the removed commits that would land with `series`.
+    fn find_returning(&self, series: &Series, records: &LandedCommits) -> Result<Option<Returning>> {
+        if self.origins.is_empty() {
+            return Ok(None);
+        }
+
+        let mut newest_removed = None;
+        let mut descriptions = Vec::new();
+        let mut own = Vec::new();
+        for (commit, origin) in self.list_unlanded(series)? {
+            if self.is_removed(&commit, &origin, records) {
+                descriptions.push(format!("{} {}", commit.short(), origin.subject()));
+                newest_removed = Some(commit);
+            } else {
+                own.push(commit);
+            }
+        }
+        let Some(last) = newest_removed else { return Ok(None) };
+
+        let up_to_last = self.git.rev_list(&last, [self.base])?;
+        let is_mixed_with_own_work = up_to_last.iter().any(|commit| own.contains(&commit.id));
+        Ok(Some(Returning {
+            target: self.target.branch.clone(),
+            base: self.base.clone(),
+            commits: descriptions,
+            last,
+            squash: None,
+            is_below_own_work: !is_mixed_with_own_work,
+        }))
+    }
+
+    /// Lists the branch's commits that haven't landed, oldest first. It leaves out those whose patches the target still
+    /// has, as after `git pull --rebase` or a new message, because they have only been moved.
+    fn list_unlanded(&self, series: &Series) -> Result<Vec<(CommitId, Origin)>> {
+        let mut range = format!("{}...{}\n", self.base, series.tip);
+        range.extend(series.landed_ids().map(|commit| format!("^{commit}\n")));
+        list_origins(self.git, &["--cherry-pick", "--right-only"], range)
+    }
+
+    /// Returns whether a commit on a branch is a version of a removed one.
+    fn is_removed(&self, commit: &CommitId, origin: &Origin, records: &LandedCommits) -> bool {
+        // It may be the removed commit itself, or a rebased copy.
+        if self.origins.values().any(|removed| removed == origin) {
+            return true;
+        }
+
+        // Or it may have landed under another id, and that commit was then removed.
+        records
+            .list_replacements(commit)
+            .any(|new| self.origins.contains_key(new))
+    }
+
+    /// Finds removed commits that have been squashed into a commit of `series`, by looking for them in the work that
+    /// the squash was made from.
+    fn find_squashed(&self, series: &Series, records: &LandedCommits) -> Result<Option<Returning>> {
+        for squash in list_squashes(series, &self.git.former_commits("HEAD")?) {
             // Whoever takes a commit off the target and makes it again on a branch means to keep it.
             if self.origins.contains_key(&squash.original) {
                 continue;
             }
 
-            let original = Series::find(git, &records, &squash.original, self.base, None)?;
-            match self.ensure_absent_from(&original, &records) {
-                // The target may have the same changes in other commits.
-                Err(LandError::RestoresRemoved(returning)) if self.starts_from(series, &returning.last)? => {}
-                Err(LandError::RestoresRemoved(mut returning)) => {
-                    returning.squash = Some(squash);
-                    return Err(LandError::RestoresRemoved(returning));
-                }
-                result => result?,
+            let original = Series::find(self.git, records, &squash.original, self.base, None)?;
+            let Some(mut returning) = self.find_returning(&original, records)? else {
+                continue;
+            };
+            // If the branch starts from the same files, the target has those changes in other commits.
+            if self.starts_from(series, &returning.last)? {
+                continue;
             }
+
+            returning.squash = Some(squash);
+            return Ok(Some(returning));
         }
-        Ok(())
+        Ok(None)
     }
 
     /// Returns whether `series` starts from the same files that `commit` has.
@@ -79,43 +149,6 @@ impl<'a> RemovedCommits<'a> {
             Some(start) => Ok(self.git.tree_of(&start)? == self.git.tree_of(commit)?),
             None => Ok(false),
         }
-    }
-
-    /// Fails if any of them would land with `series`. A commit whose patch the target still has, as after
-    /// `git pull --rebase` or a new message, has only been moved.
-    pub(crate) fn ensure_absent_from(&self, series: &Series, records: &LandedCommits) -> Result<()> {
-        if self.origins.is_empty() {
-            return Ok(());
-        }
-
-        // List the branch's commits that haven't landed, and whose patches the target doesn't have.
-        let mut range = format!("{}...{}\n", self.base, series.tip);
-        range.extend(series.landed_ids().map(|commit| format!("^{commit}\n")));
-        let unlanded = list_origins(self.git, &["--cherry-pick", "--right-only"], range)?;
-
-        // The branch may have a rebased copy of a removed commit, or the commit that once landed as a removed one.
-        let is_removed = |(commit, origin): &&(CommitId, String)| {
-            self.origins.values().any(|known| known == origin)
-                || records
-                    .list_replacements(commit)
-                    .any(|new| self.origins.contains_key(new))
-        };
-        let (removed, own): (Vec<_>, Vec<_>) = unlanded.iter().partition(is_removed);
-        let Some((last, _)) = removed.last() else { return Ok(()) };
-
-        let below = self.git.rev_list(last, [self.base])?;
-        let describe = |(commit, origin): &&(CommitId, String)| {
-            let subject = origin.splitn(3, '\t').last().unwrap_or_default();
-            format!("{} {subject}", commit.short())
-        };
-        Err(LandError::RestoresRemoved(Box::new(Returning {
-            target: self.target.branch.clone(),
-            base: self.base.clone(),
-            commits: removed.iter().map(describe).collect(),
-            last: last.clone(),
-            squash: None,
-            is_below_own_work: !own.iter().any(|(own, _)| below.iter().any(|commit| commit.id == *own)),
-        })))
     }
 }
 

@@ -22,6 +22,7 @@ pub(crate) struct Series {
 }
 
 impl Series {
+    /// Finds the commits up to `tip` that `target` doesn't have, either as they are or as what they have landed as.
     pub(crate) fn find(
         git: &Git,
         records: &LandedCommits,
@@ -30,7 +31,8 @@ impl Series {
         upstream: Option<&CommitId>,
     ) -> Result<Self> {
         let mut commits = git.rev_list(tip, [target])?;
-        if commits.first().is_some_and(|first| first.parents.is_empty()) && git.merge_base(tip, target)?.is_none() {
+        let reaches_root = commits.first().is_some_and(|first| first.parents.is_empty());
+        if reaches_root && git.merge_base(tip, target)?.is_none() {
             return Err(LandError::UnrelatedHistory);
         }
 
@@ -145,22 +147,28 @@ impl Series {
             .arg(format!("{}...{}", self.onto, self.tip))
             .memoized()
             .text()?;
-        // Git marks a commit with `=` if the other side has one with the same patch. Each such line is split into the
-        // commit's id and its origin, which is its author, date and subject.
-        let equivalent: Vec<(&str, &str)> = listing
+
+        // Git marks a commit with `=` if the other side has one with the same patch. The rest of such a line is the
+        // commit's id and its origin, as in `=1a2b3c ann@example.com 1700000000 Add a login page`.
+        let mut on_branch = Vec::new();
+        let mut target_origins = Vec::new();
+        for (id, origin) in listing
             .lines()
             .filter_map(|line| line.strip_prefix('=')?.split_once(' '))
-            .collect();
+        {
+            if self.ids().any(|own| own.as_str() == id) {
+                on_branch.push((id, origin));
+            } else {
+                target_origins.push(origin);
+            }
+        }
 
-        let (own, theirs): (Vec<_>, Vec<_>) = equivalent
-            .into_iter()
-            .partition(|(id, _)| self.ids().any(|own| own.as_str() == *id));
-        // Two commits on the branch can be equal too, and a third one on the target only stands for one of them.
-        let mut origins: Vec<&str> = theirs.into_iter().map(|(_, origin)| origin).collect();
+        // Two commits on the branch can be equal too, and a third one on the target only stands for the older of them.
+        // So go from oldest to newest, and use up each of the target's commits once it has been matched.
         let mut picked = BTreeSet::new();
-        for (id, origin) in own.into_iter().rev() {
-            if let Some(at) = origins.iter().position(|known| *known == origin) {
-                origins.swap_remove(at);
+        for (id, origin) in on_branch.into_iter().rev() {
+            if let Some(at) = target_origins.iter().position(|known| *known == origin) {
+                target_origins.swap_remove(at);
                 picked.insert(CommitId::parse(id)?);
             }
         }

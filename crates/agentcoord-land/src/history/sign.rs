@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use agentcoord_git::{CommitId, Git, Interrupt};
+use agentcoord_git::{CommitId, Git, Interrupt, Revision};
 
 use crate::error::Result;
 
@@ -28,10 +28,7 @@ pub(crate) fn sign(
     let replayed = git.rev_list(tip, branch_tips.iter().copied().chain([base]))?;
     let own_email = git.committer_email()?;
 
-    let find = |id: &CommitId| new_commits.iter().find(|commit| commit.id == *id);
-    let first_parents: Vec<_> = std::iter::successors(find(tip), |commit| find(commit.parents.first()?)).collect();
-
-    for revision in first_parents.into_iter().rev() {
+    for revision in list_first_parents(&new_commits, tip) {
         let mut commit = git.read_commit(&revision.id)?;
         commit.parents = revision
             .parents
@@ -47,4 +44,12 @@ pub(crate) fn sign(
         }
     }
     Ok(signed)
+}
+
+/// Follows first parents from `tip` for as long as they're among `commits`, and returns that chain, oldest first.
+fn list_first_parents<'a>(commits: &'a [Revision], tip: &CommitId) -> Vec<&'a Revision> {
+    let find = |id: &CommitId| commits.iter().find(|commit| commit.id == *id);
+    let mut chain: Vec<_> = std::iter::successors(find(tip), |commit| find(commit.parents.first()?)).collect();
+    chain.reverse();
+    chain
 }
