@@ -25,7 +25,7 @@ pub enum Notice {
     HookChangesSkipped(Vec<RepoPath>),
     /// The changes made by git's hooks couldn't be brought into the checkout.
     HookChangesFailed(GitError),
-    /// The commit failed, and its files couldn't be unstaged again.
+    /// The index couldn't be reset after an attempt to commit, so the agent's files may still be staged.
     StillStaged(GitError),
     /// The commit is on this ref, but the checkout switched to another branch while git's hooks ran.
     BranchSwitched(String),

@@ -78,13 +78,20 @@ async fn commit_in_checkout(
         return Ok(Outcome::Failed(exit));
     }
 
+    // The commit exists now. An error would tell the agent to make it again, so we carry on wherever we can.
+    let id = git.resolve_head()?;
+
     // A commit with modes that aren't on disk is made from a temporary index, so the real one has to catch up.
-    if !request.selection.changes().modes.is_empty() {
-        git.reset_index("HEAD", request.selection.files())?;
+    if !request.selection.changes().modes.is_empty()
+        && let Err(error) = git.reset_index("HEAD", request.selection.files())
+    {
+        request.reporter.report(&Notice::StillStaged(error));
     }
 
-    let id = git.resolve_head()?;
-    let files = git.paths_touched_by([&id])?;
+    let files = git.paths_touched_by([&id]).unwrap_or_else(|error| {
+        tracing::info!("could not list the files of the new commit, so assuming the selected ones: {error}");
+        request.selection.files().to_vec()
+    });
     Ok(Outcome::Committed(NewCommit {
         id,
         files,
