@@ -19,6 +19,16 @@ use crate::notice::Notice;
 /// How often to start over because someone else committed while the scratch worktree was being prepared.
 const MAX_ATTEMPTS: usize = 10;
 
+/// What `git commit` did in the scratch worktree.
+enum Attempt {
+    /// It made a commit. `last` differs from `first` if a post-commit hook amended that commit or added another.
+    Committed { first: CommitId, last: CommitId },
+    /// It refused to update the branch, which had moved while the hooks were running.
+    BranchMoved,
+    /// It made no commit for any other reason, such as a hook that refused.
+    Failed,
+}
+
 /// Commits the selected files on a branch, with the hooks running in a scratch worktree.
 pub(super) async fn commit_in_scratch_worktree(
     request: &CommitRequest<'_>,
@@ -47,7 +57,6 @@ async fn stage_and_commit(
     run_git: impl AsyncFnOnce(Command) -> GitExit,
 ) -> Result<Outcome> {
     let git = &request.selection.checkout().git;
-    let branch_ref = baseline.branch_ref;
 
     // Unless the files are staged first, the index would undo the commit as soon as the branch moves.
     if let Err(error) = git.reset_index(&baseline.tree, baseline.files) {
@@ -58,42 +67,79 @@ async fn stage_and_commit(
     let reflog_length = worktree.git().reflog("HEAD")?.len();
     let exit = run_git(git_command::for_scratch_worktree(request, &worktree)?).await;
 
-    let new_commits = if exit == GitExit::SUCCESS {
-        list_new_commits(worktree.git(), reflog_length)?
-    } else {
-        Vec::new()
-    };
-    let outcome = match (new_commits.first(), new_commits.last()) {
-        (Some(first), Some(last)) => accept_commits(request, baseline, first, last).map(Outcome::Committed),
-        // Git refuses to update a branch that has moved while the hooks were running.
-        _ if exit == GitExit::FATAL && git.resolve(branch_ref)? != baseline.tip => Err(CommitError::BranchMoved),
-        _ => Ok(Outcome::Failed(exit)),
+    let outcome = match classify_attempt(git, worktree.git(), baseline, exit, reflog_length)? {
+        Attempt::Committed { first, last } => accept_commits(request, baseline, &first, &last).map(Outcome::Committed),
+        Attempt::BranchMoved => Err(CommitError::BranchMoved),
+        Attempt::Failed => Ok(Outcome::Failed(exit)),
     };
 
+    // The hooks may have changed files even if nothing was committed, as a formatter does before it refuses.
     let committed = match &outcome {
         Ok(Outcome::Committed(commit)) => commit.files.as_slice(),
         _ => &[],
     };
-
-    // After a signal, the hooks' processes may still be writing to the worktree, so it's neither read nor reused.
-    let has_exited = matches!(exit, GitExit::Code(_));
-    let after_hooks = if has_exited {
-        baseline.snapshot_worktree(worktree.git(), committed)
-    } else {
-        Ok(baseline.tree.clone())
-    };
-    let update = after_hooks.and_then(|tree| baseline.update_checkout(git, &tree, committed));
+    let update = apply_hook_changes(git, worktree.git(), baseline, exit, committed);
     report_missing_hook_changes(request, update);
 
+    // A hook may have failed because it needs a file that only the checkout has.
     if let Ok(Outcome::Failed(_)) = outcome {
         for note in worktree.describe_missing() {
             request.reporter.report(&Notice::ScratchWorktree(note));
         }
     }
-    if has_exited {
+
+    // Releasing the worktree lets the next commit reuse it.
+    if !may_have_running_hooks(exit) {
         worktree.release();
     }
     outcome
+}
+
+/// Works out what `git commit` did. `reflog_length` is how long the scratch worktree's reflog was beforehand.
+fn classify_attempt(
+    git: &Git,
+    scratch: &Git,
+    baseline: &Baseline<'_>,
+    exit: GitExit,
+    reflog_length: usize,
+) -> Result<Attempt> {
+    if exit == GitExit::FATAL && git.resolve(baseline.branch_ref)? != baseline.tip {
+        return Ok(Attempt::BranchMoved);
+    }
+    if exit != GitExit::SUCCESS {
+        return Ok(Attempt::Failed);
+    }
+
+    let commits = list_new_commits(scratch, reflog_length)?;
+    Ok(match (commits.first(), commits.last()) {
+        (Some(first), Some(last)) => Attempt::Committed {
+            first: first.clone(),
+            last: last.clone(),
+        },
+        _ => Attempt::Failed,
+    })
+}
+
+/// Brings the hooks' changes into the checkout. Returns the files that were skipped because they've also changed there.
+fn apply_hook_changes(
+    git: &Git,
+    scratch: &Git,
+    baseline: &Baseline<'_>,
+    exit: GitExit,
+    committed: &[RepoPath],
+) -> Result<Vec<RepoPath>, GitError> {
+    let after_hooks = if may_have_running_hooks(exit) {
+        // Their changes may be half written, so we act as if they had made none.
+        baseline.tree.clone()
+    } else {
+        baseline.snapshot_worktree(scratch, committed)?
+    };
+    baseline.update_checkout(git, &after_hooks, committed)
+}
+
+/// Returns whether hooks may still be writing to the worktree. They can outlive a git that was killed.
+fn may_have_running_hooks(exit: GitExit) -> bool {
+    !matches!(exit, GitExit::Code(_))
 }
 
 /// Records the state of the checkout, and puts the commit's tree into a scratch worktree.

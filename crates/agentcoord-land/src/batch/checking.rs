@@ -25,6 +25,12 @@ pub(super) struct Pass {
     pub(super) notes: Vec<String>,
 }
 
+/// The result of a check that reached a verdict. One that couldn't run, or was cancelled, is an error instead.
+enum Checked {
+    Passed(Pass),
+    Failed(FailedCheck),
+}
+
 /// What to check.
 struct Subject<'a> {
     commit: &'a CommitId,
@@ -34,10 +40,13 @@ struct Subject<'a> {
     batch: &'a [Stacked],
 }
 
+/// Runs checks for the worker whose turn it is to land a batch.
 pub(super) struct Checker<'a> {
     pub(super) environment: Environment<'a>,
     pub(super) lock: &'a FileLock,
+    /// The worker's own submission.
     pub(super) own: &'a Submission,
+    /// The commit of the target that the batch is stacked on.
     pub(super) base: &'a CommitId,
 }
 
@@ -53,19 +62,25 @@ impl Checker<'_> {
             batch,
         };
 
-        let result = self.run_in_slot(&subject).await?;
-        self.environment.context.queue.update(|contents| match &result {
-            Ok(_) => contents.record_pass(top.key.clone()),
-            Err(failure) => {
-                if let Some(stored) = contents.find_mut(&top.submission.id) {
-                    stored.failures.push(failure.clone());
-                }
+        let queue = self.environment.context.queue;
+        match self.run_in_slot(&subject).await? {
+            Checked::Passed(pass) => {
+                queue.update(|contents| contents.record_pass(top.key.clone()))?;
+                Ok(Some(pass))
             }
-        })?;
-        Ok(result.ok())
+            Checked::Failed(failure) => {
+                queue.update(|contents| {
+                    if let Some(stored) = contents.find_mut(&top.submission.id) {
+                        stored.failures.push(failure.clone());
+                    }
+                })?;
+                Ok(None)
+            }
+        }
     }
 
-    /// Returns how the target fails the check by itself, if it does, after `failed` has failed alone on top of it.
+    /// Checks the target without any branch on top, to find out whether `failed` is to blame for its own failure.
+    /// Returns the target's failure, or `None` if the target passes or has no check.
     pub(super) async fn check_target(&self, failed: &Stacked) -> Result<Option<FailedCheck>> {
         let context = self.environment.context;
         let tree = &context.checkout.git.tree_of(self.base)?;
@@ -86,18 +101,20 @@ impl Checker<'_> {
             recipe,
             batch: std::slice::from_ref(failed),
         };
-        let result = self.run_in_slot(&subject).await?;
-        let is_reported = known
-            .broken_targets
-            .iter()
-            .any(|(name, _)| *name == self.own.target.branch);
-        match &result {
-            Ok(_) => context.queue.update(|contents| contents.record_pass(key))?,
-            Err(failure) if !is_reported => self.tell_people(failure).await?,
-            // People have already been told that the target is broken.
-            Err(_) => {}
+        match self.run_in_slot(&subject).await? {
+            Checked::Passed(_) => {
+                context.queue.update(|contents| contents.record_pass(key))?;
+                Ok(None)
+            }
+            Checked::Failed(failure) => {
+                let target = &self.own.target.branch;
+                let is_reported = known.broken_targets.iter().any(|(name, _)| name == target);
+                if !is_reported {
+                    self.tell_people(&failure).await?;
+                }
+                Ok(Some(failure))
+            }
         }
-        Ok(result.err())
     }
 
     async fn tell_people(&self, failure: &FailedCheck) -> Result<()> {
@@ -112,7 +129,7 @@ impl Checker<'_> {
             failure.log.display()
         );
 
-        // The agent's own report names the broken target too.
+        // It's safe to carry on without the message, because the agent's own report names the broken target too.
         match self.environment.client.post_thread(title, &text).to(PEOPLE).await {
             Ok(posted) => {
                 let queue = self.environment.context.queue;
@@ -124,7 +141,7 @@ impl Checker<'_> {
     }
 
     /// Runs the check in a build slot. Meanwhile, the queue shows the batch as being checked.
-    async fn run_in_slot(&self, subject: &Subject<'_>) -> Result<Result<Pass, FailedCheck>> {
+    async fn run_in_slot(&self, subject: &Subject<'_>) -> Result<Checked> {
         let by = || self.own.id.clone();
         let apply = |event: Event| {
             self.environment.context.queue.update(|contents| {
@@ -173,21 +190,16 @@ impl Checker<'_> {
         }
     }
 
-    /// Runs the check in a scratch worktree. The outer error means that there is no verdict.
-    async fn run(&self, subject: &Subject<'_>, slot: &Slot) -> Result<Result<Pass, FailedCheck>> {
+    /// Runs the check in a scratch worktree.
+    async fn run(&self, subject: &Subject<'_>, slot: &Slot) -> Result<Checked> {
         let Subject {
             commit,
             tree,
             recipe,
             batch,
         } = *subject;
-        let Environment {
-            context,
-            client,
-            interrupt,
-            ..
-        } = self.environment;
-        let LandContext { checkout, queue, .. } = context;
+        let context = self.environment.context;
+        let queue = context.queue;
         let settings = context.settings();
 
         let branches: Vec<&str> = batch.iter().map(|one| one.submission.branch.as_str()).collect();
@@ -210,22 +222,11 @@ impl Checker<'_> {
             key: key.clone(),
         };
 
-        let source = match context.team {
-            Some(team) => team.checkout.clone(),
-            None => top.open_worktree(checkout),
-        };
-        let contents = Contents {
-            head: commit.as_str(),
-            tree,
-            setup: recipe.setup.as_ref(),
-        };
-        let purpose = Purpose::Landing(self.base.clone());
-        let scratch = ScratchSettings::from_settings(settings);
-        let mut worktree = match PreparedWorktree::new(&source, &purpose, contents, &scratch, interrupt) {
+        let mut worktree = match self.prepare_worktree(subject, top) {
             Err(error @ CheckError::UnpublishedSubmodule { .. }) => {
                 std::fs::write(&log, format!("{error}\n")).map_err(LandError::io("write", &log))?;
                 let why = "a submodule can't be checked out".to_owned();
-                return Ok(Err(failure("", why, Vec::new())));
+                return Ok(Checked::Failed(failure("", why, Vec::new())));
             }
             worktree => worktree?,
         };
@@ -234,15 +235,11 @@ impl Checker<'_> {
             return Err(LandError::NoDependenciesForBatch);
         }
 
-        let mut variables = lock_variables(client, self.lock.number(), self.lock.token());
-        variables.push(slot.variable());
-        let of_team = context.team.into_iter().flat_map(TeamRunner::variables);
-        variables.extend(of_team.map(|(name, value)| (name.to_owned(), value)));
         let runner = CheckRunner {
             shell: &find_shell(settings.environment()),
             time_limit: settings.duration(LAND_TIMEOUT),
             output: CheckOutput::Log(&log),
-            variables,
+            variables: self.list_variables(slot),
         };
         let ran_setup = worktree.needs_setup();
         let verdict = runner
@@ -267,17 +264,47 @@ impl Checker<'_> {
                     is_cached: false,
                     last_line: last_line_of_check(&log),
                 };
-                Ok(Ok(Pass { run, notes }))
+                Ok(Checked::Passed(Pass { run, notes }))
             }
             Verdict::Failed(Step::Setup, how) => {
                 let setup = recipe.command(Step::Setup);
-                Ok(Err(FailedCheck {
+                Ok(Checked::Failed(FailedCheck {
                     involves_setup: true,
                     ..failure(setup, format!("setup: {how}"), notes)
                 }))
             }
-            Verdict::Failed(Step::Check, how) => Ok(Err(failure(&recipe.check, how.to_string(), notes))),
+            Verdict::Failed(Step::Check, how) => Ok(Checked::Failed(failure(&recipe.check, how.to_string(), notes))),
             Verdict::Stopped => Err(LandError::Cancelled),
         }
+    }
+
+    /// Puts the subject into a scratch worktree. Ignored files come from the team's checkout, or else from `top`'s.
+    fn prepare_worktree(&self, subject: &Subject<'_>, top: &Submission) -> Result<PreparedWorktree, CheckError> {
+        let Environment { context, interrupt, .. } = self.environment;
+        let LandContext { checkout, .. } = context;
+
+        let source = match context.team {
+            Some(team) => team.checkout.clone(),
+            None => top.open_worktree(checkout),
+        };
+        let contents = Contents {
+            head: subject.commit.as_str(),
+            tree: subject.tree,
+            setup: subject.recipe.setup.as_ref(),
+        };
+        let purpose = Purpose::Landing(self.base.clone());
+        let scratch = ScratchSettings::from_settings(context.settings());
+        PreparedWorktree::new(&source, &purpose, contents, &scratch, interrupt)
+    }
+
+    /// Lists the environment variables that tell the check about our lock, its build slot and the team, if any.
+    fn list_variables(&self, slot: &Slot) -> Vec<(String, String)> {
+        let Environment { context, client, .. } = self.environment;
+
+        let mut variables = lock_variables(client, self.lock.number(), self.lock.token());
+        variables.push(slot.variable());
+        let of_team = context.team.into_iter().flat_map(TeamRunner::variables);
+        variables.extend(of_team.map(|(name, value)| (name.to_owned(), value)));
+        variables
     }
 }

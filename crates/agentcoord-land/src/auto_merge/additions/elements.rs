@@ -81,23 +81,27 @@ fn split<'s, 'a>(
     // A line is between elements if it comes right after the opening bracket or after one of its commas.
     let is_between_elements = |at: usize| {
         let line = scan.lines[at];
-        let is_separated =
-            || container == Container::GoImports || line.token == opener + 1 || scan.tokens[line.token - 1] == ",";
-        line.opener == Some(opener) && !line.is_continued && is_separated()
+        if line.opener != Some(opener) || line.is_continued {
+            return false;
+        }
+        let follows_opener = line.token == opener + 1;
+        container == Container::GoImports || follows_opener || scan.tokens[line.token - 1] == ","
     };
-    let takes_doc_comment = side.lines[..side.start].last().is_some_and(|line| {
-        let text = line.trim();
-        text.starts_with("///") || (text.starts_with(['/', '*']) && text.ends_with("*/"))
-    });
+    // A doc comment describes whatever comes first in the hunk, and only one side can come first.
+    let takes_doc_comment = side.lines[..side.start]
+        .last()
+        .is_some_and(|line| ends_doc_comment(line));
     if !is_between_elements(side.start) || !is_between_elements(side.end) || takes_doc_comment {
         return None;
     }
 
+    // An item runs from `head` to the next line that's between elements, so it may hold several of them.
     let mut addition = Addition::new(side);
     let mut head = side.start;
     for end in side.start + 1..=side.end {
         let tokens = scan.tokens_in(head, end);
         if tokens.is_empty() {
+            // Blank lines and comments come before the item's head.
             head = end;
         } else if is_between_elements(end) {
             let names = name_elements(language, container, tokens)
@@ -108,20 +112,45 @@ fn split<'s, 'a>(
         }
     }
 
-    // Only a plain list may repeat what it already has.
-    let mut taken = HashSet::new();
-    if container != Container::List {
-        let close = scan.tokens.len() - skip_brackets(&scan.tokens[opener..]).len() - 1;
-        let above = &scan.tokens[opener + 1..scan.lines[side.start].token];
-        let below = scan.tokens.get(scan.lines[side.end].token..close)?;
-        let [above, below] = [above, below].map(|tokens| name_elements(language, container, tokens));
-        // A member below that has no value of its own would be numbered from whichever side comes last.
-        if container == Container::NumberedEnum && below.first() == Some(&None) {
-            return None;
-        }
-        taken.extend(above.into_iter().chain(below).flatten().flatten());
-    }
+    let taken = list_taken_names(language, container, side, scan, opener)?;
     addition.finish(&taken)
+}
+
+/// Recognizes a `///` comment, and the last line of a block comment.
+fn ends_doc_comment(line: &str) -> bool {
+    let text = line.trim();
+    text.starts_with("///") || (text.starts_with(['/', '*']) && text.ends_with("*/"))
+}
+
+/// Lists the names of the existing elements, which an addition mustn't reuse. `opener` is the index of the container's
+/// opening bracket. Returns `None` if an existing element depends on what comes before it.
+fn list_taken_names(
+    language: Language,
+    container: Container,
+    side: Side<'_, '_>,
+    scan: &Scan<'_>,
+    opener: usize,
+) -> Option<HashSet<String>> {
+    // Only a plain list may repeat what it already has.
+    if container == Container::List {
+        return Some(HashSet::new());
+    }
+
+    let closer = scan.tokens.len() - skip_brackets(&scan.tokens[opener..]).len() - 1;
+    let tokens_above = &scan.tokens[opener + 1..scan.lines[side.start].token];
+    let tokens_below = scan.tokens.get(scan.lines[side.end].token..closer)?;
+    let above = name_elements(language, container, tokens_above);
+    let below = name_elements(language, container, tokens_below);
+
+    // A member below that has no value of its own would be numbered from whichever side comes last.
+    let is_next_immovable = below.first().is_some_and(Option::is_none);
+    if container == Container::NumberedEnum && is_next_immovable {
+        return None;
+    }
+
+    // The other elements stay where they are, so it doesn't matter if some of them can't be moved.
+    let names_by_element = above.into_iter().chain(below).flatten();
+    Some(names_by_element.flatten().collect())
 }
 
 /// Returns the names of each element, or `None` for one that can't be moved safely.
@@ -165,6 +194,7 @@ fn split_at_commas<'t, 'a>(tokens: &'t [&'a str]) -> Vec<&'t [&'a str]> {
 fn name_element(language: Language, container: Container, tokens: &[&str]) -> Option<Vec<String>> {
     match (container, tokens) {
         (Container::Imports, _) => return Some(list_bound_names(tokens)),
+        // `Red = 1` takes the names `Red` and `=1`. A member without a value is numbered by its position.
         (Container::NumberedEnum, [name, "=", ..]) => return Some(vec![(*name).to_owned(), tokens[1..].concat()]),
         (Container::NumberedEnum, _) => return None,
         _ => {}
@@ -174,6 +204,7 @@ fn name_element(language: Language, container: Container, tokens: &[&str]) -> Op
         return None;
     }
 
+    // The key is whatever comes before the first separator, as in `key: value` or `key => value`.
     let separator = outer_tokens(tokens).find(|(_, token)| matches!(*token, ":" | "=" | "=>" | "(" | "{"));
     let Some((at @ 1.., separator)) = separator else {
         // The element has no key.

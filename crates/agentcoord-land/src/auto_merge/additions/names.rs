@@ -1,4 +1,8 @@
 //! Recognizes imports and definitions, and returns the names that they bind.
+//!
+//! The functions here match on the tokens of one statement. For example, `use a::b;` arrives as
+//! `["use", "a", "::", "b", ";"]`. A name is only compared with other names, so it doesn't have to be an identifier:
+//! any text will do, as long as two statements that conflict get the same one.
 
 use super::entries::SHARED;
 use super::language::Language;
@@ -6,6 +10,8 @@ use super::scan::{is_string, is_word, outer_tokens, skip_brackets, unquote};
 
 /// The objects that an SQL `CREATE` statement can define.
 const SQL_OBJECTS: &str = "table view index function procedure trigger type sequence schema extension domain";
+/// How many tokens before a `*` or `_` stand in for the name that it doesn't bind. That's two segments of a path.
+const UNNAMED_CONTEXT: usize = 4;
 
 /// Returns the names that an import binds, or its whole text if it binds none.
 ///
@@ -13,32 +19,22 @@ const SQL_OBJECTS: &str = "table view index function procedure trigger type sequ
 pub(super) fn name_import(language: Language, tokens: &[&str]) -> Option<Vec<String>> {
     use Language::{C, CSharp, Go, Java, JavaScript, Kotlin, Php, Python, Ruby, Rust};
 
-    let tokens = match tokens {
-        ["pub", "(", ..] => skip_brackets(&tokens[1..]),
-        ["pub", rest @ ..] => rest,
-        _ => tokens,
-    };
+    let tokens = skip_visibility(tokens);
     let tokens = tokens.strip_suffix(&[";"]).unwrap_or(tokens);
-    if outer_tokens(tokens).any(|(_, token)| token == ";") {
+    let has_several_statements = outer_tokens(tokens).any(|(_, token)| token == ";");
+    if has_several_statements {
         return None;
     }
 
     let names = match (language, tokens) {
         (Rust, ["mod", name] | ["extern", "crate", .., name]) => vec![(*name).to_owned()],
         (Rust | Php, ["use", rest @ ..]) | (Java | Kotlin, ["import", rest @ ..]) => list_bound_names(rest),
+        // A `__future__` import has to come first, and a `*` can override any name that's imported above it.
         (Python, ["from", "__future__", ..] | ["from", .., "*"]) => return None,
         (Python, ["from", rest @ ..]) => list_bound_names(rest),
         (Python, ["import", rest @ ..]) => rest.split(|token| *token == ",").flat_map(name_python_module).collect(),
         (Go, ["import", rest @ ..]) => vec![name_go_import(rest)?],
-        (JavaScript, ["import", rest @ .., "from", _]) => list_bound_names(rest),
-        (JavaScript, ["import", module]) | (JavaScript, ["export", .., "*", "from", module]) => {
-            vec![unquote(module).into()]
-        }
-        (JavaScript, ["export", rest @ .., "from", _]) => list_bound_names(rest)
-            .iter()
-            .map(|name| format!("export {name}"))
-            .collect(),
-        (JavaScript, ["const" | "let" | "var", rest @ .., "=", "require", "(", _, ")"]) => list_bound_names(rest),
+        (JavaScript, _) => name_javascript_import(tokens)?,
         (CSharp, ["using", alias, "=", ..]) => vec![(*alias).to_owned()],
         (CSharp, ["using", ..] | ["global", "using", ..]) if !tokens.contains(&"=") => vec![tokens.concat()],
         (C, ["#", "include", ..]) => vec![tokens.concat()],
@@ -49,21 +45,51 @@ pub(super) fn name_import(language: Language, tokens: &[&str]) -> Option<Vec<Str
     (!names.is_empty()).then_some(names)
 }
 
-/// Returns the last word of each path in a list such as `a::{self, b, c as d}`.
+/// Returns what follows Rust's `pub` or `pub(crate)`.
+fn skip_visibility<'t, 'a>(tokens: &'t [&'a str]) -> &'t [&'a str] {
+    match tokens {
+        ["pub", "(", ..] => skip_brackets(&tokens[1..]),
+        ["pub", rest @ ..] => rest,
+        _ => tokens,
+    }
+}
+
+fn name_javascript_import(tokens: &[&str]) -> Option<Vec<String>> {
+    match tokens {
+        // `import a, { b } from "module"`
+        ["import", bindings @ .., "from", _] => Some(list_bound_names(bindings)),
+        // `import "module"` and `export * from "module"` bind nothing, so they're known by their module.
+        ["import", module] | ["export", .., "*", "from", module] => Some(vec![unquote(module).to_owned()]),
+        // `export { a } from "module"` only conflicts with another export of `a`.
+        ["export", bindings @ .., "from", _] => {
+            let names = list_bound_names(bindings);
+            Some(names.iter().map(|name| format!("export {name}")).collect())
+        }
+        // `const { a } = require("module")`
+        ["const" | "let" | "var", bindings @ .., "=", "require", "(", _, ")"] => Some(list_bound_names(bindings)),
+        _ => None,
+    }
+}
+
+/// Returns the last word of each path in a list. For `a::{self, b, c as d}`, those are `a`, `b` and `d`.
 pub(super) fn list_bound_names(tokens: &[&str]) -> Vec<String> {
     let mut names = Vec::new();
+    // The name before the latest `::{`, which is what `self` refers to.
     let mut parent = "";
+
     for (at, token) in tokens.iter().enumerate() {
         if let [name, "::", "{", ..] = tokens[at..] {
             parent = name;
         }
-        if !tokens.get(at + 1).is_none_or(|next| matches!(*next, "," | "}" | ")")) {
+        let ends_path = tokens.get(at + 1).is_none_or(|next| matches!(*next, "," | "}" | ")"));
+        if !ends_path {
             continue;
         }
+
         match *token {
             "self" => names.push(parent.to_owned()),
             // These bind no name, so the end of their path stands in for one: `a::b::*`, or `io::Write as _`.
-            "*" | "_" => names.push(tokens[at.saturating_sub(4)..=at].concat()),
+            "*" | "_" => names.push(tokens[at.saturating_sub(UNNAMED_CONTEXT)..=at].concat()),
             name if is_word(name) => names.push(name.to_owned()),
             _ => {}
         }
@@ -87,10 +113,12 @@ pub(super) fn name_go_import(tokens: &[&str]) -> Option<String> {
             .is_some_and(|number| number.parse::<u32>().is_ok())
     };
     match tokens {
+        // `"example.com/log/v2"` binds `log`.
         [path] if is_string(path) => unquote(path)
             .rsplit('/')
             .find(|part| !is_version(part))
             .map(str::to_owned),
+        // `_ "embed"` binds nothing, so it's known by its path.
         ["_", path] => Some((*path).to_owned()),
         [alias, path] if is_word(alias) && is_string(path) => Some((*alias).to_owned()),
         _ => None,
@@ -104,25 +132,36 @@ pub(super) fn name_definition(language: Language, tokens: &[&str]) -> Option<Vec
         (Language::Sql, _) => name_sql_object(tokens)?,
         (Language::Make, _) => return name_make_targets(tokens),
         (Language::Shell, ["function", name, .., "}"] | [name, "(", ")", "{", .., "}"]) => (*name).to_owned(),
+        // A constant such as `LIMIT = 3` or `LIMIT: int = 3`.
         (Language::Python, [name, "=" | ":", ..]) if is_literal(read_value(tokens)?) => (*name).to_owned(),
+        // A Ruby definition is only complete with its `end`.
         (Language::Ruby, [.., last]) if *last != "end" => return None,
         (Language::Rust, ["impl", ..] | ["unsafe", "impl", ..]) => return name_rust_impl(tokens),
-        // The method `func (s *Server) Run()` is named `Server.Run`.
-        (Language::Go, ["func", "(", ..]) => {
-            let rest = skip_brackets(&tokens[1..]);
-            let receiver = outer_tokens(&tokens[2..tokens.len() - rest.len()]).filter(|(_, token)| is_word(token));
-            format!("{}.{}", receiver.last()?.1, rest.first()?)
-        }
-        // A test such as `it("works", ...)` or `it.skip("works", ...)` is known by its title.
-        (Language::JavaScript, ["test" | "it" | "describe", rest @ ..]) => match rest {
-            ["(", title, ",", ..] | [".", _, "(", title, ",", ..] if is_string(title) => {
-                format!("test {}", unquote(title))
-            }
-            _ => return None,
-        },
+        (Language::Go, ["func", "(", ..]) => name_go_method(&tokens[1..])?,
+        (Language::JavaScript, ["test" | "it" | "describe", call @ ..]) => name_javascript_test(call)?,
         _ => return name_by_keyword(language, tokens),
     };
     Some(vec![name])
+}
+
+/// Names a method from the tokens after `func`. For example, `(s *Server) Run()` is named `Server.Run`.
+fn name_go_method(tokens: &[&str]) -> Option<String> {
+    let after_receiver = skip_brackets(tokens);
+    let receiver = &tokens[1..tokens.len() - after_receiver.len()];
+
+    let (_, type_name) = outer_tokens(receiver).filter(|(_, token)| is_word(token)).last()?;
+    let method = after_receiver.first()?;
+    Some(format!("{type_name}.{method}"))
+}
+
+/// Names a test by its title, from the tokens after `it` in `it("works", ...)` or `it.skip("works", ...)`.
+fn name_javascript_test(call: &[&str]) -> Option<String> {
+    match call {
+        ["(", title, ",", ..] | [".", _, "(", title, ",", ..] if is_string(title) => {
+            Some(format!("test {}", unquote(title)))
+        }
+        _ => None,
+    }
 }
 
 /// Returns a name for each decorator or attribute that starts with a path, such as `@app.get("/health")`.
@@ -140,6 +179,25 @@ pub(super) fn name_routes(attributes: &[&str]) -> Vec<String> {
 
 /// Reads definitions such as `pub(crate) async fn name` and `export default class Name`.
 fn name_by_keyword(language: Language, tokens: &[&str]) -> Option<Vec<String>> {
+    let (keyword, rest) = skip_to_name(language, tokens)?;
+
+    // A value that runs code may depend on what comes before it.
+    let is_variable = language == Language::JavaScript && keyword == "const" && tokens.first() != Some(&"export");
+    if is_variable && !is_constant(read_value(rest)?) {
+        return None;
+    }
+
+    let mut names = vec![read_path(rest)?];
+    // A module can only have one default export, whatever its name.
+    if tokens.starts_with(&["export", "default"]) {
+        names.push("export default".to_owned());
+    }
+    Some(names)
+}
+
+/// Skips the modifiers and keywords that begin a definition. Returns the last keyword and the tokens from the name
+/// onward, so `pub const fn new()` gives `fn` and `new()`. Returns `None` if there's no keyword.
+fn skip_to_name<'t, 'a>(language: Language, tokens: &'t [&'a str]) -> Option<(&'a str, &'t [&'a str])> {
     let (modifiers, keywords) = language.definition_words();
     let is_in = |words: &str, token: &str| words.split_whitespace().any(|word| word == token);
 
@@ -155,25 +213,16 @@ fn name_by_keyword(language: Language, tokens: &[&str]) -> Option<Vec<String>> {
                 keyword = Some(*word);
                 after
             }
-            [word, after @ ..] if is_in(modifiers, word) || (keyword.is_some() && matches!(*word, "*" | "!")) => after,
+            [word, after @ ..] if is_in(modifiers, word) => after,
+            // These are part of the keyword in `function*` and `macro_rules!`.
+            ["*" | "!", after @ ..] if keyword.is_some() => after,
             // Type parameters can come before the name, as in Kotlin's `fun <T> first(`.
             ["<", ..] if keyword.is_some() => &rest[rest.iter().position(|token| *token == ">")? + 1..],
             _ => break,
         };
     }
 
-    let keyword = keyword?;
-    // A value that runs code may depend on what comes before it.
-    let is_variable = language == Language::JavaScript && keyword == "const" && tokens.first() != Some(&"export");
-    if is_variable && !is_constant(read_value(rest)?) {
-        return None;
-    }
-
-    let mut names = vec![read_path(rest)?];
-    if tokens.starts_with(&["export", "default"]) {
-        names.push("export default".to_owned());
-    }
-    Some(names)
+    Some((keyword?, rest))
 }
 
 /// Returns the right-hand side of an assignment.
@@ -192,37 +241,46 @@ fn is_literal(value: &[&str]) -> bool {
 /// Returns whether a JavaScript value is a function or a literal. Anything else may have side effects.
 fn is_constant(value: &[&str]) -> bool {
     match value {
-        ["async" | "function" | "class" | "{" | "[", ..] | [_] | [_, ";"] => true,
+        ["async" | "function" | "class" | "{" | "[", ..] => true,
+        // A single token, such as `null` or another name, runs no code.
+        [_] | [_, ";"] => true,
         _ => is_literal(value) || outer_tokens(value).any(|(_, token)| token == "=>"),
     }
 }
 
 /// Reads a name such as `a`, `a.b` or `a::b`.
 fn read_path(tokens: &[&str]) -> Option<String> {
-    let mut path = unquote(tokens.first().filter(|first| is_word(first) || is_string(first))?).to_owned();
-    for pair in tokens[1..]
-        .chunks_exact(2)
-        .take_while(|pair| matches!(pair[0], "." | "::"))
-    {
+    let (first, rest) = tokens.split_first()?;
+    if !is_word(first) && !is_string(first) {
+        return None;
+    }
+
+    // Each further segment is a pair of tokens: a separator and a name.
+    let mut path = unquote(first).to_owned();
+    for pair in rest.chunks_exact(2).take_while(|pair| matches!(pair[0], "." | "::")) {
         path.push('.');
         path.push_str(unquote(pair[1]));
     }
     Some(path)
 }
 
-/// A type may have several plain `impl` blocks, so those are known by their functions.
+/// Names the implementation of a trait by its header, such as `impl Display for Date`. A type may have several plain
+/// `impl` blocks, so those get a name for each function and constant instead, such as `impl Date::new`.
 fn name_rust_impl(tokens: &[&str]) -> Option<Vec<String>> {
     let (header, body) = tokens.split_at(tokens.iter().position(|token| *token == "{")?);
     let title = header.join(" ");
     if header.contains(&"for") {
         return Some(vec![title]);
     }
+
+    // In `const fn new`, the name is the word after `fn`.
     let members = body
         .windows(2)
         .filter(|pair| matches!(pair[0], "fn" | "const") && pair[1] != "fn");
     Some(members.map(|pair| format!("{title}::{}", pair[1])).collect())
 }
 
+/// Names a macro, a type or a function in C or C++.
 fn name_c_definition(tokens: &[&str]) -> Option<String> {
     match tokens {
         ["#", "define", name, ..] => return Some((*name).to_owned()),
@@ -234,21 +292,23 @@ fn name_c_definition(tokens: &[&str]) -> Option<String> {
         _ => {}
     }
 
+    // What's left is only a function if a `(` comes before any `=` or `{`.
     let open = tokens.iter().position(|token| matches!(*token, "(" | "=" | "{"))?;
     let has_body = tokens.last() == Some(&"}");
     match &tokens[..=open] {
-        // A macro such as `TEST(Suite, Name) { ... }`.
-        [_, "("] if has_body => Some(tokens[..tokens.len() - skip_brackets(&tokens[open..]).len()].concat()),
-        // A prototype doesn't clash with its function.
-        [_, .., name, "("] if is_word(name) => Some(if has_body {
-            (*name).to_owned()
-        } else {
-            format!("{name};")
-        }),
+        // A macro such as `TEST(Suite, Name) { ... }` is known by everything before its body.
+        [_, "("] if has_body => {
+            let body = skip_brackets(&tokens[open..]);
+            Some(tokens[..tokens.len() - body.len()].concat())
+        }
+        [_, .., name, "("] if is_word(name) && has_body => Some((*name).to_owned()),
+        // A prototype gets a different name, because it doesn't clash with its function.
+        [_, .., name, "("] if is_word(name) => Some(format!("{name};")),
         _ => None,
     }
 }
 
+/// Returns the name in a statement such as `CREATE TABLE IF NOT EXISTS shop.orders (...);`.
 fn name_sql_object(tokens: &[&str]) -> Option<String> {
     let lowercase: Vec<_> = tokens.iter().map(|token| token.to_lowercase()).collect();
     let words: Vec<_> = lowercase.iter().map(String::as_str).collect();
@@ -268,7 +328,8 @@ fn name_sql_object(tokens: &[&str]) -> Option<String> {
 
 /// Returns the targets of a rule such as `a b: c`, or `None` for an assignment such as `A = b` or `A := b`.
 fn name_make_targets(tokens: &[&str]) -> Option<Vec<String>> {
-    let (targets, rest) = tokens.split_at(tokens.iter().position(|token| matches!(*token, ":" | "::" | "="))?);
+    let separator = tokens.iter().position(|token| matches!(*token, ":" | "::" | "="))?;
+    let (targets, rest) = tokens.split_at(separator);
     match (targets, rest) {
         ([], _) | (_, ["=", ..] | [_, "=", ..]) => None,
         // Repeating this target is harmless.

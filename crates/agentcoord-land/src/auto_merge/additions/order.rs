@@ -1,4 +1,7 @@
 //! Puts the entries of two additions in order, with the right blank lines between them.
+//!
+//! An *item* continues the list or section that the addition starts in, like an import or a bullet point. A *block*
+//! stands on its own, like a function or a section with a heading. A *gap* is the blank lines between two entries.
 
 use std::cmp::Ordering;
 use std::collections::HashSet;
@@ -45,33 +48,36 @@ pub(super) fn join<'a>(additions: [Addition<'_, 'a>; 2], style: ListStyle, usual
     let [main, mut branch] = additions;
 
     // Where positions matter, equal items are only duplicates if both sides added exactly the same list.
-    let is_identical = main
-        .items
-        .iter()
-        .map(|item| &item.lines)
-        .eq(branch.items.iter().map(|item| &item.lines));
+    let main_lines = main.items.iter().map(|item| &item.lines);
+    let is_identical = main_lines.eq(branch.items.iter().map(|item| &item.lines));
     if is_identical || !style.is_positional {
         remove_equal_items(&main, &mut branch);
     }
-    if branch.clashes_with(&main.names().cloned().collect()) || claims::clash(&main, &branch, style.is_prose) {
+
+    let main_names: HashSet<String> = main.names().cloned().collect();
+    if branch.clashes_with(&main_names) || claims::clash(&main, &branch, style.is_prose) {
         return None;
     }
 
     let neighbours = Neighbours::find(&main, style);
-    let mut placed = order_items(&main, &branch, &neighbours, style, usual);
-    let item_count = placed.len();
+    let items = order_items(&main, &branch, &neighbours, style, usual);
+    let blocks = order_blocks(&main, &branch, usual);
+    write_entries(&items, &blocks, &neighbours, style)
+}
 
-    // Looking up the usual placement runs git, so it's only done if both sides have blocks.
-    let is_contested = !main.blocks.is_empty() && !branch.blocks.is_empty();
-    let placement = if is_contested { usual() } else { None };
-    for addition in arrange(&main, &branch, placement.unwrap_or(Placement::End)) {
-        placed.extend(addition.blocks.iter().map(|entry| Placed { addition, entry }));
-    }
+/// Returns the lines of the items and then of the blocks, with a gap between each entry and the next.
+fn write_entries<'p, 's, 'a>(
+    items: &[Placed<'p, 's, 'a>],
+    blocks: &[Placed<'p, 's, 'a>],
+    neighbours: &Neighbours,
+    style: ListStyle,
+) -> Option<Vec<&'a str>> {
+    let placed = [items, blocks].concat();
 
     let mut lines = placed.first()?.addition.leading_blanks().to_vec();
     for (index, &current) in placed.iter().enumerate() {
         if let Some(&previous) = placed[..index].last() {
-            let is_block = index >= item_count;
+            let is_block = index >= items.len();
             let gap = if were_adjacent(previous, current) {
                 // Entries that were already next to each other keep their spacing.
                 current.addition.added_blanks_above(current.entry.start).to_vec()
@@ -96,6 +102,7 @@ pub(super) fn remove_equal_items(main: &Addition<'_, '_>, branch: &mut Addition<
     branch.items.retain(|item| !known.contains(&item.lines.concat()));
 }
 
+/// Lists the items of both sides in their final order. Each side's items stay together.
 fn order_items<'p, 's, 'a>(
     main: &'p Addition<'s, 'a>,
     branch: &'p Addition<'s, 'a>,
@@ -124,6 +131,26 @@ fn order_items<'p, 's, 'a>(
     list_items(usual().unwrap_or(neighbours.placement))
 }
 
+/// Lists the blocks of both sides in their final order. Main's come first, unless the file usually grows at the top.
+fn order_blocks<'p, 's, 'a>(
+    main: &'p Addition<'s, 'a>,
+    branch: &'p Addition<'s, 'a>,
+    usual: Usual<'_>,
+) -> Vec<Placed<'p, 's, 'a>> {
+    // Looking up the usual placement runs git, so it's only done if both sides have blocks.
+    let placement = if main.blocks.is_empty() || branch.blocks.is_empty() {
+        Placement::End
+    } else {
+        usual().unwrap_or(Placement::End)
+    };
+
+    let mut blocks = Vec::new();
+    for addition in arrange(main, branch, placement) {
+        blocks.extend(addition.blocks.iter().map(|entry| Placed { addition, entry }));
+    }
+    blocks
+}
+
 /// Where an addition's items belong among the added lines, from top to bottom.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Position {
@@ -144,6 +171,7 @@ fn find_position(addition: &Addition<'_, '_>) -> Position {
     }
 }
 
+/// Puts the two sides in order. The branch is the newer one, so `placement` says where it goes.
 fn arrange<T>(main: T, branch: T, placement: Placement) -> [T; 2] {
     match placement {
         Placement::Top => [branch, main],
@@ -227,38 +255,61 @@ impl Neighbours {
         }
     }
 
+    /// Examines the list that an addition's items are part of.
     fn find(addition: &Addition<'_, '_>, style: ListStyle) -> Self {
         let Side { lines, start, end } = addition.side;
         let indent = addition
             .items
             .first()
             .map_or(0, |item| measure_indent(lines[item.head]));
-        let is_sibling =
-            |at: &usize| !is_blank(lines[*at]) && measure_indent(lines[*at]) == indent && (style.is_item)(lines[*at]);
-        let is_in_list = |at: &usize| {
-            let line = lines[*at];
-            is_sibling(at)
-                || is_blank(line)
-                || measure_indent(line) > indent
-                || line.trim().starts_with([')', ']', '}'])
-        };
-        let above: Vec<_> = (0..start).rev().take(CONTEXT_LINES).take_while(is_in_list).collect();
-        let below: Vec<_> = (end..lines.len()).take(CONTEXT_LINES).take_while(is_in_list).collect();
+        let list = List { lines, indent, style };
 
-        let own = addition.items.iter().map(|item| item.head);
-        let heads = above
+        let above = list.find_heads((0..start).rev());
+        let below = list.find_heads(end..lines.len());
+        let is_at_top = above.is_empty() && !below.is_empty();
+
+        // A gap above the first item doesn't count, because it separates the list from whatever comes before it.
+        let added = addition
+            .items
             .iter()
-            .rev()
-            .copied()
-            .chain(own)
-            .chain(below.iter().copied())
-            .filter(is_sibling);
-        let gaps: Vec<_> = heads.skip(1).map(|at| is_blank(lines[at - 1])).collect();
-        let is_at_top = !above.iter().any(is_sibling) && below.iter().any(is_sibling);
+            .map(|item| item.head)
+            .filter(|at| list.starts_item(*at));
+        let heads = above.into_iter().rev().chain(added).chain(below);
+        let later_heads: Vec<usize> = heads.skip(1).collect();
+        let spaced_count = later_heads.iter().filter(|at| is_blank(lines[**at - 1])).count();
 
         Self {
-            is_spaced: gaps.iter().filter(|has_gap| **has_gap).count() * 2 > gaps.len(),
+            is_spaced: spaced_count * 2 > later_heads.len(),
             placement: if is_at_top { Placement::Top } else { Placement::End },
         }
+    }
+}
+
+/// A list in a file, which is recognized by the indentation of its items.
+struct List<'s, 'a> {
+    lines: &'s [&'a str],
+    indent: usize,
+    style: ListStyle,
+}
+
+impl List<'_, '_> {
+    /// Follows the line `indexes` away from a hunk until the list ends, and returns those at which an item starts.
+    fn find_heads(&self, indexes: impl Iterator<Item = usize>) -> Vec<usize> {
+        indexes
+            .take(CONTEXT_LINES)
+            .take_while(|at| self.starts_item(*at) || self.continues_item(*at))
+            .filter(|at| self.starts_item(*at))
+            .collect()
+    }
+
+    fn starts_item(&self, at: usize) -> bool {
+        let line = self.lines[at];
+        !is_blank(line) && measure_indent(line) == self.indent && (self.style.is_item)(line)
+    }
+
+    fn continues_item(&self, at: usize) -> bool {
+        let line = self.lines[at];
+        let closes_bracket = line.trim().starts_with([')', ']', '}']);
+        is_blank(line) || measure_indent(line) > self.indent || closes_bracket
     }
 }

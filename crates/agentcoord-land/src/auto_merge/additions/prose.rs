@@ -1,4 +1,7 @@
 //! Joins list items and sections in Markdown and other text files.
+//!
+//! An addition has up to two parts. Whatever comes before its first heading continues the current section, and is split
+//! into items. From there on, each section is a block.
 
 use std::collections::{HashMap, HashSet};
 
@@ -43,6 +46,7 @@ fn join_texts<'a>(texts: [Text<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec<&'a 
     };
 
     // If only one side continues the current section, it can do so with any kind of text.
+    // If both do, they have to add items of the same kind.
     let first_lines = texts.map(Text::find_continuation);
     if let [Some(one), Some(other)] = first_lines
         && describe_item(one) != describe_item(other)
@@ -64,6 +68,8 @@ fn join_texts<'a>(texts: [Text<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec<&'a 
     if first_lines[0].and_then(outline::strip_bullet).is_some() {
         style.is_item = |line| outline::strip_bullet(line).is_some();
     }
+
+    // The file's history only decides the order if the levels of the headings haven't.
     order::join([main, branch], style, &|| placement.or_else(usual))
 }
 
@@ -74,24 +80,27 @@ fn merge_common_sections<'a>(
     branch: &mut Addition<'_, 'a>,
     usual: Usual<'_>,
 ) -> Option<()> {
-    let titles = main
-        .blocks
-        .iter()
-        .enumerate()
-        .map(|(index, section)| (texts[0].side.lines[section.head], index));
-    let mut titles: HashMap<_, _> = titles.collect();
+    let [main_text, branch_text] = texts;
+    let mut main_index_by_title = HashMap::new();
+    for (index, section) in main.blocks.iter().enumerate() {
+        main_index_by_title.insert(main_text.side.lines[section.head], index);
+    }
 
+    // The branch only gets back the sections that main doesn't have.
     for section in std::mem::take(&mut branch.blocks) {
-        let Some(index) = titles.remove(texts[1].side.lines[section.head]) else {
+        let Some(index) = main_index_by_title.remove(branch_text.side.lines[section.head]) else {
             branch.blocks.push(section);
             continue;
         };
 
         let target = &mut main.blocks[index];
         if target.lines != section.lines {
-            let bodies = [texts[0].narrow_to_body(target)?, texts[1].narrow_to_body(&section)?];
-            target.lines.truncate(bodies[0].side.start - target.start);
-            target.lines.extend(join_texts(bodies, usual)?);
+            let main_body = main_text.narrow_to_body(target)?;
+            let branch_body = branch_text.narrow_to_body(&section)?;
+
+            let heading_length = main_body.side.start - target.start;
+            target.lines.truncate(heading_length);
+            target.lines.extend(join_texts([main_body, branch_body], usual)?);
         }
     }
     Some(())
@@ -123,15 +132,24 @@ impl<'s, 'a> Text<'s, 'a> {
 
         self.side.added_lines().any(|(at, line)| match self.roles[at] {
             Role::Heading(heading) => outline::mentions_release(self.side.lines[heading.title], is_changelog),
-            Role::Text => {
-                let starts_paragraph = at == self.side.start || is_blank(self.side.lines[at - 1]);
-                let is_title = !outline::is_item(line) && (starts_paragraph || self.markup == Markup::Plain);
-                is_title && measure_indent(line) == 0 && outline::starts_with_release(line)
-            }
+            Role::Text => self.may_be_unmarked_title(at) && outline::starts_with_release(line),
             Role::Attached => false,
         })
     }
 
+    /// Returns whether an added line could be a title that has no markup, such as `1.2.0 (2024-05-01)`.
+    fn may_be_unmarked_title(self, at: usize) -> bool {
+        let line = self.side.lines[at];
+        if outline::is_item(line) || measure_indent(line) > 0 {
+            return false;
+        }
+
+        // Plain text doesn't always have a blank line above a title.
+        let starts_paragraph = at == self.side.start || is_blank(self.side.lines[at - 1]);
+        starts_paragraph || self.markup == Markup::Plain
+    }
+
+    /// Lists the added headings, each with the index of its first line.
     fn list_headings(self) -> impl Iterator<Item = (usize, Heading)> {
         (self.side.start..self.side.end).filter_map(move |at| match self.roles[at] {
             Role::Heading(heading) => Some((at, heading)),
@@ -145,6 +163,7 @@ impl<'s, 'a> Text<'s, 'a> {
         (self.roles[at] == Role::Text).then_some(line)
     }
 
+    /// Returns the same text, but with only the lines below a section's heading as its addition.
     fn narrow_to_body(self, section: &Entry<'_>) -> Option<Self> {
         let Role::Heading(heading) = self.roles[section.start] else {
             return None;
@@ -159,7 +178,8 @@ impl<'s, 'a> Text<'s, 'a> {
         })
     }
 
-    /// Splits the addition into items and sections. Unless it `needs_items`, any text above its first heading is one item.
+    /// Splits the addition into items and sections. Unless it `needs_items`, any text above its first heading is one
+    /// item.
     fn split(self, needs_items: bool) -> Option<Addition<'s, 'a>> {
         let mut addition = Addition::new(self.side);
         let first_heading = self.list_headings().next();
@@ -182,13 +202,7 @@ impl<'s, 'a> Text<'s, 'a> {
 
     /// Makes a block of each added section, whose heading must be at `level`. Deeper headings stay inside it.
     fn push_sections(self, level: usize, addition: &mut Addition<'s, 'a>) -> Option<()> {
-        // The addition has to be followed by another section or the end of the file. Otherwise the existing text below
-        // it would become part of whichever side comes last. Link definitions belong to no section.
-        let is_link = |line: &str| outline::parse_label(line).is_some() && !line.trim_start().starts_with('|');
-        let lines = self.side.lines;
-        let next = (self.side.end..lines.len()).find(|at| !is_blank(lines[*at]) && !is_link(lines[*at]));
-        let ends_section = |at: usize| matches!(self.roles[at], Role::Heading(next) if next.level <= level);
-        if !next.is_none_or(ends_section) {
+        if !self.ends_at_section_boundary(level) {
             return None;
         }
 
@@ -197,42 +211,61 @@ impl<'s, 'a> Text<'s, 'a> {
             .filter(|(_, heading)| heading.level <= level)
             .collect();
         for (index, (_, heading)) in headings.iter().enumerate() {
+            // A heading that outranks the first one would take in the other side's sections.
             if heading.level < level {
                 return None;
             }
             let title = self.side.lines[heading.title].trim().trim_matches(heading.mark);
-            let names = [Some(title), outline::parse_ordinal(title)].into_iter().flatten();
             let end = headings.get(index + 1).map_or(self.side.end, |(at, _)| *at);
-            addition.push_block(
-                heading.title,
-                end,
-                names.map(|name| format!("# {}", normalize(name))).collect(),
-            )?;
+            addition.push_block(heading.title, end, name_section(title))?;
         }
         Some(())
+    }
+
+    /// Returns whether the addition is followed by the end of the file, or by a heading that ends a section at `level`.
+    /// Any other text below it would become part of whichever side comes last.
+    fn ends_at_section_boundary(self, level: usize) -> bool {
+        // Link definitions belong to no section.
+        let is_link = |line: &str| outline::parse_label(line).is_some() && !is_table_row(line);
+        let lines = self.side.lines;
+        let next = (self.side.end..lines.len()).find(|at| !is_blank(lines[*at]) && !is_link(lines[*at]));
+
+        next.is_none_or(|at| matches!(self.roles[at], Role::Heading(heading) if heading.level <= level))
     }
 
     /// Makes an item of each added list item or table row. Fails if any added text belongs to none of them.
     fn push_items(self, addition: &mut Addition<'s, 'a>) -> Option<()> {
         let (first, first_line) = self.side.added_lines().next()?;
-        let (indent, is_row) = describe_item(first_line)?;
-        if self.is_indented_code(first) || self.is_continued_below(indent) || (is_row && !self.extends_table()) {
+        let kind = describe_item(first_line)?;
+        if self.is_indented_code(first) || self.is_continued_below(kind.indent) {
+            return None;
+        }
+        if kind.is_row && !self.extends_table() {
             return None;
         }
 
         let mut heads = Vec::new();
         for (at, line) in self.side.added_lines().filter(|(at, _)| self.roles[*at] == Role::Text) {
-            if describe_item(line) == Some((indent, is_row)) {
+            if describe_item(line) == Some(kind) {
                 heads.push(at);
-            } else if is_row || (measure_indent(line) <= indent && !self.is_wrapped_line(at)) {
+            } else if !self.continues_item(at, kind) {
                 return None;
             }
         }
+
         for (index, head) in heads.iter().enumerate() {
             let end = heads.get(index + 1).copied().unwrap_or(self.side.end);
             addition.push_item(*head, end, name_item(&self.side.lines[*head..end]))?;
         }
         Some(())
+    }
+
+    /// Returns whether a line is part of the item above it. A table row never has more than one line.
+    fn continues_item(self, at: usize, kind: ItemKind) -> bool {
+        if kind.is_row {
+            return false;
+        }
+        measure_indent(self.side.lines[at]) > kind.indent || self.is_wrapped_line(at)
     }
 
     /// Markdown lets an item continue on the next line without indentation.
@@ -247,11 +280,18 @@ impl<'s, 'a> Text<'s, 'a> {
 
     /// Returns whether the next existing line belongs to whichever item is above it.
     fn is_continued_below(self, indent: usize) -> bool {
-        self.side.find_next_line().is_some_and(|at| {
-            let line = self.side.lines[at];
-            let is_text = self.roles[at] == Role::Text && !outline::is_item(line) && !line.trim().starts_with("<!--");
-            measure_indent(line) > indent || (is_text && !is_blank(self.side.lines[at - 1]))
-        })
+        let Some(at) = self.side.find_next_line() else {
+            return false;
+        };
+        let line = self.side.lines[at];
+        if measure_indent(line) > indent {
+            return true;
+        }
+
+        // Without indentation, only ordinary text continues an item, and only if it's directly below it.
+        let is_comment = line.trim().starts_with("<!--");
+        let is_ordinary_text = self.roles[at] == Role::Text && !outline::is_item(line) && !is_comment;
+        is_ordinary_text && !is_blank(self.side.lines[at - 1])
     }
 
     /// Returns whether a line is in a code block that has no fences, such as one that follows `::` in reStructuredText.
@@ -262,9 +302,10 @@ impl<'s, 'a> Text<'s, 'a> {
             .find(|line| !is_blank(line) && measure_indent(line) < indent)
             .map_or("", |line| line.trim());
 
-        parent.ends_with("::")
-            || parent.starts_with(".. code")
-            || (self.markup == Markup::Markdown && indent >= 4 && !outline::is_item(parent))
+        let is_rst_code = parent.ends_with("::") || parent.starts_with(".. code");
+        // In Markdown, four spaces start a code block, except below a list item.
+        let is_markdown_code = self.markup == Markup::Markdown && indent >= 4 && !outline::is_item(parent);
+        is_rst_code || is_markdown_code
     }
 
     /// Returns whether the addition is in the body of an existing table.
@@ -272,13 +313,11 @@ impl<'s, 'a> Text<'s, 'a> {
         let Side { lines, start, end } = self.side;
         let is_delimiter =
             |line: &str| line.contains('-') && line.trim().chars().all(|letter| "|-:+ ".contains(letter));
-        let follows_row = lines[..start]
-            .last()
-            .is_some_and(|line| line.trim_start().starts_with('|'));
+        let follows_row = lines[..start].last().is_some_and(|line| is_table_row(line));
         // A blank line ends a table.
         let mut after_table = lines[start..end].iter().skip_while(|line| !is_blank(line));
         let has_only_rows = after_table.all(|line| is_blank(line));
-        // A delimiter, even on the next line, would make one of the added rows a header.
+        // A delimiter such as `|---|---|`, even on the next line, would make one of the added rows a header.
         let has_header = lines[start..]
             .iter()
             .take(end - start + 1)
@@ -288,9 +327,30 @@ impl<'s, 'a> Text<'s, 'a> {
     }
 }
 
-/// Returns the indentation of an item and whether it's a table row, or `None` for other text.
-fn describe_item(line: &str) -> Option<(usize, bool)> {
-    outline::is_item(line).then(|| (measure_indent(line), line.trim_start().starts_with('|')))
+/// What the items of one list, or the rows of one table, have in common.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct ItemKind {
+    indent: usize,
+    is_row: bool,
+}
+
+/// Returns `None` if a line doesn't start an item.
+fn describe_item(line: &str) -> Option<ItemKind> {
+    outline::is_item(line).then(|| ItemKind {
+        indent: measure_indent(line),
+        is_row: is_table_row(line),
+    })
+}
+
+fn is_table_row(line: &str) -> bool {
+    line.trim_start().starts_with('|')
+}
+
+/// A section is known by its title, and by its number if it has one, as in `3. Usage`. The `#` keeps these names apart
+/// from those of items.
+fn name_section(title: &str) -> Vec<String> {
+    let names = [Some(title), outline::parse_ordinal(title)].into_iter().flatten();
+    names.map(|name| format!("# {}", normalize(name))).collect()
 }
 
 /// An item is known by its first line, its label or number, and the issues that it refers to.
@@ -307,6 +367,7 @@ fn name_item(lines: &[&str]) -> Vec<String> {
     names
 }
 
+/// Lists the references to issues, such as `#42`.
 fn list_issues(lines: &[&str]) -> impl Iterator<Item = String> {
     lines
         .iter()

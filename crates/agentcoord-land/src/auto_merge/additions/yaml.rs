@@ -52,13 +52,7 @@ fn is_in_collection(above: &[&str], shape: Shape) -> bool {
             continue;
         }
 
-        // In `- key: value`, the key is a sibling of the lines that are aligned with it.
-        let text = strip_dash(line).unwrap_or(line.trim());
-        let is_sibling = line.trim_end().len() - text.len() == indent && split_key(text).is_some();
-        let value = split_key(text).map_or(text, |(_, value)| value);
-        // A parent may only have an anchor or a tag. Any other value continues on the lines below.
-        let mut words = value.split_whitespace().take_while(|word| !word.starts_with('#'));
-        if !is_sibling && !words.all(|word| word.starts_with(['&', '!'])) {
+        if !is_sibling_key(line, indent) && starts_value(line) {
             return false;
         }
         indent = measure_indent(line);
@@ -66,6 +60,25 @@ fn is_in_collection(above: &[&str], shape: Shape) -> bool {
     true
 }
 
+/// Returns whether a line such as `- key: value` has its key at `indent`. That key is a sibling of the lines that are
+/// aligned with it, not their parent.
+fn is_sibling_key(line: &str, indent: usize) -> bool {
+    let text = strip_dash(line).unwrap_or(line.trim());
+    let column = line.trim_end().len() - text.len();
+    column == indent && split_key(text).is_some()
+}
+
+/// Returns whether a line starts a value that the lines below it would continue, as `run: |` and `args: [` do. An
+/// anchor, a tag or a comment doesn't count, so `base: &defaults # shared` can still be the parent of a collection.
+fn starts_value(line: &str) -> bool {
+    let text = strip_dash(line).unwrap_or(line.trim());
+    let value = split_key(text).map_or(text, |(_, value)| value);
+
+    let mut words = value.split_whitespace().take_while(|word| !word.starts_with('#'));
+    words.any(|word| !word.starts_with(['&', '!']))
+}
+
+/// Splits an addition into entries of one shape. Returns `None` unless they're all whole, and their keys are new.
 fn split<'s, 'a>(side: Side<'s, 'a>, shape: Shape) -> Option<Addition<'s, 'a>> {
     // Comments are skipped, unless they're indented below an entry. There they may be part of a long string.
     let is_relevant = |line: &str| has_content(line) || (!is_blank(line) && shape.is_continued_by(line));
@@ -76,6 +89,7 @@ fn split<'s, 'a>(side: Side<'s, 'a>, shape: Shape) -> Option<Addition<'s, 'a>> {
         return None;
     }
 
+    // The range of lines of each added entry.
     let mut spans: Vec<(usize, usize)> = Vec::new();
     for (at, line) in side.added_lines().filter(|(_, line)| is_relevant(line)) {
         if Shape::read(line) == shape {
@@ -110,13 +124,14 @@ fn list_keys<'l>(lines: impl Iterator<Item = &'l &'l str>, shape: Shape) -> Vec<
     keys.map(|(key, _)| key.to_owned()).collect()
 }
 
-/// A sequence item is known by its first line, and by its own `name` or `id`.
+/// A mapping's entry is known by its key. A sequence item is known by its first line, and by its own `name` or `id`.
 fn name_entry(lines: &[&str]) -> Option<Vec<String>> {
     let (head, body) = lines.split_first()?;
     let Some(text) = strip_dash(head) else {
         return split_key(head.trim()).map(|(key, _)| vec![key.to_owned()]);
     };
 
+    // The item's own fields are aligned with the text after its dash. Deeper ones belong to nested values.
     let column = head.trim_end().len() - text.len();
     let fields = body
         .iter()
@@ -130,7 +145,7 @@ fn name_entry(lines: &[&str]) -> Option<Vec<String>> {
         .map(|(key, value)| format!("{key}: {}", unquote(value)))
         .collect();
 
-    // `- KEY=value` sets a variable.
+    // `- KEY=value` sets a variable, so it's known by `KEY` alone.
     let variable = text
         .split_once('=')
         .map(|(name, _)| name)
@@ -139,6 +154,7 @@ fn name_entry(lines: &[&str]) -> Option<Vec<String>> {
     Some(names)
 }
 
+/// Splits `key: value` or `key:` into the key and the value, which may be empty.
 fn split_key(text: &str) -> Option<(&str, &str)> {
     let (key, value) = text.split_once(": ").or_else(|| Some((text.strip_suffix(':')?, "")))?;
     // Flow collections, complex keys and merge keys aren't plain names.
@@ -148,6 +164,7 @@ fn split_key(text: &str) -> Option<(&str, &str)> {
     Some((unquote(key.trim()), value.trim()))
 }
 
+/// Returns the text after the dash, if a line starts a sequence item.
 fn strip_dash(line: &str) -> Option<&str> {
     let rest = line.trim().strip_prefix('-')?;
     (rest.is_empty() || rest.starts_with(' ')).then(|| rest.trim_start())
