@@ -30,20 +30,51 @@ impl Record for AgentRecord {
 
 record! {
     /// A session.
-    ///
-    /// - `parent` is its parent [owner](crate::owner).
-    /// - `due` is the lease time at which its heartbeat will next be checked.
-    /// - `doubt` records the check that found a process silent.
-    /// - `settling` means that the session has ended but still has holdings to release.
-    /// - `capabilities` is sorted, and absent if there are none.
-    /// - `client` is notified when the session ends. Shell agents don't have one.
-    /// - `news` is delivered on a shell agent's next call.
-    /// - `evicted` means that a person evicted it, so its tasks don't count the loss as a crash.
     SessionRecord {
-        agent: String, name: String, kind: SessionKind, host: String, ttl: u64, due: LeaseMs, started_at: WallMs;
-        parent: String, process: ProcessIdentity, status: String, working_on: String, busy_until: LeaseMs,
-        ended_at: WallMs, reason: String, settling: bool, capabilities: Vec<String>, role: String, client: Id;
-        news: Vec<String>, doubt: Doubt, evicted: bool
+        /// Its agent's key (short ID).
+        agent: String,
+        /// The name that it goes by.
+        name: String,
+        /// What keeps it alive.
+        kind: SessionKind,
+        /// The machine's name.
+        host: String,
+        /// How long it lasts after its last heartbeat, in milliseconds.
+        ttl: u64,
+        /// The lease time at which its heartbeat will next be checked.
+        due: LeaseMs,
+        /// When it began.
+        started_at: WallMs;
+
+        /// Its parent [owner](crate::owner).
+        parent: String,
+        /// The process that it's bound to.
+        process: ProcessIdentity,
+        /// Its free-form status.
+        status: String,
+        /// What it says it's working on.
+        working_on: String,
+        /// The lease time until which it doesn't count as stuck.
+        busy_until: LeaseMs,
+        /// When it ended.
+        ended_at: WallMs,
+        /// Why it ended.
+        reason: String,
+        /// Whether it has ended but still has holdings to release.
+        settling: bool,
+        /// Its capabilities, sorted. This is absent if there are none.
+        capabilities: Vec<String>,
+        /// Its role.
+        role: String,
+        /// The client that's notified when it ends. Shell agents don't have one.
+        client: Id;
+
+        /// The notices to deliver on a shell agent's next call.
+        news: Vec<String>,
+        /// The check that found its process silent.
+        doubt: Doubt,
+        /// Whether a person evicted it, in which case its tasks don't count the loss as a crash.
+        evicted: bool
     }
 }
 
@@ -76,17 +107,23 @@ impl SessionRecord {
     /// one. We measure this on the backend's clock, because requests that were held up by the outage can make lease
     /// time jump.
     fn expires_at(&self, beat: LeaseMs, clock: &LeaseClock) -> Option<LeaseMs> {
-        let grace_period = match self.kind {
+        let remaining_grace = match self.kind {
             // Shell agents don't send heartbeats, so none can have been lost.
             SessionKind::Shell => 0,
             SessionKind::Process => {
+                // A heartbeat that arrived after the check clears the doubt.
                 let doubt = self.doubt.as_ref().filter(|doubt| doubt.at > beat)?;
-                let elapsed = clock.wall.checked_sub(doubt.wall);
-                elapsed.map_or(0, |elapsed| (self.ttl / 2).saturating_sub(elapsed))
+
+                match clock.wall.checked_sub(doubt.wall) {
+                    Some(elapsed) => (self.ttl / 2).saturating_sub(elapsed),
+                    // The wall clock has been set back. Waiting for it to catch up could keep the session alive for ages.
+                    None => 0,
+                }
             }
         };
 
-        Some((beat + self.ttl).max(clock.now + grace_period))
+        // Both the TTL and the grace period have to run out.
+        Some((beat + self.ttl).max(clock.now + remaining_grace))
     }
 
     /// Checks the session's last heartbeat. Returns the session with its next check scheduled, or `None` if it has
@@ -95,8 +132,11 @@ impl SessionRecord {
     pub fn check_heartbeat(mut self, beat: LeaseMs, clock: &LeaseClock) -> Option<Self> {
         let next_check = beat + self.ttl / 2;
 
-        // This step proves that the backend is up, so heartbeats can get through from now on.
-        if self.expires_at(beat, clock).is_none() && next_check <= clock.now {
+        // Start the grace period of a process that has just been found silent. This step proves that the backend is up, so
+        // heartbeats can get through from now on.
+        let is_expiring = self.expires_at(beat, clock).is_some();
+        let is_overdue = next_check <= clock.now;
+        if is_overdue && !is_expiring {
             self.doubt = Some(Doubt {
                 at: clock.now,
                 wall: clock.wall,
@@ -128,6 +168,7 @@ impl Record for SessionRecord {
             }
             out.push(index::due(self.due, Table::Session, key));
         } else if self.settling == Some(true) {
+            // It's due right away, so that the next step releases more of its holdings.
             out.push(index::due(0, Table::Session, key));
         } else if let Some(at) = self.ended_at {
             out.push(index::finished(Table::Session, at, key));

@@ -47,8 +47,11 @@ pub fn of(entry: &str) -> String {
 /// A search filter. The default matches every entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sought {
+    /// The earliest time, as a label would have it. This is empty if there's no limit, which sorts before every time.
     since: String,
+    /// The short hash of the author's name.
     author: Option<String>,
+    /// The short hash of the decision type.
     kind: Option<String>,
 }
 
@@ -67,6 +70,7 @@ impl Sought {
     /// Returns whether an entry with this label might match. The caller has to check the entry itself to be sure.
     #[must_use]
     pub fn may_be(&self, label: &str) -> bool {
+        // A label's parts are also the summary of a run that has only that entry.
         self.may_match_run(split_label(label))
     }
 
@@ -82,13 +86,17 @@ impl Sought {
 
     /// Returns whether a run with this [summary](summarize) might contain a match.
     pub(crate) fn may_match_run(&self, [latest, authors, kinds]: [&str; 3]) -> bool {
-        latest >= self.since.as_str()
-            && self.author.as_ref().is_none_or(|author| authors.contains(author))
-            && self.kind.as_ref().is_none_or(|kind| kinds.contains(kind))
+        // Times have a fixed number of digits, so they can be compared as text.
+        let is_recent_enough = latest >= self.since.as_str();
+        let has_author = self.author.as_ref().is_none_or(|author| authors.contains(author));
+        let has_kind = self.kind.as_ref().is_none_or(|kind| kinds.contains(kind));
+
+        is_recent_enough && has_author && has_kind
     }
 }
 
-/// Summarizes labels as their latest time, distinct authors and distinct types. The two lists are space-separated.
+/// Summarizes labels as their latest time, distinct authors and distinct types. The two lists are space-separated, as
+/// in `["202601311200", "1a2b 3c4d", "5e6f"]`.
 pub(super) fn summarize(labels: &str) -> [String; 3] {
     let mut latest = "";
     let mut authors = Vec::new();
@@ -97,29 +105,34 @@ pub(super) fn summarize(labels: &str) -> [String; 3] {
     for at in (0..labels.len()).step_by(LABEL_DIGITS) {
         let [time, author, kind] = split_label(labels.get(at..).unwrap_or_default());
         latest = latest.max(time);
-        for (seen, part) in [(&mut authors, author), (&mut kinds, kind)] {
-            if !seen.contains(&part) {
-                seen.push(part);
-            }
+        if !authors.contains(&author) {
+            authors.push(author);
+        }
+        if !kinds.contains(&kind) {
+            kinds.push(kind);
         }
     }
 
     [latest.to_owned(), authors.join(" "), kinds.join(" ")]
 }
 
+/// Splits the label at the start of the text into its time, author and type. If the stored label is damaged, the parts
+/// that are cut off come back empty.
 fn split_label(label: &str) -> [&str; 3] {
     [0..12, 12..16, 16..LABEL_DIGITS].map(|part| label.get(part).unwrap_or_default())
 }
 
 /// Returns a timestamp's digits down to the minute, or `None` if its format isn't recognized.
 fn minute_digits(time: &str) -> Option<String> {
+    // Each `0` stands for any digit. The seconds come next, and don't matter.
     const PATTERN: &str = "0000-00-00T00:00:";
 
     let matches_pattern = time.chars().zip(PATTERN.chars()).all(|(c, expected)| match expected {
         '0' => c.is_ascii_digit(),
         _ => c == expected,
     });
-    if time.len() <= PATTERN.len() || !time.ends_with('Z') || !matches_pattern {
+    let has_utc_suffix = time.len() > PATTERN.len() && time.ends_with('Z');
+    if !matches_pattern || !has_utc_suffix {
         return None;
     }
 
@@ -135,6 +148,7 @@ fn hash_author(author: &str) -> String {
     short_hash(author.rsplit(':').next().unwrap_or_default())
 }
 
+/// Returns the first 4 hex digits of the text's SHA-256.
 fn short_hash(text: &str) -> String {
     hex(&Sha256::digest(text)[..2])
 }

@@ -114,11 +114,11 @@ pub struct Verifier {
     /// The witnesses that haven't been reached yet, in reverse order.
     witnesses: Vec<Witness>,
     /// The last position that a witness confirmed.
-    confirmed: u64,
+    last_confirmed: u64,
     /// The heads that this host has saved over time.
     history: Vec<Head>,
     /// The last position at which the log matches this host's history.
-    known: u64,
+    last_in_history: u64,
 }
 
 impl Verifier {
@@ -132,9 +132,9 @@ impl Verifier {
             extent,
             head: Head::START,
             witnesses,
-            confirmed: 0,
+            last_confirmed: 0,
             history: Vec::new(),
-            known: 0,
+            last_in_history: 0,
         }
     }
 
@@ -175,6 +175,7 @@ impl Verifier {
             None if place.seq <= self.extent.sealed => {
                 return found(Tampering::Unsealed, "the entry was sealed, but its seal is missing");
             }
+            // The entry was appended after the last seal.
             None => {}
         }
 
@@ -193,35 +194,43 @@ impl Verifier {
 
     /// Compares the head with the witnesses for this position. A single mismatch fails verification.
     fn compare_witnesses(&mut self) -> Result<(), Finding> {
-        let to = self.head.seq;
+        let seq = self.head.seq;
         if self.history.contains(&self.head) {
-            self.known = to;
+            self.last_in_history = seq;
         }
 
+        // Several witnesses can have the same position, which is only confirmed if they all agree.
         let mut is_confirmed = false;
-        while let Some(witness) = self.witnesses.pop_if(|witness| witness.head.seq == to) {
+        while let Some(witness) = self.witnesses.pop_if(|witness| witness.head.seq == seq) {
             if witness.head != self.head {
-                // If this host saved the witness itself, its earlier heads narrow down the position. They prove nothing
-                // about a witness from elsewhere.
-                let known = if self.history.contains(&witness.head) {
-                    self.known
-                } else {
-                    0
-                };
-                let from = self.confirmed.max(known) + 1;
-                let why = format!(
-                    "the log matches its seals, but entries {from} to {to} do not match the hash in {}",
-                    witness.kept
-                );
-                return Err(Finding::new(from, Tampering::Recomputed, why));
+                return Err(self.diagnose_mismatch(&witness));
             }
             is_confirmed = true;
         }
 
         if is_confirmed {
-            self.confirmed = to;
+            self.last_confirmed = seq;
         }
         Ok(())
+    }
+
+    /// Works out which entries may have been rewritten, given a witness that disagrees with the head.
+    fn diagnose_mismatch(&self, witness: &Witness) -> Finding {
+        // If this host saved the witness itself, its earlier heads narrow down the position. They prove nothing about a
+        // witness from elsewhere.
+        let last_trusted = if self.history.contains(&witness.head) {
+            self.last_confirmed.max(self.last_in_history)
+        } else {
+            self.last_confirmed
+        };
+
+        let from = last_trusted + 1;
+        let to = self.head.seq;
+        let why = format!(
+            "the log matches its seals, but entries {from} to {to} do not match the hash in {}",
+            witness.kept
+        );
+        Finding::new(from, Tampering::Recomputed, why)
     }
 
     /// Finishes verification after the last entry.
@@ -249,15 +258,26 @@ impl Verifier {
 /// Searches the whole log to find where a mismatched entry came from, and where the expected entry went.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Search {
+    /// The end of the verified part of the log, just before the mismatch.
     before: Head,
+    /// The mismatched entry.
     record: AuditRecord,
+    /// The seal at the position of the mismatch, which belongs to the expected entry.
     seal: Hash,
     /// The hash preceding the next position to examine, or `None` after a gap in the seals.
     previous: Option<Hash>,
-    /// Where the mismatched entry belongs, and whether it's also stored there.
-    own_place: Option<(u64, bool)>,
+    /// Where the mismatched entry belongs, or `None` if no seal matches it.
+    origin: Option<Origin>,
     /// Where the expected entry was found.
     expected_at: Option<u64>,
+}
+
+/// The position at which a mismatched entry was sealed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Origin {
+    seq: u64,
+    /// Whether the entry is stored at that position too.
+    is_still_there: bool,
 }
 
 impl Search {
@@ -267,7 +287,7 @@ impl Search {
             record,
             seal,
             previous: Some(Hash::ZERO),
-            own_place: None,
+            origin: None,
             expected_at: None,
         }
     }
@@ -282,11 +302,16 @@ impl Search {
     pub fn examine(&mut self, places: Vec<Place>) {
         for Place { seq, stored, seal, .. } in places {
             let previous = std::mem::replace(&mut self.previous, seal);
-            let belongs_here = |previous: Hash| Some(previous.then(seq, self.record.at, &self.record.entry)) == seal;
             let Stored::Entry(other) = stored else { continue };
 
-            if previous.is_some_and(belongs_here) {
-                self.own_place = Some((seq, other == self.record));
+            // The mismatched entry belongs here if hashing it at this position reproduces this position's seal.
+            if let Some(previous) = previous
+                && seal == Some(previous.then(seq, self.record.at, &self.record.entry))
+            {
+                self.origin = Some(Origin {
+                    seq,
+                    is_still_there: other == self.record,
+                });
             }
 
             // The seal identifies the entry that belongs here, so we can recognize it wherever it ended up.
@@ -306,19 +331,25 @@ impl Search {
     #[must_use]
     pub fn conclude(self) -> Finding {
         let seq = self.seq();
-        let (what, why) = match (self.own_place, self.expected_at) {
+        let (what, why) = match (self.origin, self.expected_at) {
             // All earlier positions have been verified, so the earlier copy is the original.
-            (Some((own, is_also_there)), _) if own < seq || is_also_there => (
+            (Some(origin), _) if origin.seq < seq || origin.is_still_there => (
                 Tampering::Duplicated,
-                format!("this position holds a copy of entry {own}"),
+                format!("this position holds a copy of entry {}", origin.seq),
             ),
-            (Some((own, _)), Some(at)) => (
+            (Some(origin), Some(at)) => (
                 Tampering::Reordered,
-                format!("this entry was moved to position {at}, and entry {own} is in its place"),
+                format!(
+                    "this entry was moved to position {at}, and entry {} is in its place",
+                    origin.seq
+                ),
             ),
-            (Some((own, _)), None) => (
+            (Some(origin), None) => (
                 Tampering::Dropped,
-                format!("this entry is missing from the log; entry {own} is in its place"),
+                format!(
+                    "this entry is missing from the log; entry {} is in its place",
+                    origin.seq
+                ),
             ),
             (None, Some(at)) => (
                 Tampering::Inserted,

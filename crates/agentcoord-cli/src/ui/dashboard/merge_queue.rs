@@ -12,12 +12,12 @@ use agentcoord::core::record::TaskRecord;
 use agentcoord::core::time::WallMs;
 use agentcoord::outcome::{Landing, LandingResult};
 use agentcoord_history::{Span, SpanKind, Timeline};
-use agentcoord_land::{Submission, to_landing_result};
+use agentcoord_land::{Position, Submission, to_landing_result};
 use agentcoord_util::duration;
 use agentcoord_util::escape::shorten_principal;
 use agentcoord_util::text::shorten_title;
 
-use super::range::HOUR;
+use super::range::{HOUR, TimeRange};
 use super::view::ViewParams;
 use crate::context::Context;
 use crate::error::CliError;
@@ -72,6 +72,37 @@ pub(super) enum State {
 }
 
 impl Attempt {
+    fn from_submission(submission: Submission, state: State) -> Self {
+        // The queue only records how long a submission took if it landed.
+        let took = match submission.state {
+            agentcoord_land::State::Landed { seconds, .. } => Duration::from_secs(seconds),
+            _ => Duration::ZERO,
+        };
+
+        Self {
+            at: duration::millis(submission.queued_at.duration_since(UNIX_EPOCH).unwrap_or_default() + took),
+            base: submission.landed_on.as_ref().map(ToString::to_string),
+            landing: Landing::from(&submission),
+            who: submission.agent.map(|name| Principal::Agent(&name).to_string()),
+            task_title: None,
+            state,
+            estimated_wait: None,
+        }
+    }
+
+    fn is_queued(&self) -> bool {
+        !matches!(self.state, State::Interrupted | State::Finished(_))
+    }
+
+    /// Whether it's being checked, or only needs a build slot for its check to start.
+    fn is_at_front(&self) -> bool {
+        matches!(self.state, State::Checking(_) | State::WaitingForSlot)
+    }
+
+    fn has_landed(&self) -> bool {
+        matches!(self.state, State::Finished(LandingResult::Landed { .. }))
+    }
+
     fn needs_fix(&self) -> bool {
         match &self.state {
             State::Waiting | State::WaitingForSlot | State::Checking(_) => false,
@@ -105,34 +136,18 @@ impl MergeQueue {
         timeline: Option<&Timeline>,
         params: &ViewParams,
     ) -> Result<Self, CliError> {
-        let (mut queued, stopped): (Vec<_>, Vec<_>) = read_submissions(context)?
-            .into_iter()
-            .partition(|attempt| !matches!(attempt.state, State::Interrupted | State::Finished(_)));
-        queued.sort_by_key(|attempt| !matches!(attempt.state, State::Checking(_) | State::WaitingForSlot));
+        let submissions = read_submissions(context)?;
+        let (mut queued, stopped): (Vec<_>, Vec<_>) = submissions.into_iter().partition(Attempt::is_queued);
+        // The sort is stable, so the branches behind the front keep their order.
+        queued.sort_by_key(|attempt| Reverse(attempt.is_at_front()));
 
-        let since = |timeline: &Timeline| timeline.until.saturating_sub(params.range.millis());
-        let has_landed = |attempt: &&Attempt| matches!(attempt.state, State::Finished(LandingResult::Landed { .. }));
-        let mut recent = match timeline {
-            Some(timeline) => list_finished(timeline, since(timeline)),
-            None => stopped.iter().filter(has_landed).cloned().collect(),
-        };
-        for attempt in &mut recent {
-            let same = stopped.iter().find(|other| other.state == attempt.state);
-            attempt.base = same.and_then(|same| same.base.clone());
-        }
-
-        let mut failed = find_latest_attempts(stopped.iter().chain(&recent));
-        failed.retain(|attempt| {
-            let is_queued_again = queued
-                .iter()
-                .any(|other| other.landing.branch == attempt.landing.branch);
-            attempt.needs_fix() && !is_queued_again
-        });
+        let mut recent = list_recent(timeline, params.range, &stopped);
+        let mut failed = list_unfixed(stopped.iter().chain(&recent), &queued);
 
         let store = context.store().await?;
         let tasks = read_tasks(&store, queued.iter().chain(&failed).chain(&recent)).await?;
         let find_task = |attempt: &Attempt| tasks.get(attempt.landing.task.as_ref()?);
-        // Its task was cancelled, or has landed from another branch.
+        // A failure no longer needs a fix once its task has been cancelled, or has landed from another branch.
         failed.retain(|attempt| !find_task(attempt).is_some_and(|task| task.status.is_final()));
 
         for attempts in [&mut queued, &mut failed, &mut recent] {
@@ -141,6 +156,7 @@ impl MergeQueue {
             }
         }
 
+        // Number the branches before searching, so that each one shows its real place in the queue.
         let mut queued = number_by_target(queued);
         queued.retain(|(_, attempt)| params.matches(&attempt.search_texts()));
         failed.retain(|attempt| params.matches(&attempt.search_texts()));
@@ -150,11 +166,47 @@ impl MergeQueue {
             queued,
             failed: Listing::new(failed),
             recent: Listing::new(recent),
-            is_pruned: timeline.is_some_and(|timeline| timeline.complete_since > Some(since(timeline))),
+            is_pruned: timeline.is_some_and(|timeline| is_range_pruned(timeline, params.range)),
         })
     }
 }
 
+fn range_start(timeline: &Timeline, range: TimeRange) -> WallMs {
+    timeline.until.saturating_sub(range.millis())
+}
+
+fn is_range_pruned(timeline: &Timeline, range: TimeRange) -> bool {
+    let start = range_start(timeline, range);
+    timeline
+        .complete_since
+        .is_some_and(|complete_since| complete_since > start)
+}
+
+/// Lists the attempts that ended recently. `stopped` has the ones that this clone's queue remembers.
+fn list_recent(timeline: Option<&Timeline>, range: TimeRange, stopped: &[Attempt]) -> Vec<Attempt> {
+    let mut recent = match timeline {
+        Some(timeline) => list_finished(timeline, range_start(timeline, range)),
+        None => stopped.iter().filter(|attempt| attempt.has_landed()).cloned().collect(),
+    };
+
+    // Only the queue knows a landing's base. The state includes the commit that landed, so it identifies the landing.
+    for attempt in &mut recent {
+        let remembered = stopped.iter().find(|other| other.state == attempt.state);
+        attempt.base = remembered.and_then(|remembered| remembered.base.clone());
+    }
+    recent
+}
+
+/// Lists the latest attempt of each branch, if it failed and the branch hasn't been queued again.
+fn list_unfixed<'a>(ended: impl Iterator<Item = &'a Attempt>, queued: &[Attempt]) -> Vec<Attempt> {
+    let is_queued_again = |branch: &str| queued.iter().any(|other| other.landing.branch == branch);
+
+    let mut latest = find_latest_attempts(ended);
+    latest.retain(|attempt| attempt.needs_fix() && !is_queued_again(&attempt.landing.branch));
+    latest
+}
+
+/// Pairs each attempt with its place among those for the same target, counting from 1.
 fn number_by_target(queued: Vec<Attempt>) -> Vec<(usize, Attempt)> {
     let mut lengths: HashMap<String, usize> = HashMap::new();
 
@@ -206,44 +258,36 @@ async fn read_tasks(
     Ok(tasks.filter_map(|(key, record)| Some((key, record?))).collect())
 }
 
-/// Reads the queue's submissions, in order.
+/// Reads the queue's submissions in order, leaving out failures that have been abandoned.
 fn read_submissions(context: &Context) -> Result<Vec<Attempt>, CliError> {
     let queue = open_queue(context)?;
     let mut attempts = Vec::new();
 
     for submission in queue.submissions()? {
-        let mut estimated_wait = None;
-        let state = match to_landing_result(&submission.state) {
-            None if queue.is_active(&submission) => {
-                let position = queue.position(&submission)?;
-                estimated_wait = position.estimated_wait;
+        let result = to_landing_result(&submission.state);
 
-                match position.checking {
-                    Some((branches, elapsed)) if branches.contains(&submission.branch) => State::Checking(elapsed),
-                    _ if position.ahead.is_empty() && position.is_waiting_for_slot => State::WaitingForSlot,
-                    _ => State::Waiting,
-                }
-            }
-            _ if is_abandoned(&submission) && !submission.state.is_landed() => continue,
-            None => State::Interrupted,
-            Some(result) => State::Finished(result),
-        };
-
-        let took = match submission.state {
-            agentcoord_land::State::Landed { seconds, .. } => Duration::from_secs(seconds),
-            _ => Duration::ZERO,
-        };
-        attempts.push(Attempt {
-            at: duration::millis(submission.queued_at.duration_since(UNIX_EPOCH).unwrap_or_default() + took),
-            base: submission.landed_on.as_ref().map(ToString::to_string),
-            landing: Landing::from(&submission),
-            who: submission.agent.map(|name| Principal::Agent(&name).to_string()),
-            task_title: None,
-            state,
-            estimated_wait,
-        });
+        if result.is_none() && queue.is_active(&submission) {
+            let position = queue.position(&submission)?;
+            let state = classify_queued(&submission, &position);
+            attempts.push(Attempt {
+                estimated_wait: position.estimated_wait,
+                ..Attempt::from_submission(submission, state)
+            });
+        } else if submission.state.is_landed() || !is_abandoned(&submission) {
+            // It's no longer active, so if it has no result, its worker was killed.
+            let state = result.map_or(State::Interrupted, State::Finished);
+            attempts.push(Attempt::from_submission(submission, state));
+        }
     }
     Ok(attempts)
+}
+
+fn classify_queued(submission: &Submission, position: &Position) -> State {
+    match &position.checking {
+        Some((branches, elapsed)) if branches.contains(&submission.branch) => State::Checking(*elapsed),
+        _ if position.ahead.is_empty() && position.is_waiting_for_slot => State::WaitingForSlot,
+        _ => State::Waiting,
+    }
 }
 
 fn is_abandoned(submission: &Submission) -> bool {

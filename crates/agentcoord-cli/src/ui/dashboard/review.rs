@@ -21,12 +21,13 @@ pub(super) async fn send_message(context: &Context, id: &str, text: &str) -> Res
 
 pub(super) async fn drop_task(context: &Context, id: &str) -> Result<Markup, CliError> {
     let task = find_task(context, id).await?.task;
-    // It ends with the server.
+    // Nothing cancels this early. It's only interrupted if the server stops.
     let dropped = drop_result(context, &task, std::future::pending()).await?;
     Ok(render_outcome(&describe_dropped(&dropped)))
 }
 
-/// `shown_tip` is where the page had the branch, so that nobody lands work that they haven't seen.
+/// Lands a run's branch, provided that it's still at `shown_tip`, the commit that the page showed. That way, nobody lands
+/// work that they haven't seen.
 pub(super) async fn land_run(
     runner: CommandRunner<'_>,
     branch: &str,
@@ -39,7 +40,8 @@ pub(super) async fn land_run(
         .await?;
 
     let tip = run.and_then(|run| run.tip);
-    if tip.is_none_or(|tip| Some(tip.as_str()) != shown_tip) {
+    let is_as_shown = tip.is_some_and(|tip| Some(tip.as_str()) == shown_tip);
+    if !is_as_shown {
         let message = format!("{branch} has changed since the page showed it, so take another look");
         return Err(CliError::new(Exit::Refused, "REFUSED", message));
     }

@@ -60,6 +60,8 @@ impl List {
         // A mark must not outlive its row, or an action could apply to something that isn't shown.
         self.marked
             .retain(|marked| self.lines.iter().any(|line| line.subject.as_ref() == Some(marked)));
+
+        // The rows may have changed, so find the selected one again and keep it on the screen.
         self.move_selection(0);
     }
 
@@ -123,19 +125,26 @@ impl List {
             self.scroll = max_scroll;
         }
 
-        let min_scroll = line.saturating_sub(self.height.saturating_sub(1));
-        self.scroll = self.scroll.clamp(min_scroll, line).min(max_scroll);
+        // Scroll no further than it takes to have the selected line on the screen.
+        let scroll_with_line_at_bottom = line.saturating_sub(self.height.saturating_sub(1));
+        self.scroll = self.scroll.clamp(scroll_with_line_at_bottom, line).min(max_scroll);
     }
 
     /// Finds the selected row's position after the rows may have changed. `row_lines` has the line of each row.
     fn locate_selection(&self, row_lines: &[usize]) -> usize {
         let is_selected = |line: &usize| self.lines[*line].subject == self.selected;
 
-        // At the top, the selection stays there even if a more urgent row arrives. Elsewhere, prefer the old position,
-        // because one path can have several rows.
-        if self.selected_index == 0 || row_lines.get(self.selected_index).is_some_and(is_selected) {
+        // At the top, the selection stays there even if a more urgent row arrives.
+        if self.selected_index == 0 {
+            return 0;
+        }
+
+        // One path can have several rows, so try the old position before searching for the first match.
+        if row_lines.get(self.selected_index).is_some_and(is_selected) {
             return self.selected_index;
         }
+
+        // If the row has disappeared, the one that's now in its position takes over.
         row_lines.iter().position(is_selected).unwrap_or(self.selected_index)
     }
 }

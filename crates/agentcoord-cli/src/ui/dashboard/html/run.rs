@@ -29,7 +29,7 @@ pub(in crate::ui::dashboard) struct RunPage<'a> {
 }
 
 impl RunPage<'_> {
-    /// Every part has an ID, so that a form keeps its text while the run changes around it.
+    /// Renders the page. Every section has an ID, so that a form keeps its text while the run changes around it.
     pub(in crate::ui::dashboard) fn render(&self) -> Markup {
         let run = self.run;
         let report = run.summary.as_ref().map(RunReport);
@@ -68,7 +68,8 @@ impl RunPage<'_> {
         let run = self.run;
         let branch = escape_line(&run.standing.branch);
         let base = run.standing.base.as_deref().unwrap_or_default();
-        let can_land = run.whereabouts == Whereabouts::Unmerged && run.changes.is_some() && !run.standing.is_running;
+        let has_unmerged_work = run.whereabouts == Whereabouts::Unmerged && run.changes.is_some();
+        let can_land = has_unmerged_work && !run.standing.is_running;
         let land_command = CommandLine::with_values("land", &[&run.standing.branch], Vec::new());
 
         html! {
@@ -99,13 +100,8 @@ impl RunPage<'_> {
     }
 
     fn render_task(&self, task: &TaskProgress) -> Markup {
-        let mut all_reported = self.run.summary.iter().flat_map(|summary| &summary.tasks);
-        let reported = all_reported.find(|one| one.task.id == task.name.id);
-        let (class, state) = describe_stage(self.run, task, reported);
-        let agent = match &task.stage {
-            Stage::Open(Some(queued)) if TaskState::of(queued) == TaskState::Active => queued.name.as_deref(),
-            _ => None,
-        };
+        let report = find_task_report(self.run, task);
+        let (class, state) = describe_stage(self.run, task, report);
 
         html! {
             li id={ "task-" (escape_line(&task.name.id)) } {
@@ -115,23 +111,14 @@ impl RunPage<'_> {
                     @if task.effort.fixes > 0 { span.faint { "sent back " (count(task.effort.fixes, "time")) } }
                     @if let Some(dollars) = task.effort.dollars { span.faint { (format!("${dollars:.2}")) } }
                     @if let Some(changes) = &task.changes { (render_changes_link(changes)) }
-                    @if let Some(changes) = reported.and_then(|one| one.unlanded.as_ref()) {
+                    @if let Some(changes) = report.and_then(|report| report.unlanded.as_ref()) {
                         a.link href=(diff_url(changes)) { "View its work" }
                     }
                 }
                 div.about {
-                    @if let Some(agent) = agent {
-                        p.doing {
-                            (render_agent(agent)) " "
-                            @if let Some(action) = self.actions.get(task.name.id.as_str()) { span.faint { (escape_line(action)) } }
-                        }
-                    }
-                    // Once the run has stopped, these are among the concerns.
-                    @match &task.stage {
-                        Stage::Asking(question) if reported.is_none() => pre.prose.question { (render_prose_block(question)) },
-                        Stage::Failed(reason) if reported.is_none() => p.bad { (render_prose(reason)) },
-                        _ => {},
-                    }
+                    (self.render_activity(task))
+                    // Once the run has stopped and has a report, these are listed among the concerns instead.
+                    @if report.is_none() { (render_question_or_failure(&task.stage)) }
                     @if let Some(text) = task.summary.as_ref().filter(|text| !text.is_empty()) {
                         details.output { summary { "What its agent said" } pre.prose { (render_prose_block(text)) } }
                     }
@@ -144,6 +131,37 @@ impl RunPage<'_> {
                 }
             }
         }
+    }
+
+    /// Shows which agent is working on a task and what it did last, or nothing if no agent is.
+    fn render_activity(&self, task: &TaskProgress) -> Markup {
+        let agent = match &task.stage {
+            Stage::Open(Some(queued)) if TaskState::of(queued) == TaskState::Active => queued.name.as_deref(),
+            _ => None,
+        };
+
+        html! {
+            @if let Some(agent) = agent {
+                p.doing {
+                    (render_agent(agent)) " "
+                    @if let Some(action) = self.actions.get(task.name.id.as_str()) { span.faint { (escape_line(action)) } }
+                }
+            }
+        }
+    }
+}
+
+/// Finds what the run's final report says about a task. There's no report until the run has stopped.
+fn find_task_report<'a>(run: &'a RunProgress, task: &TaskProgress) -> Option<&'a TaskSummary> {
+    let summary = run.summary.as_ref()?;
+    summary.tasks.iter().find(|report| report.task.id == task.name.id)
+}
+
+fn render_question_or_failure(stage: &Stage) -> Markup {
+    match stage {
+        Stage::Asking(question) => html! { pre.prose.question { (render_prose_block(question)) } },
+        Stage::Failed(reason) => html! { p.bad { (render_prose(reason)) } },
+        _ => Markup::default(),
     }
 }
 
@@ -206,6 +224,7 @@ fn count_tasks(run: &RunProgress) -> String {
         Stage::Dropped => "dropped",
     };
 
+    // "done" always comes first, even at zero. The other words follow in the order in which they first occur.
     let mut counts: Vec<(&str, usize)> = vec![("done", 0)];
     for word in run.tasks.iter().map(classify) {
         match counts.iter_mut().find(|(known, _)| *known == word) {
@@ -213,14 +232,14 @@ fn count_tasks(run: &RunProgress) -> String {
             None => counts.push((word, 1)),
         }
     }
-    let counts: Vec<String> = counts.iter().map(|(word, number)| format!("{number} {word}")).collect();
-    counts.join(", ")
+    let phrases: Vec<String> = counts.iter().map(|(word, number)| format!("{number} {word}")).collect();
+    phrases.join(", ")
 }
 
-/// Returns a CSS class and a few words. For finished work, those name the branch that has it.
-fn describe_stage(run: &RunProgress, task: &TaskProgress, reported: Option<&TaskSummary>) -> (&'static str, String) {
+/// Returns the CSS class and the text for a task's stage, such as `working`, or `on main` once it has landed.
+fn describe_stage(run: &RunProgress, task: &TaskProgress, report: Option<&TaskSummary>) -> (&'static str, String) {
     let branch = &run.standing.branch;
-    let is_missing = reported.is_some_and(|one| matches!(one.state, agentcoord_team::TaskState::Missing { .. }));
+    let is_missing = report.is_some_and(|report| matches!(report.state, agentcoord_team::TaskState::Missing { .. }));
 
     let (class, words) = match (&task.stage, run.whereabouts) {
         (Stage::Landed, _) if is_missing => ("bad", "missing from the branch"),

@@ -1,6 +1,7 @@
 //! Renders the history of a task or an agent, with the output of its checks.
 
 use agentcoord::core::task::TaskDetail;
+use agentcoord::core::time::WallMs;
 use agentcoord_history::narration::format_cost;
 use agentcoord_history::story::{Entry, Kind, Story};
 use agentcoord_util::escape::{escape_block, escape_line};
@@ -14,7 +15,7 @@ use crate::output::{Stamp, ago};
 use crate::story::LogFile;
 use crate::ui::dashboard::view::{View, details_url};
 
-/// How much of a log a page has. It's sent again with every update.
+/// How much of each log is shown. This is kept small, because the whole page is sent again with every update.
 const MAX_LOG_BYTES: u64 = 32 * 1_024;
 /// How many failures, counting back from the latest, come with their output.
 const MAX_LOGS: usize = 8;
@@ -22,31 +23,41 @@ const MAX_QUOTE_CHARS: usize = 2_000;
 
 /// Renders a task's history from its start, as a pull request would.
 pub(in crate::ui::dashboard) fn render_task_story(context: &Context, story: &Story, detail: &TaskDetail) -> Markup {
-    // A task can also be completed by `commit`, and its landing may have been pruned from the log.
-    let result: Value = serde_json::from_str(detail.result.as_deref().unwrap_or_default()).unwrap_or_default();
-    let has_landing = story.entries.iter().any(|entry| entry.commits.is_some());
-    let commit = result["commit"].as_str().filter(|_| !has_landing);
-
-    let with_logs = story.entries.iter().filter(|entry| entry.log.is_some());
-    let oldest_with_output = with_logs.rev().take(MAX_LOGS).map(|entry| entry.at).min();
+    let oldest_with_output = find_oldest_with_output(story);
 
     html! {
         h2 { "History" @if let Some(cost) = story.microdollars { " " b { (format_cost(cost)) } } }
         @if story.is_partial { p.note { "Earlier events aren't shown." } }
         ol.story {
             @for entry in &story.entries {
-                (render_entry(entry, &html! {
-                    @if let Some(name) = entry.log.as_ref().filter(|_| Some(entry.at) >= oldest_with_output) {
-                        @match LogFile::find_check_log(context, name) {
-                            Some(log) => (render_log(&log)),
-                            None => p.faint { "The output has been pruned, or is on another machine." },
-                        }
-                    }
-                }))
+                @let is_recent = oldest_with_output.is_some_and(|oldest| entry.at >= oldest);
+                @match &entry.log {
+                    Some(name) if is_recent => (render_entry(entry, &render_check_output(context, name))),
+                    _ => (render_entry(entry, &Markup::default())),
+                }
             }
         }
-        @if let Some(commit) = commit { p { (render_changes_link(commit)) } }
+        @if let Some(commit) = find_unlisted_commit(story, detail) { p { (render_changes_link(&commit)) } }
     }
+}
+
+/// Returns the time of the oldest entry whose log is shown, or `None` if no entry has a log.
+fn find_oldest_with_output(story: &Story) -> Option<WallMs> {
+    let with_logs = story.entries.iter().filter(|entry| entry.log.is_some());
+    with_logs.rev().take(MAX_LOGS).map(|entry| entry.at).min()
+}
+
+/// Returns the commit in the task's result, unless the history already links to its changes.
+///
+/// The history has no such link if the task was completed by `commit`, or if its landing has been pruned from the log.
+fn find_unlisted_commit(story: &Story, detail: &TaskDetail) -> Option<String> {
+    if story.entries.iter().any(|entry| entry.commits.is_some()) {
+        return None;
+    }
+
+    // Workers can return any result, so it may well not name a commit.
+    let result: Value = serde_json::from_str(detail.result.as_deref()?).ok()?;
+    result["commit"].as_str().map(str::to_owned)
 }
 
 /// Renders an agent's history with the latest first, since it has no end.
@@ -95,6 +106,13 @@ fn render_entry(entry: &Entry, output: &Markup) -> Markup {
 
 fn render_changes_link(commits: &str) -> Markup {
     html! { a.link href=(View::Commits(commits.to_owned()).url()) { "View the changes" } }
+}
+
+fn render_check_output(context: &Context, log_name: &str) -> Markup {
+    match LogFile::find_check_log(context, log_name) {
+        Some(log) => render_log(&log),
+        None => html! { p.faint { "The output has been pruned, or is on another machine." } },
+    }
 }
 
 fn render_log(log: &LogFile) -> Markup {

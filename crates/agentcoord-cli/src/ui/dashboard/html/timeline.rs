@@ -107,7 +107,9 @@ fn render_chart(chart: &Chart<'_>) -> Markup {
             }
             figcaption {
                 ul.legend {
-                    @for kind in Kind::LEGEND.into_iter().filter(|kind| chart.count(*kind) > 0) { li { i class={ "swatch " (kind_class(kind)) } {} (kind.legend()) } }
+                    @for kind in Kind::LEGEND.into_iter().filter(|kind| chart.count(*kind) > 0) {
+                        li { i class={ "swatch " (kind_class(kind)) } {} (kind.legend()) }
+                    }
                     @if !chart.switches.is_empty() { li { i.swatch.is-switch {} "Backend switch" } }
                 }
             }
@@ -159,7 +161,8 @@ fn render_lane(lane: &ChartLane<'_>, window: &Window) -> Markup {
     }
 }
 
-/// Counts the earlier rows of a row's track, which stays the same when another track gains a row.
+/// Counts the rows above this one that belong to the same track. Unlike the row's index, this doesn't change when another
+/// track gains a row, so it makes for a stable ID.
 fn count_same_track(lane: &ChartLane<'_>, index: usize) -> usize {
     let track = lane.rows[index].track;
     lane.rows[..index].iter().filter(|row| row.track == track).count()
@@ -171,9 +174,10 @@ fn render_row(row: &Row<'_>, id: &str, window: &Window) -> Markup {
             @for (index, mark) in row.marks.iter().enumerate() {
                 // Tab stops once in each row, and the arrow keys move along it.
                 @let is_tab_stop = index + 1 == row.marks.len();
-                // An instant can share its start with the span that follows it.
-                @let is_twin = index > 0 && row.marks[index - 1].start == mark.start;
-                @let mark_id = format!("{id}-{}{}", mark.start, if is_twin { "b" } else { "" });
+                // A mark's ID is based on its start. An instant can share its start with the span that follows it, so the
+                // second of the two gets a suffix.
+                @let shares_start = index > 0 && row.marks[index - 1].start == mark.start;
+                @let mark_id = format!("{id}-{}{}", mark.start, if shares_start { "b" } else { "" });
                 (render_mark(mark, &mark_id, is_tab_stop, window))
             }
         }
@@ -210,6 +214,7 @@ fn describe_times(mark: &Mark<'_>, window: &Window) -> String {
     }
 }
 
+/// Formats a time as the value of `data-left`, which is a percentage of the chart's width.
 fn left(window: &Window, at: WallMs) -> String {
     format!("{:.2}", window.percent(at))
 }

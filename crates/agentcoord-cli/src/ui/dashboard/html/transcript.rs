@@ -13,9 +13,9 @@ use crate::story::{describe_placement, label_step};
 use crate::ui::dashboard::view::View;
 use crate::ui::panes::actions::Access;
 
-/// How many steps a page has at most. They're sent again with every update.
+/// The most steps that are shown. This is kept small, because the whole page is sent again with every update.
 pub(in crate::ui::dashboard) const MAX_STEPS: usize = 300;
-/// Old steps leave the page this many at a time, because that moves whatever the person has opened.
+/// Old steps are removed in batches of this size, because each removal shifts the step that the person is reading.
 const STEPS_PER_CUT: u64 = 100;
 
 pub(in crate::ui::dashboard) fn render_run_link(run: &RunProgress, task: &TaskProgress) -> Markup {
@@ -30,14 +30,17 @@ pub(in crate::ui::dashboard) fn render_run_link(run: &RunProgress, task: &TaskPr
     }
 }
 
-/// `place` is the task's run, and what that knows about it.
+/// Renders a task's transcript, followed by the forms for giving feedback.
+///
+/// `reader` is `None` if this machine has no transcript of the task. `in_run` is the run that the task belongs to and its
+/// progress there, or `None` if it doesn't belong to one.
 pub(in crate::ui::dashboard) fn render_transcript(
     task: &Task,
     reader: Option<&StepReader>,
-    place: Option<(&RunProgress, &TaskProgress)>,
+    in_run: Option<(&RunProgress, &TaskProgress)>,
     access: Access,
 ) -> Markup {
-    if reader.is_none() && place.is_none() {
+    if reader.is_none() && in_run.is_none() {
         return Markup::default();
     }
     let is_live = reader.is_some() && !task.status.is_final();
@@ -55,14 +58,14 @@ pub(in crate::ui::dashboard) fn render_transcript(
         }
         section #feedback {
             div {
-                @if let Some((run, own)) = place {
-                    @if let Stage::Asking(question) = &own.stage { pre.prose.question { (render_prose_block(question)) } }
+                @if let Some((run, progress)) = in_run {
+                    @if let Stage::Asking(question) = &progress.stage { pre.prose.question { (render_prose_block(question)) } }
                     (render_how_to_continue(run))
                 }
             }
-            @if let (Some((run, own)), Access::ReadWrite) = (place, access) {
-                div.compose { @if let Some(form) = MessageForm::for_task(run, own) { (form.render()) } }
-                div.actions { (render_drop_form(run, own)) }
+            @if let (Some((run, progress)), Access::ReadWrite) = (in_run, access) {
+                div.compose { @if let Some(form) = MessageForm::for_task(run, progress) { (form.render()) } }
+                div.actions { (render_drop_form(run, progress)) }
             }
             @if let Some(command) = reader.and_then(|reader| reader.write_session_command(task)) {
                 details.output.session { summary { "Open its agent's session" } pre { (escape_line(&command)) } }
@@ -72,19 +75,30 @@ pub(in crate::ui::dashboard) fn render_transcript(
 }
 
 fn render_steps(task: &Task, reader: &StepReader) -> Markup {
+    // Steps are numbered from 1. If the reader's oldest is step 130, for example, the page starts at step 201.
     let oldest = reader.steps().front().map_or(1, |step| step.number);
     let skipped = (oldest - 1).next_multiple_of(STEPS_PER_CUT);
     let steps: Vec<&Step> = reader.steps().iter().filter(|step| step.number > skipped).collect();
-    let list_results = |step: &Step| Vec::from_iter(steps.iter().copied().filter(|one| one.cause == Some(step.number)));
 
     html! {
         ol {
             @if skipped > 0 {
                 li.faint { "For the earlier steps, run " code.inline { "agentcoord tasks show " (task.key) " --follow" } }
             }
-            @for step in steps.iter().filter(|step| step.cause.is_none()) { (render_step(step, &list_results(step))) }
+            // A step that has a cause, such as the output of a command, is shown inside the step that caused it.
+            @for step in steps.iter().filter(|step| step.cause.is_none()) {
+                (render_step(step, &list_results(step, &steps)))
+            }
         }
     }
+}
+
+fn list_results<'a>(cause: &Step, steps: &[&'a Step]) -> Vec<&'a Step> {
+    steps
+        .iter()
+        .copied()
+        .filter(|step| step.cause == Some(cause.number))
+        .collect()
 }
 
 fn render_step(step: &Step, results: &[&Step]) -> Markup {
@@ -102,6 +116,7 @@ fn render_step(step: &Step, results: &[&Step]) -> Markup {
             StepKind::Said => li.said { (render_prose_block(text)) },
             StepKind::Error => li.error { (escape_block(text)) },
             StepKind::Text | StepKind::Output | StepKind::Diff => li.text { (escape_block(text)) },
+            // Every other kind is a tool call.
             _ if results.is_empty() => li.call { (call) },
             _ => li.call {
                 details {

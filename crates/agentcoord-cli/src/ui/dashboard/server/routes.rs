@@ -52,7 +52,7 @@ struct Server {
 
 impl Server {
     /// Sends a request to the renderer, and waits for its reply.
-    async fn ask_worker<T>(&self, build_request: impl FnOnce(oneshot::Sender<T>) -> Request) -> Result<T, Response> {
+    async fn ask_renderer<T>(&self, build_request: impl FnOnce(oneshot::Sender<T>) -> Request) -> Result<T, Response> {
         // The renderer only goes away when the server is shutting down.
         let unavailable = || StatusCode::SERVICE_UNAVAILABLE.into_response();
 
@@ -110,7 +110,7 @@ async fn get_page(
     let path = path.map(|Path(path)| path).unwrap_or_default();
     let view = View::from_path(&path).ok_or_else(|| (StatusCode::NOT_FOUND, "page not found\n").into_response())?;
     let mut rendered = server
-        .ask_worker(|reply| Request::Subscribe { view, params, reply })
+        .ask_renderer(|reply| Request::Subscribe { view, params, reply })
         .await?;
 
     let browser_etag = headers
@@ -138,7 +138,7 @@ async fn post_action(State(server): State<Server>, Path(path): Path<String>, bod
     let view = View::from_path(&path).ok_or_else(|| StatusCode::NOT_FOUND.into_response())?;
 
     let outcome = server
-        .ask_worker(|reply| Request::RunAction { view, form, reply })
+        .ask_renderer(|reply| Request::RunAction { view, form, reply })
         .await?;
     Ok(match outcome {
         ActionOutcome::Done(html) => html.into_response(),
@@ -164,7 +164,9 @@ async fn sign_in(State(server): State<Server>, body: Bytes) -> HandlerResult {
             ([(SET_COOKIE, set_cookie)], "welcome\n").into_response()
         }
         SignIn::Replayed => {
-            server.ask_worker(|reply| Request::AuditReplayedCode { reply }).await?;
+            server
+                .ask_renderer(|reply| Request::AuditReplayedCode { reply })
+                .await?;
 
             let message = "this link has already been used; there's a new one in the terminal\n";
             (StatusCode::FORBIDDEN, message).into_response()
@@ -174,7 +176,7 @@ async fn sign_in(State(server): State<Server>, body: Bytes) -> HandlerResult {
 }
 
 async fn get_metrics(State(server): State<Server>) -> HandlerResult {
-    let metrics = server.ask_worker(|reply| Request::ReadMetrics { reply }).await?;
+    let metrics = server.ask_renderer(|reply| Request::ReadMetrics { reply }).await?;
 
     Ok(match metrics {
         Ok(metrics) => ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], metrics).into_response(),

@@ -58,6 +58,8 @@ impl<'a> Chart<'a> {
             .map(|lane| select_spans(lane, &window, params))
             .filter(|selection| !selection.spans.is_empty())
             .collect();
+
+        // Keep the agents that were active most recently, and show them by name.
         let hidden_lanes = selections.len().saturating_sub(MAX_LANES);
         selections.sort_by_cached_key(|selection| Reverse(selection.spans.iter().map(|span| span.end).max()));
         selections.truncate(MAX_LANES);
@@ -101,19 +103,29 @@ fn choose_window(timeline: &Timeline, range: TimeRange, zone: TimeZone) -> Windo
         zone,
     };
 
-    if range == TimeRange::Auto {
-        let starts = drawn_spans(timeline)
-            .filter(|span| window.shows(span))
-            .map(|span| span.start);
-        let switches = timeline.switches.iter().map(|switch| switch.at);
+    if range == TimeRange::Auto
+        && let Some(first) = find_first_activity(timeline, &window)
+    {
+        // A 2% margin keeps the first mark off the edge, and shows where pruned events would have been.
+        let active_length = until - first;
+        let margin = active_length / 50;
+        let length = (active_length + margin).max(MIN_WINDOW);
 
-        if let Some(first) = starts.chain(switches.filter(|at| *at >= window.since)).min() {
-            // A margin keeps the first mark off the edge, and shows where pruned events would have been.
-            let length = (until - first) + (until - first) / 50;
-            window.since = window.since.max(until.saturating_sub(length.max(MIN_WINDOW)));
-        }
+        // The automatic range only ever zooms in, even if the first span started before the window.
+        window.since = window.since.max(until.saturating_sub(length));
     }
     window
+}
+
+/// Returns when the earliest span or backend switch that's visible in the window began.
+fn find_first_activity(timeline: &Timeline, window: &Window) -> Option<WallMs> {
+    let spans = drawn_spans(timeline).filter(|span| window.shows(span));
+    let switches = timeline.switches.iter().filter(|switch| switch.at >= window.since);
+
+    spans
+        .map(|span| span.start)
+        .chain(switches.map(|switch| switch.at))
+        .min()
 }
 
 fn select_spans<'a>(lane: &'a Lane, window: &Window, params: &ViewParams) -> Selection<'a> {

@@ -7,6 +7,9 @@ use agentcoord_history::Span;
 
 use super::kind::{Kind, Track};
 
+/// The kinds below this one are routine, so it's fine for a merged mark to hide them.
+const MIN_FLAGGED_KIND: Kind = Kind::Landed;
+
 /// One line of a lane.
 pub(in crate::ui::dashboard) struct Row<'a> {
     pub(in crate::ui::dashboard) track: Track,
@@ -29,6 +32,18 @@ impl<'a> Mark<'a> {
         }
     }
 
+    /// Whether this mark and a later span are both so short, and so close together, that they'd look like one.
+    fn blurs_with(&self, span: &Span, resolution: u64) -> bool {
+        let are_both_short = span.end - span.start < resolution && self.end - self.start < resolution;
+        are_both_short && span.start - self.start < resolution
+    }
+
+    fn ends_before(&self, span: &Span, resolution: u64) -> bool {
+        // Times are measured by different processes, so spans that follow each other can overlap slightly.
+        let tolerance = resolution / 4;
+        self.end <= span.start + tolerance
+    }
+
     fn absorb(&mut self, span: &'a Span) {
         self.end = self.end.max(span.end);
         self.spans.push(span);
@@ -40,10 +55,13 @@ impl<'a> Mark<'a> {
         commonest.map_or(Kind::Busy, |(kind, _)| kind)
     }
 
-    /// The most serious kind in it, if [`kind`](Self::kind) would hide that one.
+    /// The most serious kind in it, if [`kind`](Self::kind) would hide that one. For example, ten landings and one conflict
+    /// are drawn as a landing with a conflict flag.
     pub(in crate::ui::dashboard) fn flag(&self) -> Option<Kind> {
-        let worst = self.count_kinds().into_keys().next_back()?;
-        (worst > self.kind() && worst >= Kind::Landed).then_some(worst)
+        let most_serious = self.count_kinds().into_keys().max()?;
+        let is_hidden = most_serious > self.kind();
+
+        (is_hidden && most_serious >= MIN_FLAGGED_KIND).then_some(most_serious)
     }
 
     pub(in crate::ui::dashboard) fn is_open(&self) -> bool {
@@ -75,21 +93,20 @@ pub(super) fn pack_lane<'a>(spans: &[&'a Span], resolution: u64) -> Vec<Row<'a>>
 
 /// Adds a span to the first row that has room for it.
 fn place<'a>(rows: &mut Vec<Vec<Mark<'a>>>, span: &'a Span, max_rows: usize, resolution: u64) {
-    let is_small = |start: WallMs, end: WallMs| end - start < resolution;
-    // Times are measured by different processes, so spans that follow each other can overlap slightly.
-    let tolerance = resolution / 4;
-
     for row in rows.iter_mut() {
         let Some(last) = row.last_mut() else { continue };
 
-        if is_small(span.start, span.end) && is_small(last.start, last.end) && is_small(last.start, span.start) {
-            return last.absorb(span);
+        if last.blurs_with(span, resolution) {
+            last.absorb(span);
+            return;
         }
-        if span.start + tolerance >= last.end {
-            return row.push(Mark::new(span));
+        if last.ends_before(span, resolution) {
+            row.push(Mark::new(span));
+            return;
         }
     }
 
+    // The span overlaps every row. Start a new one, or merge it into the bottom row if no more are allowed.
     let is_full = rows.len() == max_rows;
     match rows.last_mut().and_then(|row| row.last_mut()) {
         Some(last) if is_full => last.absorb(span),

@@ -62,6 +62,8 @@ impl Window {
             .unwrap_or(6 * HOUR);
         let pattern = if step < MINUTE { "%H:%M:%S" } else { "%H:%M" };
 
+        // Ticks are at multiples of `step` in local time, which matters in a zone such as UTC+5:45. So shift the window into
+        // local time, number the multiples that fall inside it, and shift each one back.
         let offset = i64::from(self.to_local(self.until).offset().seconds()) * 1_000;
         let first = self.since.saturating_add_signed(offset).div_ceil(step);
         let last = self.until.saturating_add_signed(offset) / step;
