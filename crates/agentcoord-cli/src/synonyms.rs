@@ -97,39 +97,39 @@ pub(crate) fn expand_shorthand(mut words: Vec<OsString>, commands: impl Fn() -> 
     }
 
     let mut commands = commands();
-    let Some(index) = find_command_index(&commands, &words) else {
+    let Some(index) = find_first_positional(&commands, &words) else {
         return words;
     };
 
     if let Some((_, expansion)) = SHORTHANDS.iter().find(|(short, _)| words[index] == *short) {
         words.splice(index..=index, expansion.map(OsString::from));
-        return words;
-    }
-
-    if words[index] == "tell" {
+    } else if words[index] == "tell" {
+        // After `--`, clap no longer takes any of the message's words for options.
         if let Some(start) = find_unquoted_message(&commands, &words, index) {
             words.insert(start, "--".into());
         }
-        return words;
-    }
-
-    // `lock` alone lists the locks.
-    let has_path = words[index + 1..].iter().any(|word| !is_option(word));
-    let Some(next) = words.get(index + 1).filter(|_| has_path && words[index] == "lock") else {
-        return words;
-    };
-
-    commands.build();
-    let locks = commands.find_subcommand("locks").cloned().unwrap_or_default();
-    let is_path = if is_option(next) {
-        is_acquire_option(&locks, next)
-    } else {
-        !is_verb(&locks, next)
-    };
-    if is_path {
+    } else if words[index] == "lock" && implies_acquire(&mut commands, &words[index + 1..]) {
         words.insert(index + 1, "acquire".into());
     }
     words
+}
+
+/// Returns whether the `arguments` after `lock` are meant for `locks acquire`, as in `lock a.rs` and
+/// `lock --wait 5m a.rs`, but not in `lock run -- make`.
+fn implies_acquire(commands: &mut Command, arguments: &[OsString]) -> bool {
+    // Without a path, `lock` lists the locks.
+    if arguments.iter().all(|word| is_option(word)) {
+        return false;
+    }
+
+    commands.build();
+    let locks = commands.find_subcommand("locks").cloned().unwrap_or_default();
+    let first = &arguments[0];
+    if is_option(first) {
+        is_acquire_option(&locks, first)
+    } else {
+        !is_verb(&locks, first)
+    }
 }
 
 /// Finds where the message of the `tell` at `index` starts, if it has several words. In "add a --json flag", the option
@@ -138,24 +138,30 @@ fn find_unquoted_message(commands: &Command, words: &[OsString], index: usize) -
     if words.iter().any(|word| word == "--") {
         return None;
     }
-    let find_next = |after: usize| Some(after + find_command_index(commands, &words[after..])?);
-    let start = find_next(find_next(index)?)?;
+    let find_next_positional = |after: usize| Some(after + find_first_positional(commands, &words[after..])?);
+    let addressee = find_next_positional(index)?;
+    let start = find_next_positional(addressee)?;
 
-    let is_unknown = |word: &OsString| {
-        let name = word.to_string_lossy();
-        let name = name.split('=').next().unwrap_or(&name);
-        name.starts_with("--") && name != "--help" && !commands.get_arguments().any(|arg| is_named(arg, name))
-    };
-    let has_more = find_next(start).is_some() || words[start..].iter().any(is_unknown);
-    has_more.then_some(start)
+    let has_second_word = find_next_positional(start).is_some();
+    let has_unknown_option = words[start..].iter().any(|word| is_unknown_option(commands, word));
+    (has_second_word || has_unknown_option).then_some(start)
+}
+
+/// Returns whether a word looks like a long option, but isn't one of the global options.
+fn is_unknown_option(commands: &Command, word: &OsStr) -> bool {
+    let word = word.to_string_lossy();
+    let name = word.split('=').next().unwrap_or_default();
+    let is_known = name == "--help" || commands.get_arguments().any(|arg| is_named(arg, name));
+    name.starts_with("--") && !is_known
 }
 
 fn is_option(word: &OsStr) -> bool {
     word.as_encoded_bytes().starts_with(b"-")
 }
 
-/// Returns the index of the command, which is the first word that isn't a global option or an option's value.
-fn find_command_index(commands: &Command, words: &[OsString]) -> Option<usize> {
+/// Returns the index of the first word after `words[0]` that isn't a global option or an option's value. In a whole
+/// command line, that's the command.
+fn find_first_positional(commands: &Command, words: &[OsString]) -> Option<usize> {
     let mut index = 1;
     while is_option(words.get(index)?) {
         let word = words[index].to_string_lossy();
@@ -245,6 +251,7 @@ fn suggest_quotes(unexpected: &str, words: &[String]) -> Option<Next> {
         return Some(Next::new("put each argument in straight quotes", command));
     }
 
+    // In `tasks add Fix the login`, the unexpected word is "the", which comes two words after `add`.
     let is_title = index > 2 && words[index - 2] == "add";
     if !is_title {
         return None;

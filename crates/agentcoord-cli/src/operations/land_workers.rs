@@ -26,13 +26,19 @@ pub(crate) async fn start_worker(
     // Its log is always kept, so that a later `land -v` can show it.
     let verbosity = format!("-{}", "v".repeat(context.options().verbose.max(1).into()));
     let log = queue.queue.create_worker_log(&submission.id)?;
-    let roots = [&submission.root, &queue.checkout.root];
+
+    // The submission's worktree may have been removed since it was queued.
+    let directory = if submission.root.exists() {
+        &submission.root
+    } else {
+        &queue.checkout.root
+    };
 
     let start = || -> std::io::Result<()> {
         let mut command = Command::new(std::env::current_exe()?);
         command
             .args([&verbosity, "land-worker", "--", submission.id.as_str()])
-            .current_dir(roots[usize::from(!submission.root.exists())])
+            .current_dir(directory)
             .envs(variables)
             .envs(submission.agent.as_ref().map(|agent| (AGENT, agent)));
 
@@ -66,24 +72,35 @@ pub(crate) async fn resume_interrupted(context: &Context, queue: LandContext<'_>
     Ok(())
 }
 
+/// Which of a submission's workers is being watched.
+#[derive(Clone, Copy)]
+enum Worker {
+    Original,
+    Replacement,
+}
+
 /// Looks after landings that nobody will run `land` for again. A worker that's killed is replaced once. After that the
 /// submission is withdrawn, which frees its task.
 pub(crate) async fn supervise_workers(context: &Context, queue: &Queue, mut ids: UnboundedReceiver<Id>) -> Infallible {
     let mut exits = JoinSet::new();
-    let wait_for_exit = |id: Id, was_resumed: bool| {
+    let wait_for_exit = |id: Id, worker: Worker| {
         let queue = queue.clone();
         async move {
             queue.wait_for_worker(&id).await;
-            (id, was_resumed)
+            (id, worker)
         }
     };
 
     loop {
         tokio::select! {
-            Some(id) = ids.recv() => drop(exits.spawn(wait_for_exit(id, false))),
-            Some(Ok((id, was_resumed))) = exits.join_next() => match recover(context, &id, was_resumed).await {
-                Ok(true) => drop(exits.spawn(wait_for_exit(id, true))),
-                Ok(false) => {}
+            Some(id) = ids.recv() => {
+                exits.spawn(wait_for_exit(id, Worker::Original));
+            }
+            Some(Ok((id, worker))) = exits.join_next() => match recover(context, &id, worker).await {
+                Ok(Some(next)) => {
+                    exits.spawn(wait_for_exit(id, next));
+                }
+                Ok(None) => {}
                 Err(error) => {
                     context.note(&format!("could not resume a landing: {}", error.message));
                 }
@@ -93,22 +110,29 @@ pub(crate) async fn supervise_workers(context: &Context, queue: &Queue, mut ids:
     }
 }
 
-/// Deals with a submission whose worker has exited. Returns whether it has a new one.
-async fn recover(context: &Context, id: &Id, was_resumed: bool) -> Result<bool, CliError> {
+/// Deals with a submission whose worker has exited. Returns the worker to watch next, or `None` if the landing is over.
+async fn recover(context: &Context, id: &Id, exited: Worker) -> Result<Option<Worker>, CliError> {
     let repository = Repository::open(context)?;
     let queue = repository.land_context(context);
     let submission = queue.queue.get(id)?;
 
     if submission.is_settled {
-        return Ok(false);
+        return Ok(None);
     }
-    if was_resumed {
-        queue.withdraw(id, Withdrawal::Cancelled).await?;
-    } else if !queue.queue.has_worker(id) {
-        context.note(&format!("resuming the landing of {}", submission.branch));
-        start_worker(context, queue, &submission).await?;
+    match exited {
+        Worker::Original => {
+            // Another command may have resumed the landing already.
+            if !queue.queue.has_worker(id) {
+                context.note(&format!("resuming the landing of {}", submission.branch));
+                start_worker(context, queue, &submission).await?;
+            }
+            Ok(Some(Worker::Replacement))
+        }
+        Worker::Replacement => {
+            queue.withdraw(id, Withdrawal::Cancelled).await?;
+            Ok(None)
+        }
     }
-    Ok(!was_resumed)
 }
 
 /// Puts an error into the words that a submission stores.

@@ -40,8 +40,7 @@ pub(crate) type Reviews = BTreeMap<String, String>;
 /// which of those are reviews.
 pub(crate) async fn settle_reviews(context: &Context, mut needs: Vec<Need>) -> Result<(Vec<Need>, Reviews), CliError> {
     let mut reviews = Reviews::new();
-    let is_from_us = |need: &Need| need.kind() == NeedKind::Question && need.agent.as_deref() == Some("system");
-    if !needs.iter().any(is_from_us) {
+    if !needs.iter().any(may_be_review) {
         return Ok((needs, reviews));
     }
 
@@ -51,7 +50,8 @@ pub(crate) async fn settle_reviews(context: &Context, mut needs: Vec<Need>) -> R
         };
         if awaits_review(context, branch) == Some(false) {
             close_review(context.connection().await?, branch).await?;
-            needs.retain(|need| !is_from_us(need) || need.id != thread.key);
+            let is_closed = |need: &Need| may_be_review(need) && need.id == thread.key;
+            needs.retain(|need| !is_closed(need));
         } else {
             reviews.insert(thread.key.clone(), branch.to_owned());
         }
@@ -59,10 +59,16 @@ pub(crate) async fn settle_reviews(context: &Context, mut needs: Vec<Need>) -> R
     Ok((needs, reviews))
 }
 
+/// A run asks for its review in a question that comes from AgentCoord itself, rather than from an agent.
+fn may_be_review(need: &Need) -> bool {
+    need.kind() == NeedKind::Question && need.agent.as_deref() == Some("system")
+}
+
 /// Lists the path of each plan that `team` has run, with the tasks of that run.
 pub(crate) async fn list_tracked_parts(context: &Context) -> Result<BTreeMap<String, Vec<TrackedPart>>, CliError> {
     match Repository::open(context) {
         Ok(repository) => Ok(agentcoord_team::list_tracked_parts(repository.land_context(context)).await?),
+        // Outside a repository, there are no runs.
         Err(_) => Ok(BTreeMap::new()),
     }
 }

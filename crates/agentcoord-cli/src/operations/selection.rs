@@ -1,6 +1,7 @@
 //! Turns the path arguments of `commit` and `try` into the files that they act on, and says what those leave out.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use agentcoord::settings::keys::AGENT;
 use agentcoord::settings::{Origin, Setting};
@@ -97,7 +98,8 @@ pub(crate) async fn select_files(
     Ok((selection, remarks))
 }
 
-/// Resolves arguments as `locks` does, except that a link also stands for itself, and git's names needn't be lockable.
+/// Resolves arguments as `locks` does, except that a symbolic link also stands for itself, and that a file may have a
+/// name that can't be locked.
 fn resolve(context: &Context, checkout: &Checkout, arguments: &[String]) -> Result<Vec<RepoPath>, CliError> {
     let settings = context.settings();
     let mapper = PathMapper::new(&settings.root, &checkout.root);
@@ -105,27 +107,53 @@ fn resolve(context: &Context, checkout: &Checkout, arguments: &[String]) -> Resu
     let mut paths = Vec::new();
     for argument in arguments {
         let file = settings.cwd.join(argument);
-        let literal = match Journal::locate(&file) {
-            _ if argument.is_empty() => None,
-            _ if real(&file).is_ok_and(|dir| dir == checkout.root) && !file.is_symlink() => Some(RepoPath::default()),
-            located => located.filter(|(root, _)| *root == checkout.root).map(|(_, path)| path),
-        };
+        let literal = find_literal_path(checkout, argument, &file);
+        let lock_paths = context.lock_paths(std::slice::from_ref(argument));
 
-        let is_pattern = argument.contains(['*', '?']) && file.symlink_metadata().is_err();
-        match (context.lock_paths(std::slice::from_ref(argument)), literal) {
-            (_, Some(literal)) if argument.starts_with('@') || file.is_symlink() && file.is_dir() => {
-                paths.push(literal);
-            }
-            (Err(_), Some(literal)) if !is_pattern => paths.push(literal),
-            (found, literal) => {
-                for path in found? {
-                    paths.push(mapper.require_repo_path(&path)?);
-                }
-                paths.extend(literal.filter(|_| file.is_symlink()));
-            }
+        // Git accepts names that can't be locked, so that's only an error for a pattern.
+        let is_unlockable_name = lock_paths.is_err() && !is_pattern(argument, &file);
+        let is_literal = is_unlockable_name || is_misread_as_lock(argument, &file);
+        if is_literal && literal.is_some() {
+            paths.extend(literal);
+            continue;
+        }
+
+        for path in lock_paths? {
+            paths.push(mapper.require_repo_path(&path)?);
+        }
+        // Resolving a link has given us its target, but the link may have changed too.
+        if file.is_symlink() {
+            paths.extend(literal);
         }
     }
     Ok(paths)
+}
+
+/// Returns git's name for `file`, without expanding a pattern or following a final link. Returns `None` if the argument
+/// is empty, or the file is outside the checkout.
+fn find_literal_path(checkout: &Checkout, argument: &str, file: &Path) -> Option<RepoPath> {
+    if argument.is_empty() {
+        return None;
+    }
+    if !file.is_symlink() && real(file).is_ok_and(|dir| dir == checkout.root) {
+        // The empty path stands for the whole checkout.
+        return Some(RepoPath::default());
+    }
+
+    let (root, path) = Journal::locate(file)?;
+    (root == checkout.root).then_some(path)
+}
+
+/// Whether `locks` would take an argument for something other than the file that git tracks. To `locks`, `@types` is a
+/// named lock, and a link to a directory is that directory.
+fn is_misread_as_lock(argument: &str, file: &Path) -> bool {
+    let is_link_to_directory = file.is_symlink() && file.is_dir();
+    argument.starts_with('@') || is_link_to_directory
+}
+
+/// Whether an argument has wildcards, and isn't the name of an existing file.
+fn is_pattern(argument: &str, file: &Path) -> bool {
+    argument.contains(['*', '?']) && file.symlink_metadata().is_err()
 }
 
 impl Advisor<'_> {
@@ -228,6 +256,7 @@ impl Advisor<'_> {
         }
     }
 
+    /// Writes a command that selects only these files.
     fn name_only(&self, files: &[RepoPath]) -> String {
         format!("{}{}", self.command(), self.format_arguments("", files))
     }
@@ -235,6 +264,8 @@ impl Advisor<'_> {
     /// Writes the caller's command, with more files after `option`.
     fn repeat_with(&self, option: &str, files: &[RepoPath]) -> String {
         let Choice { only, include, exclude } = self.choice;
+
+        // An earlier `--exclude` that covers one of the files would contradict or repeat the new arguments.
         let mut exclude = exclude.clone();
         exclude.retain(|excluded| !files.iter().any(|file| file.starts_with(excluded)));
 
@@ -253,6 +284,8 @@ impl Advisor<'_> {
         [&[command.as_str()], flags].concat().join(" ") + &arguments.concat()
     }
 
+    /// Writes each file with a space and `option` before it, as in ` --include a.rs --include b.rs`. For positional
+    /// arguments, `option` is empty.
     fn format_arguments(&self, option: &str, files: &[RepoPath]) -> String {
         let format_one = |file: &RepoPath| {
             let argument = to_argument(&self.checkout.root, &self.context.settings().cwd, file);

@@ -48,58 +48,35 @@ impl Column {
         matches!(self.kind, ColumnKind::Prose | ColumnKind::ProsePath)
     }
 
-    /// Returns the column's rank among those that can be dropped. Columns with the same value in every row go first.
-    fn drop_rank(&self) -> Option<(bool, usize)> {
-        let position = OPTIONAL_COLUMNS.iter().position(|name| *name == self.cells[0])?;
-        let mut rows = self.cells.iter().skip(1);
-        let first = rows.next();
-        Some((rows.any(|cell| Some(cell) != first), position))
+    fn is_plain_path(&self) -> bool {
+        self.kind == ColumnKind::Path
     }
+
+    /// Returns `None` if the column must not be dropped.
+    fn drop_rank(&self) -> Option<DropRank> {
+        let (header, rows) = self.cells.split_first()?;
+        Some(DropRank {
+            importance: OPTIONAL_COLUMNS.iter().position(|name| *name == header.as_str())?,
+            is_varied: rows.windows(2).any(|pair| pair[0] != pair[1]),
+        })
+    }
+}
+
+/// The order in which optional columns are dropped, lowest first. The fields are compared from top to bottom.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct DropRank {
+    /// Whether the rows have different values. A column that's the same in every row says little, so it goes first.
+    is_varied: bool,
+    /// The column's position in [`OPTIONAL_COLUMNS`].
+    importance: usize,
 }
 
 /// Returns a table's header and rows, fitted to `width` as closely as possible.
 pub(super) fn fit_columns(mut columns: Vec<Column>, width: usize) -> Vec<Vec<String>> {
-    // Some column has to shrink, but not the first, which identifies the row.
-    if !columns.iter().any(Column::is_prose)
-        && let Some(widest) = columns
-            .iter_mut()
-            .skip(1)
-            .filter(|column| column.kind == ColumnKind::Word)
-            .max_by_key(|column| column.width)
-    {
-        widest.kind = ColumnKind::Prose;
-    }
-
-    // Drop the less useful columns to make room for prose. One that has the same value in every row isn't worth any of it.
-    while let Some(((is_varied, _), next)) = (0..columns.len())
-        .filter_map(|i| Some((columns[i].drop_rank()?, i)))
-        .min()
-        && (excess_width(&columns, width) > 0 || !is_varied && total_width(&columns) > width)
-    {
-        columns.remove(next);
-    }
-
-    // Always shrink the widest column, so that none is squeezed out by another.
-    let mut excess = total_width(&columns).saturating_sub(width);
-    for (is_path, min_width) in [(false, MIN_PROSE_WIDTH), (true, MIN_PATH_WIDTH)] {
-        let is_member = |column: &Column| {
-            if is_path {
-                column.kind == ColumnKind::Path
-            } else {
-                column.is_prose()
-            }
-        };
-        while excess > 0
-            && let Some(widest) = columns
-                .iter_mut()
-                .filter(|column| is_member(column))
-                .max_by_key(|column| column.width)
-            && widest.width > min_width
-        {
-            widest.width -= 1;
-            excess -= 1;
-        }
-    }
+    ensure_prose_column(&mut columns);
+    drop_optional_columns(&mut columns, width);
+    shrink_columns(&mut columns, width, Column::is_prose, MIN_PROSE_WIDTH);
+    shrink_columns(&mut columns, width, Column::is_plain_path, MIN_PATH_WIDTH);
 
     let row_count = columns.first().map_or(0, |column| column.cells.len());
     let build_row = |i: usize| {
@@ -111,6 +88,60 @@ pub(super) fn fit_columns(mut columns: Vec<Column>, width: usize) -> Vec<Vec<Str
     (0..row_count).map(build_row).collect()
 }
 
+/// Treats the widest column of words as prose if the table has none, because some column has to be able to shrink. It's
+/// never the first, which identifies the row.
+fn ensure_prose_column(columns: &mut [Column]) {
+    if columns.iter().any(Column::is_prose) {
+        return;
+    }
+
+    let candidates = columns
+        .iter_mut()
+        .skip(1)
+        .filter(|column| column.kind == ColumnKind::Word);
+    if let Some(widest) = candidates.max_by_key(|column| column.width) {
+        widest.kind = ColumnKind::Prose;
+    }
+}
+
+/// Drops the less useful columns to make room for prose.
+fn drop_optional_columns(columns: &mut Vec<Column>, width: usize) {
+    while let Some((rank, index)) = find_next_to_drop(columns) {
+        // A column whose values differ is worth truncating some prose for, but one that never changes isn't.
+        let is_too_wide = if rank.is_varied {
+            excess_width(columns, width) > 0
+        } else {
+            total_width(columns) > width
+        };
+        if !is_too_wide {
+            return;
+        }
+        columns.remove(index);
+    }
+}
+
+/// Returns the rank and the index of the least useful optional column.
+fn find_next_to_drop(columns: &[Column]) -> Option<(DropRank, usize)> {
+    let indexed = columns.iter().enumerate();
+    indexed
+        .filter_map(|(index, column)| Some((column.drop_rank()?, index)))
+        .min()
+}
+
+/// Narrows the columns that `may_shrink` accepts, until the table fits or none of them is wider than `min_width`.
+fn shrink_columns(columns: &mut [Column], width: usize, may_shrink: fn(&Column) -> bool, min_width: usize) {
+    let excess = total_width(columns).saturating_sub(width);
+
+    // Always take from the widest column, so that none is squeezed out by another.
+    for _ in 0..excess {
+        let candidates = columns.iter_mut().filter(|column| may_shrink(column));
+        match candidates.max_by_key(|column| column.width) {
+            Some(widest) if widest.width > min_width => widest.width -= 1,
+            _ => return,
+        }
+    }
+}
+
 fn total_width(columns: &[Column]) -> usize {
     columns.iter().map(|column| column.width).sum::<usize>() + COLUMN_GAP * columns.len().saturating_sub(1)
 }
@@ -118,7 +149,8 @@ fn total_width(columns: &[Column]) -> usize {
 /// Returns how much too wide the table would be if each column shrank to its share of the width. That's a third for a
 /// single prose column, a quarter each for several, and half for a path.
 fn excess_width(columns: &[Column], width: usize) -> usize {
-    let share = width / (2 + columns.iter().filter(|column| column.is_prose()).count().min(2));
+    let prose_columns = columns.iter().filter(|column| column.is_prose()).count();
+    let share = if prose_columns > 1 { width / 4 } else { width / 3 };
     let savings = |column: &Column| match column.kind {
         ColumnKind::Word => 0,
         ColumnKind::Prose | ColumnKind::ProsePath => column.width.saturating_sub(share),

@@ -29,9 +29,11 @@ pub(crate) fn escape(text: &str) -> String {
 pub(crate) fn escape_for_github(text: &str) -> String {
     let is_in_word = |c: char| c.is_alphanumeric() || "@#/:._-".contains(c);
     let mut escaped = String::new();
+    // The text since the last reference. It's escaped in one go, because escaping depends on a character's neighbors.
     let mut plain = String::new();
 
     for piece in text.split_inclusive(|c| !is_in_word(c)) {
+        // A piece is a word and the character that ends it. A final period or colon belongs to the sentence.
         let word = piece.trim_end_matches(|c| !is_in_word(c)).trim_end_matches(['.', ':']);
         if is_reference(word) {
             escaped += &escape(&std::mem::take(&mut plain));

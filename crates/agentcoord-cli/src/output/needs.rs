@@ -75,7 +75,12 @@ impl NeedView {
         page.gap();
         page.wrapped(Tone::Warn, "? ", &format!("{title} ({})", ago(self.since)));
 
-        let lines: Vec<&str> = message.lines().filter(|_| message != title).collect();
+        // A short question is its own title, and needn't be repeated.
+        let lines: Vec<&str> = if message == title {
+            Vec::new()
+        } else {
+            message.lines().collect()
+        };
         let skipped = lines.len().saturating_sub(max_lines.max(QUESTION_ROWS));
         if skipped > 0 {
             let earlier = count(skipped as u64, "earlier line");
@@ -152,10 +157,27 @@ impl From<&Need> for NeedView {
 
 /// Adds a table of at most `max_rows` needs to the page, followed by the commands that resolve them.
 pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, max_rows: usize, is_for_agent: bool) {
-    // A row would cut a question short.
-    let (questions, needs): (Vec<_>, Vec<_>) = needs
+    // A row would cut a question short, so a terminal shows those above the table.
+    let (questions, rows): (Vec<&NeedView>, Vec<&NeedView>) = needs
         .iter()
         .partition(|need| page.is_terminal() && need.question.is_some());
+    add_questions(page, &questions, max_rows);
+
+    let mut grid = build_grid(&rows);
+    if questions.is_empty() {
+        grid = grid.or_line("nothing needs your attention");
+    } else if !rows.is_empty() {
+        page.gap();
+    }
+    page.grid(grid, max_rows, "agentcoord inbox");
+    add_omitted(page, omitted);
+
+    let shown = &rows[..rows.len().min(max_rows)];
+    add_hints(page, shown, is_for_agent);
+}
+
+/// Shows as many questions as fit into about `max_rows` rows, and counts the rest.
+fn add_questions(page: &mut Page, questions: &[&NeedView], max_rows: usize) {
     let max_questions = (max_rows / QUESTION_ROWS).max(1);
     for need in questions.iter().take(max_questions) {
         need.add_question(page, max_rows / questions.len());
@@ -164,7 +186,9 @@ pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, m
         let more = count((questions.len() - max_questions) as u64, "more question");
         page.toned(Tone::Faint, format!("{more}: agentcoord board"));
     }
+}
 
+fn build_grid(needs: &[&NeedView]) -> Grid {
     let header = [
         Label::Id("ID"),
         Label::Plain("NEEDS YOU"),
@@ -175,16 +199,14 @@ pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, m
         Label::Plain("WHERE"),
     ];
     let mut grid = Grid::new(header).prose(["WHAT", "WHERE"]);
-    for need in &needs {
+    for need in needs {
         add_row(&mut grid, need);
     }
-    if questions.is_empty() {
-        grid = grid.or_line("nothing needs your attention");
-    } else if !needs.is_empty() {
-        page.gap();
-    }
-    page.grid(grid, max_rows, "agentcoord inbox");
+    grid
+}
 
+/// Says how many older needs weren't read, and which commands list them.
+fn add_omitted(page: &mut Page, omitted: Omitted) {
     for (number, noun, command) in [
         (omitted.questions, "older question", "agentcoord board"),
         (
@@ -200,21 +222,25 @@ pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, m
             );
         }
     }
+}
+
+/// Adds the commands that resolve these needs: those for each review, and then one for each other kind of need.
+fn add_hints(page: &mut Page, needs: &[&NeedView], is_for_agent: bool) {
+    let reviewed_branches: Vec<&str> = needs.iter().filter_map(|need| need.branch.as_deref()).collect();
+    let others = needs.iter().filter(|need| need.branch.is_none());
 
     // Needs are sorted by kind, so any duplicates are next to each other.
-    let (reviews, others): (Vec<_>, Vec<_>) = needs.into_iter().take(max_rows).partition(|need| need.branch.is_some());
-    let mut kinds: Vec<NeedKind> = others.iter().map(|need| need.kind).collect();
+    let mut kinds: Vec<NeedKind> = others.map(|need| need.kind).collect();
     kinds.dedup_by_key(|kind| resolution_hint(*kind));
     // A model tends to run whichever command it's shown, and only people may vote.
-    kinds.retain(|kind| !(is_for_agent && *kind == NeedKind::Approval));
+    if is_for_agent {
+        kinds.retain(|kind| *kind != NeedKind::Approval);
+    }
 
-    if !kinds.is_empty() || !reviews.is_empty() {
+    if !kinds.is_empty() || !reviewed_branches.is_empty() {
         page.gap();
     }
-    for branch in reviews
-        .iter()
-        .filter_map(|need| need.branch.as_deref().map(shell_quote))
-    {
+    for branch in reviewed_branches.into_iter().map(shell_quote) {
         page.hint(
             "To review",
             &format!("agentcoord report {branch}, and then agentcoord land {branch}"),

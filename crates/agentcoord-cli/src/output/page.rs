@@ -142,7 +142,8 @@ impl Page {
         }
     }
 
-    /// Adds a line after `prefix`, and breaks it between words if it's too long.
+    /// Adds a line after `prefix`, and breaks it between words if it's too long. A prefix with a `|` marks a quotation,
+    /// so every row repeats it. Any other prefix only appears on the first row, and the rest are indented to match.
     pub(crate) fn wrapped(&mut self, tone: Tone, prefix: &str, line: &str) {
         let indent = if prefix.contains('|') {
             prefix.to_owned()
@@ -256,7 +257,9 @@ impl Page {
     }
 
     fn table(&mut self, grid: Grid, max_rows: usize) {
-        if let Some(empty_message) = grid.empty_message.as_ref().filter(|_| grid.rows().is_empty()) {
+        if grid.rows().is_empty()
+            && let Some(empty_message) = &grid.empty_message
+        {
             self.line(empty_message);
         }
         self.parts.push(Part::Table(grid, max_rows));
@@ -301,9 +304,9 @@ impl Page {
     }
 
     pub(crate) fn finish(self) -> String {
-        let painted = |(tone, line): Line| match tone.code().filter(|_| self.colour) {
-            Some(code) => format!("\u{1b}[{code}m{line}\u{1b}[0m\n"),
-            None => line + "\n",
+        let painted = |(tone, line): Line| match tone.code() {
+            Some(code) if self.colour => format!("\u{1b}[{code}m{line}\u{1b}[0m\n"),
+            _ => line + "\n",
         };
 
         let mut text = String::new();

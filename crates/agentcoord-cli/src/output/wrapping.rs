@@ -21,14 +21,14 @@ pub(super) fn wrap(line: &str, width: usize) -> Vec<String> {
 
     let mut rows = Vec::new();
     let mut row = indent.to_owned();
-    let mut is_empty = true;
-    for word in split_words(text) {
-        if !is_empty && get_line_width(&row) + get_line_width(word.trim_end()) > width {
+    for (index, word) in split_words(text).into_iter().enumerate() {
+        // The first word stays on the first row, however long it is.
+        let fits = get_line_width(&row) + get_line_width(word.trim_end()) <= width;
+        if index > 0 && !fits {
             rows.push(row.trim_end().to_owned());
             row = margin.to_owned();
         }
         row += word;
-        is_empty = false;
     }
     rows.push(row);
     rows
@@ -40,29 +40,42 @@ fn has_label(text: &str) -> bool {
     first.ends_with(':') || !first.contains(char::is_alphanumeric)
 }
 
-/// Each word keeps the spaces after it. Text in backticks is one word, and so is a command that ends the line.
+/// Splits text into the pieces that mustn't be broken, each with the spaces after it. Text in backticks is one piece,
+/// and so is a suggested command, which runs to the end of the line.
+///
+/// For example, `try this: git switch main` becomes `try `, `this: ` and `git switch main`.
 fn split_words(text: &str) -> Vec<&str> {
     let mut words = Vec::new();
-    let mut start = 0;
-    let mut is_quoted = false;
+    let mut word_start = 0;
+    let mut is_in_backticks = false;
 
-    for (index, letter) in text.char_indices() {
-        let (before, rest) = text.split_at(index);
-        if letter != ' ' && before.ends_with(' ') && !is_quoted {
-            words.push(&text[start..index]);
-            start = index;
+    for (index, character) in text.char_indices() {
+        if is_in_backticks {
+            is_in_backticks = character != '`';
+            continue;
         }
-        let may_be_command = before.is_empty() || before.ends_with(": ") || before.ends_with("  ");
-        if may_be_command && !is_quoted && PROGRAMS.iter().any(|program| rest.starts_with(program)) {
+
+        let (before, rest) = text.split_at(index);
+        if character != ' ' && before.ends_with(' ') {
+            words.push(&text[word_start..index]);
+            word_start = index;
+        }
+        if starts_command(before, rest) {
             break;
         }
-        if letter == '`' {
-            // One that's never closed is just a character.
-            is_quoted = !is_quoted && rest[1..].contains('`');
-        }
+
+        // A backtick that's never closed is just a character.
+        is_in_backticks = character == '`' && rest[1..].contains('`');
     }
-    words.push(&text[start..]);
+    words.push(&text[word_start..]);
     words
+}
+
+/// Whether `rest` is a suggested command. Those come at the start of a line, after a colon, or in a column of their own.
+fn starts_command(before: &str, rest: &str) -> bool {
+    let follows_separator = before.ends_with(": ") || before.ends_with("  ");
+    let may_be_command = before.is_empty() || follows_separator;
+    may_be_command && PROGRAMS.iter().any(|program| rest.starts_with(program))
 }
 
 #[cfg(test)]

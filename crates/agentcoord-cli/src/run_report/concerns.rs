@@ -1,5 +1,6 @@
 //! Picks out of a run what needs the person's attention.
 
+use std::cmp::Reverse;
 use std::path::PathBuf;
 
 use agentcoord_team::{LeftOutItem, Stop, TaskName, TaskState, TaskSummary};
@@ -44,12 +45,20 @@ impl<'a> RunReport<'a> {
             concern
         });
 
-        let mut concerns: Vec<Concern<'a>> = left_out
+        let mut items: Vec<Concern<'a>> = left_out
             .chain(self.0.tasks.iter().map(examine))
             .chain(abandoned)
             .collect();
-        concerns.sort_by_key(|concern| (concern.tone != Tone::Bad, concern.next.is_none()));
-        concerns.splice(..0, [self.examine_stop(), self.examine_gaps()]);
+        items.sort_by_key(|concern| {
+            let is_failure = concern.tone == Tone::Bad;
+            let has_next_step = concern.next.is_some();
+            Reverse((is_failure, has_next_step))
+        });
+
+        let mut concerns = vec![self.examine_stop(), self.examine_gaps()];
+        concerns.extend(items);
+
+        // Examining something always gives a concern, which has no points if nothing is the matter.
         concerns.retain(|concern| !concern.points.is_empty());
         concerns
     }
@@ -150,7 +159,9 @@ pub(crate) fn describe_left_out(item: &LeftOutItem) -> Vec<String> {
     let reason = &item.reason;
 
     let (heading, boxes) = match &item.open_boxes[..] {
+        // The item is a single checkbox.
         [only] if *only == item.title => (only.clone(), &[][..]),
+        // The item is only named after its first checkbox, which would be a misleading heading for the others.
         [first, ..] if *first == item.title => (format!("{} items", item.open_boxes.len()), &item.open_boxes[..]),
         boxes => (item.title.clone(), boxes),
     };

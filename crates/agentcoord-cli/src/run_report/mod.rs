@@ -23,7 +23,8 @@ const MAX_EARLIER: usize = 20;
 pub(crate) struct RunReport<'a>(pub(crate) &'a Summary);
 
 impl RunReport<'_> {
-    /// Counts the tasks in each state, as in `team/plan: 3 done, 1 failed`. People take "landed" to mean main.
+    /// Counts the tasks in each state, as in `team/plan: 3 done, 1 failed`. It says "done" because people would take
+    /// "landed" to mean that the work is on main.
     pub(crate) fn headline(self) -> String {
         let mut counts: Vec<(&str, usize)> = vec![("done", 0)];
         for word in self.0.tasks.iter().map(|task| describe_state(&task.state)) {
@@ -38,24 +39,29 @@ impl RunReport<'_> {
 
     /// Gives the size of the whole branch and the cost, as far as they're known.
     pub(crate) fn totals(self) -> String {
-        let Summary {
-            changes, cost, tasks, ..
-        } = self.0;
-        let size = changes.as_ref().map(|changes| {
-            format!(
-                "{} changed, {}.",
-                count(changes.files.len() as u64, "file"),
-                describe_size(changes)
-            )
-        });
-        // A run's cost only covers its latest start, but a task's covers them all.
+        let mut sentences = Vec::new();
+        if let Some(changes) = &self.0.changes {
+            let files = count(changes.files.len() as u64, "file");
+            sentences.push(format!("{files} changed, {}.", describe_size(changes)));
+        }
+        sentences.extend(self.describe_cost());
+        sentences.join(" ")
+    }
+
+    /// Returns `None` if no agent has reported a cost.
+    fn describe_cost(self) -> Option<String> {
+        let Summary { cost, tasks, .. } = self.0;
+
+        // A run's cost only covers its latest start, but a task's covers them all, so we take the larger figure.
         let for_tasks = tasks.iter().filter_map(|task| task.effort.dollars).reduce(|a, b| a + b);
-        let dollars = cost.dollars.into_iter().chain(for_tasks).reduce(f64::max);
-        let cost = dollars.map(|dollars| match summarize(&cost.uncounted, usize::MAX) {
-            uncounted if uncounted.is_empty() => format!("Cost: ${dollars:.2}."),
-            uncounted => format!("Cost: at least ${dollars:.2}, not counting {uncounted}."),
-        });
-        size.into_iter().chain(cost).collect::<Vec<_>>().join(" ")
+        let dollars = cost.dollars.into_iter().chain(for_tasks).reduce(f64::max)?;
+
+        let uncounted = summarize(&cost.uncounted, usize::MAX);
+        Some(if uncounted.is_empty() {
+            format!("Cost: ${dollars:.2}.")
+        } else {
+            format!("Cost: at least ${dollars:.2}, not counting {uncounted}.")
+        })
     }
 
     /// Says what the run has made of earlier work, and what the plan leaves out on purpose, with a line for each.

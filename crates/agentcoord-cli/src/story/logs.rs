@@ -27,7 +27,8 @@ impl LogFile {
         Self::inside(&runs, &log)
     }
 
-    /// Any agent can write an event or create a link, so neither may lead to another file.
+    /// Accepts `name` only if it resolves to a log inside `directory`. Any agent can write an event or create a link,
+    /// and that mustn't let it show people some other file.
     fn inside(directory: &Path, name: &Path) -> Option<Self> {
         let path = directory.join(name).canonicalize().ok()?;
         let is_log = path.extension().is_some_and(|extension| extension == "log") && path.is_file();
@@ -43,9 +44,10 @@ impl LogFile {
         let text = redact::secrets(&read_log_end(&self.0, max_bytes)?).to_string();
         let is_cut = self.0.metadata()?.len() > max_bytes;
 
-        Ok(match text.trim_end().split_once('\n').filter(|_| is_cut) {
-            Some((_, whole_lines)) => (whole_lines.to_owned(), true),
-            None => (text, is_cut),
-        })
+        // The cut has probably split the first line, so that's left out unless it's the only one.
+        if is_cut && let Some((_, whole_lines)) = text.trim_end().split_once('\n') {
+            return Ok((whole_lines.to_owned(), true));
+        }
+        Ok((text, is_cut))
     }
 }

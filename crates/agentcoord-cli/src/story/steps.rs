@@ -13,7 +13,7 @@ use crate::error::CliError;
 use crate::output::{Page, Tone};
 
 const MAX_SHOWN_STEPS: usize = 8;
-/// A step may be followed by one that isn't shown.
+/// We read more steps than we show, because the output of commands and the diffs of edits are left out.
 const MAX_READ_STEPS: usize = 3 * MAX_SHOWN_STEPS;
 /// How much of a command, its output or an error is shown.
 const MAX_DETAIL_LINES: usize = 3;
@@ -126,6 +126,7 @@ pub(crate) fn print_step(step: &Step, max_message_lines: usize, page: &mut Page)
     }
 }
 
+/// Replaces the lines after the first `max_lines` with an ellipsis, unless there's only one, which takes no more room.
 fn keep_first<'a>(lines: &[&'a str], max_lines: usize) -> Vec<&'a str> {
     match lines.split_at_checked(max_lines) {
         Some((first, [_, _, ..])) => [first, &["…"]].concat(),
@@ -133,6 +134,7 @@ fn keep_first<'a>(lines: &[&'a str], max_lines: usize) -> Vec<&'a str> {
     }
 }
 
+/// Like [`keep_first`], but keeps the end.
 fn keep_last<'a>(lines: &[&'a str], max_lines: usize) -> Vec<&'a str> {
     match lines.split_at(lines.len().saturating_sub(max_lines)) {
         ([_, _, ..], last) => [&["…"], last].concat(),

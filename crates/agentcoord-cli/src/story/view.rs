@@ -93,13 +93,11 @@ fn print_entry(entry: &Entry, log: Option<&LogFile>, page: &mut Page) {
             DETAIL_INDENT,
         );
     }
-    match entry
-        .commits
-        .as_ref()
-        .map(|commits| commits.split_once("..").ok_or(commits))
-    {
-        Some(Ok((base, tip))) => page.block(format!("git diff {base:.8} {tip:.8}"), DETAIL_INDENT),
-        Some(Err(tip)) => page.block(format!("git show {tip:.8}"), DETAIL_INDENT),
-        None => {}
+    if let Some(commits) = &entry.commits {
+        let command = match commits.split_once("..") {
+            Some((base, tip)) => format!("git diff {base:.8} {tip:.8}"),
+            None => format!("git show {commits:.8}"),
+        };
+        page.block(command, DETAIL_INDENT);
     }
 }

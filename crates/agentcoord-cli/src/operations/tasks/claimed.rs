@@ -116,19 +116,11 @@ impl ClaimedTask {
         let token = match (selector.token, task.token) {
             (Some(given), _) => Token(given),
             (None, Some(current)) if is_ours => match assigned_claim(context, &caller.session) {
+                // A worker's command may only use the claim that it was started for, even if there's a later one.
                 Some((key, assigned)) if key == task.key => assigned,
                 _ => current,
             },
-            (None, _) => {
-                let mut queued = list_queued_tasks(context, &caller.name).into_iter();
-                return Err(match queued.find(|(held, _)| held.holds(&task)) {
-                    Some((held, branch)) => FindClaimError::Queued {
-                        label: held.label(),
-                        branch,
-                    },
-                    None => FindClaimError::NotClaimed(Box::new(task)),
-                });
-            }
+            (None, _) => return Err(explain_missing_claim(context, &caller, task)),
         };
         Ok(Self::new(caller, task, token))
     }
@@ -170,13 +162,24 @@ impl ClaimedTask {
     }
 }
 
+/// Says why the caller has no claim on a task: either it has handed the task to the merge queue, or it hasn't claimed it.
+fn explain_missing_claim(context: &Context, caller: &Caller, task: Task) -> FindClaimError {
+    for (claim, branch) in list_queued_tasks(context, &caller.name) {
+        if claim.holds(&task) {
+            let label = claim.label();
+            return FindClaimError::Queued { label, branch };
+        }
+    }
+    FindClaimError::NotClaimed(Box::new(task))
+}
+
 /// Returns the task and the token that `tasks work` started the caller for. A worker's commands share its session, which
 /// may have other claims too, and even a later claim on the same task.
 pub(crate) fn assigned_claim(context: &Context, session: &Id) -> Option<(String, Token)> {
     let environment = context.invocation().environment();
-    environment
-        .variable(SESSION)
-        .filter(|given| given == session.as_str())?;
+    if environment.variable(SESSION)? != session.as_str() {
+        return None;
+    }
 
     let token = environment.variable(TASK_TOKEN)?.parse().ok()?;
     Some((environment.variable(TASK_ID)?, Token(token)))

@@ -19,26 +19,36 @@ const MAX_CANDIDATES: usize = 10;
 /// This only asks the backend if the text could be a label. Even then, an ID that starts with it comes first.
 pub(crate) async fn resolve_task_id(store: &Store, field: &'static str, typed: &str) -> Result<IdPrefix, CliError> {
     let parsed = parse_task_id(field, typed);
-    let is_certain = typed.starts_with('#') || parsed.is_ok() && typed.len() >= SHORT_ID;
-    let Some(label) = TaskLabel::parse(typed).filter(|_| !is_certain) else {
+    let is_whole_id = parsed.is_ok() && typed.len() >= SHORT_ID;
+    if is_whole_id || typed.starts_with('#') {
+        return parsed;
+    }
+    let Some(label) = TaskLabel::parse(typed) else {
         return parsed;
     };
-    let by_id = match &parsed {
-        Ok(id) => Some(store.tasks().find(id).await),
-        Err(_) => None,
-    };
-    let has_id = !matches!(by_id, None | Some(Err(Error::NotFound { .. })));
-    // IDs are shown in lowercase, so `E5` may well be meant as a label even though an ID starts with `e5`.
-    if has_id && !typed.contains(char::is_uppercase) {
-        return parsed;
+
+    // Text such as `e5` could be either a label or the start of an ID.
+    let mut key_with_prefix = None;
+    if let Ok(prefix) = &parsed {
+        let found = store.tasks().find(prefix).await;
+        match found {
+            Err(Error::NotFound { .. }) => {}
+            // IDs are shown in lowercase, so this is meant as an ID. The caller's own lookup reports any error.
+            _ if !typed.contains(char::is_uppercase) => return parsed,
+            // `E5` may well be meant as a label even though an ID starts with `e5`, so both are candidates.
+            Ok(task) => key_with_prefix = Some(task.key),
+            // Several IDs may start with it. That only matters if no task has the label, and the caller finds out then.
+            Err(_) => {}
+        }
     }
 
     let mut candidates = find_labelled(store, &label).await?;
-    if let Some(Ok(task)) = by_id
-        && !candidates.contains(&task.key)
+    if let Some(key) = key_with_prefix
+        && !candidates.contains(&key)
     {
-        candidates.push(task.key);
+        candidates.push(key);
     }
+
     match &candidates[..] {
         [] => parsed
             .map_err(|_| Error::invalid(field, typed, "a task's ID, or the label that its title starts with").into()),

@@ -53,7 +53,28 @@ impl ClaimOutcome {
     }
 }
 
-/// Claims the best task that matches `request`. The inner error is the backend's response to the claim itself.
+/// How the wait for a task has ended.
+enum ClaimReply {
+    Task(Box<TaskDetail>),
+    NoTask,
+    /// The claim itself has failed, rather than something that we did while waiting.
+    Refused(agentcoord::Error),
+}
+
+impl From<agentcoord::Result<Option<TaskDetail>>> for ClaimReply {
+    fn from(result: agentcoord::Result<Option<TaskDetail>>) -> Self {
+        match result {
+            Ok(Some(task)) => Self::Task(Box::new(task)),
+            Ok(None) => Self::NoTask,
+            Err(error) => Self::Refused(error),
+        }
+    }
+}
+
+/// Claims the best task that matches `request`.
+///
+/// The inner error is the backend's response to the claim itself, which the caller may want to explain. The outer one
+/// is any other failure, such as an interruption.
 pub(crate) async fn claim_task(
     context: &Context,
     caller: &Caller,
@@ -74,40 +95,51 @@ pub(crate) async fn claim_task(
     };
 
     let claim = async {
-        let emptied = tokio::select! {
+        let stops_when_idle = waited && wait.until_empty;
+        tokio::select! {
             // A successful claim takes priority over finding the queue empty.
             biased;
-            claimed = connection.claim_and_read(&caller.actor, request) => return Ok(claimed),
-            emptied = connection.wait_for_idle_queue(Some(&caller.session)), if wait.until_empty && waited => emptied,
-            () = wait_for_failed_landing(context, &caller.name), if waited => return Ok(Ok(None)),
-        };
-        emptied?;
+            claimed = connection.claim_and_read(&caller.actor, request) => return Ok(ClaimReply::from(claimed)),
+            idle = connection.wait_for_idle_queue(Some(&caller.session)), if stops_when_idle => {
+                idle?;
+            }
+            () = wait_for_failed_landing(context, &caller.name), if waited => return Ok(ClaimReply::NoTask),
+        }
 
-        // Only a claim can tell whether a pending task is for this caller, and ours may not have had its reply yet.
+        // The queue is idle. But only a claim can tell whether a pending task is for this caller, and ours may not have
+        // had its reply yet, so we try once more.
         connection.settle().await?;
-        Ok(connection.claim_and_read(&caller.actor, last_try).await)
+        let claimed = connection.claim_and_read(&caller.actor, last_try).await;
+        Ok(ClaimReply::from(claimed))
     };
     let claimed = match context.interruptible("a task", wait.limit, claim).await? {
-        Ok(claimed) => claimed,
-        Err(refusal) => return Ok(Err(refusal)),
+        ClaimReply::Task(task) => Some(task),
+        ClaimReply::NoTask => None,
+        ClaimReply::Refused(refusal) => return Ok(Err(refusal)),
     };
 
     // If we gave up on the claim, withdraw it before reporting that.
     connection.settle().await?;
 
-    Ok(Ok(match claimed {
-        Some(task) => ClaimOutcome::describe(context, task).await?,
+    let outcome = match claimed {
+        Some(task) => ClaimOutcome::describe(context, *task).await?,
         None => {
             let remaining = RemainingTasks::read(&connection.store().await?, caller).await?;
-            for (task, branch) in list_queued_tasks(context, &caller.name) {
-                context.note(&format!(
-                    "your task {} is waiting for {branch} to land, and any that depend on it start after that",
-                    task.label()
-                ));
-            }
+            note_queued_tasks(context, caller);
             ClaimOutcome::NothingToClaim { waited, remaining }
         }
-    }))
+    };
+    Ok(Ok(outcome))
+}
+
+/// Mentions the caller's tasks in the merge queue, which may be why there's nothing to claim.
+fn note_queued_tasks(context: &Context, caller: &Caller) {
+    for (task, branch) in list_queued_tasks(context, &caller.name) {
+        context.note(&format!(
+            "your task {} is waiting for {branch} to land, and any that depend on it start after that",
+            task.label()
+        ));
+    }
 }
 
 /// Claims any task without waiting, for an agent that has just finished one.

@@ -25,6 +25,20 @@ pub(crate) struct Overlap {
     paths: Vec<String>,
 }
 
+impl Overlap {
+    /// Returns the overlap between an agent's `paths` and the `wanted` ones, if there is any.
+    fn find(agent: &str, work: String, paths: &[LockPath], wanted: &[LockPath]) -> Option<Self> {
+        let is_wanted = |path: &&LockPath| wanted.iter().any(|own| own.overlaps(path));
+        let shared: Vec<String> = paths.iter().filter(is_wanted).map(ToString::to_string).collect();
+
+        (!shared.is_empty()).then(|| Self {
+            agent: agent.to_owned(),
+            work,
+            paths: shared,
+        })
+    }
+}
+
 impl fmt::Display for Overlap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "overlap on {}: {} {}", brief(&self.paths), self.agent, self.work)
@@ -37,38 +51,17 @@ pub(super) async fn find_overlaps(context: &Context, task: &Task) -> Vec<Overlap
         return Vec::new();
     };
 
-    let mut overlaps = read(context, task, wanted).await.unwrap_or_else(|error| {
+    let mut overlaps = read_overlaps(context, task, wanted).await.unwrap_or_else(|error| {
         context.note(&format!("could not look for work on the same files: {}", error.message));
         Vec::new()
     });
-    overlaps.retain(|overlap| !overlap.paths.is_empty());
     overlaps.truncate(MAX_OVERLAPS);
     overlaps
 }
 
-async fn read(context: &Context, task: &Task, wanted: &[LockPath]) -> Result<Vec<Overlap>, CliError> {
-    let is_shared = |path: &&LockPath| wanted.iter().any(|own| own.overlaps(path));
-    let overlap = |agent: &str, work: String, paths: &[LockPath]| Overlap {
-        agent: agent.to_owned(),
-        paths: paths.iter().filter(is_shared).map(ToString::to_string).collect(),
-        work,
-    };
-    let mut overlaps = Vec::new();
-
-    let git = Git::at(&context.settings().root);
-    for queued in open_queue(context)?
-        .submissions()?
-        .iter()
-        .filter(|one| one.state.is_open())
-    {
-        let changed = queued.changed_paths(&git)?;
-        let paths: Vec<_> = changed
-            .iter()
-            .filter_map(|path| LockPath::parse(&path.to_string()).ok())
-            .collect();
-        let work = format!("has {} in the merge queue", queued.branch);
-        overlaps.push(overlap(queued.agent.as_deref().unwrap_or("someone"), work, &paths));
-    }
+/// Lists the queued branches that share files with `wanted`, and then other agents' running tasks and locks that do.
+async fn read_overlaps(context: &Context, task: &Task, wanted: &[LockPath]) -> Result<Vec<Overlap>, CliError> {
+    let mut overlaps = read_queued_overlaps(context, wanted)?;
 
     let store = context.store().await?;
     let tasks = store.tasks();
@@ -79,15 +72,39 @@ async fn read(context: &Context, task: &Task, wanted: &[LockPath]) -> Result<Vec
     };
     let (running, agents) = tokio::try_join!(tasks.list(&filter), agents.list(false))?;
 
+    // A task's `name` is that of the agent that has claimed it.
+    let claimant = task.name.as_ref();
     for other in running.items {
-        if other.name != task.name && TaskState::of(&other) == TaskState::Active {
+        if other.name.as_ref() != claimant && TaskState::of(&other) == TaskState::Active {
+            let agent = other.name.as_deref().unwrap_or_default();
             let work = format!("is working on {}", task_label(&other.key, &other.title));
             let paths = other.touches.as_deref().unwrap_or_default();
-            overlaps.push(overlap(other.name.as_deref().unwrap_or_default(), work, paths));
+            overlaps.extend(Overlap::find(agent, work, paths, wanted));
         }
     }
-    for agent in agents.iter().filter(|agent| Some(&agent.name) != task.name.as_ref()) {
-        overlaps.push(overlap(&agent.name, "holds a lock".to_owned(), &agent.locks));
+    for agent in agents.iter().filter(|agent| Some(&agent.name) != claimant) {
+        let work = "holds a lock".to_owned();
+        overlaps.extend(Overlap::find(&agent.name, work, &agent.locks, wanted));
+    }
+    Ok(overlaps)
+}
+
+fn read_queued_overlaps(context: &Context, wanted: &[LockPath]) -> Result<Vec<Overlap>, CliError> {
+    let git = Git::at(&context.settings().root);
+    let submissions = open_queue(context)?.submissions()?;
+
+    let mut overlaps = Vec::new();
+    for queued in submissions.iter().filter(|submission| submission.state.is_open()) {
+        // This is only advice, so a file whose name isn't a valid lock path is skipped.
+        let changed = queued.changed_paths(&git)?;
+        let paths: Vec<_> = changed
+            .iter()
+            .filter_map(|path| LockPath::parse(&path.to_string()).ok())
+            .collect();
+
+        let agent = queued.agent.as_deref().unwrap_or("someone");
+        let work = format!("has {} in the merge queue", queued.branch);
+        overlaps.extend(Overlap::find(agent, work, &paths, wanted));
     }
     Ok(overlaps)
 }

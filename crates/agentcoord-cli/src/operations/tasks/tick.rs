@@ -1,9 +1,12 @@
 //! Ticks the items of completed tasks in their plans, under the plans' locks.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use agentcoord_plan::{CompletedTask, Obstacle, PlanError, PlanOrigin, TickError, Ticks, find_plan_origins};
+use agentcoord_plan::{
+    CompletedTask, Obstacle, PlanError, PlanOrigin, TickError, Ticks, TrackedPart, find_plan_origins,
+};
 use agentcoord_util::escape::mention;
 use serde::Serialize;
 
@@ -53,6 +56,12 @@ struct PendingPlan {
     ticks: Ticks,
 }
 
+impl PendingPlan {
+    fn has_changes(&self) -> bool {
+        !self.ticks.ticked.is_empty()
+    }
+}
+
 /// Ticks one plan, or every plan with completed tasks. `wait` is how long to wait for their locks.
 pub(crate) async fn tick_plans(
     context: &Context,
@@ -61,24 +70,28 @@ pub(crate) async fn tick_plans(
     wait: Duration,
 ) -> Result<Ticked, CliError> {
     let (plans, skipped_plans) = find_ticks(context, file).await?;
-    if dry_run || plans.iter().all(|plan| plan.ticks.ticked.is_empty()) {
+    if dry_run || !plans.iter().any(PendingPlan::has_changes) {
         return Ok(Ticked::new(plans, skipped_plans, dry_run));
     }
 
-    let changed = plans.iter().filter(|plan| !plan.ticks.ticked.is_empty());
-    let changed: Vec<String> = changed.map(|plan| plan.path.clone()).collect();
+    let plans_to_change = plans.iter().filter(|plan| plan.has_changes());
+    let paths_to_change: Vec<String> = plans_to_change.map(|plan| plan.path.clone()).collect();
 
-    // Whoever held the lock has probably edited the plan, so it has to be read again.
     let tick = async || {
+        // Whoever held the lock has probably edited the plan, so it has to be read again.
         let (mut plans, skipped_plans) = find_ticks(context, file).await?;
-        plans.retain(|plan| plan.ticks.ticked.is_empty() || changed.contains(&plan.path));
+        // If another plan has gained something to tick in the meantime, we don't hold its lock and mustn't write it.
+        plans.retain(|plan| !plan.has_changes() || paths_to_change.contains(&plan.path));
+
         let view = write_plans(plans, skipped_plans)?;
         save_run_outcomes(context).await;
         Ok(view)
     };
 
     // A file outside the worktree can't be locked, by us or by anyone else.
-    let lockable = changed.iter().filter_map(|path| to_lock_argument(context, path));
+    let lockable = paths_to_change
+        .iter()
+        .filter_map(|path| to_lock_argument(context, path));
     let request = LockRequest {
         paths: lockable.collect(),
         intent: Some("ticking completed items".to_owned()),
@@ -127,6 +140,8 @@ fn to_lock_argument(context: &Context, path: &str) -> Option<String> {
     context.lock_path(&argument).is_ok().then_some(argument)
 }
 
+/// Works out what to tick in `file`, or else in every plan with completed tasks. Also returns the plans that can't be
+/// ticked.
 async fn find_ticks(context: &Context, file: Option<&str>) -> Result<(Vec<PendingPlan>, Vec<SkippedPlan>), CliError> {
     let store = context.store().await?;
     let settings = context.settings();
@@ -140,14 +155,54 @@ async fn find_ticks(context: &Context, file: Option<&str>) -> Result<(Vec<Pendin
         return Ok((vec![PendingPlan { file, path, ticks }], Vec::new()));
     }
 
+    let mut origins = find_plan_origins(&store, &settings.root).await?;
+    add_plans_of_runs(&mut origins, &runs, &settings.root);
+
     let mut plans = Vec::new();
     let mut skipped = Vec::new();
+    for origin in origins {
+        let file = origin.path;
+        let completed = origin.completed;
+        if !origin.is_in_worktree {
+            let message = format!("{} isn't a file in this worktree", mention(&file));
+            skipped.push(SkippedPlan {
+                file,
+                completed,
+                message,
+            });
+            continue;
+        }
 
-    let mut origins = find_plan_origins(&store, &settings.root).await?;
-    for (path, parts) in &runs {
-        let is_known = origins.iter().any(|origin| origin.path == *path);
+        let found = Ticks::find(&store, &settings.root, &file, &file, tracked(&file)).await;
+        match found {
+            Ok(ticks) => {
+                let path = file.clone();
+                plans.push(PendingPlan { file, path, ticks });
+            }
+            // This isn't the plan's fault, and would affect the others too.
+            Err(TickError::Plan(PlanError::Backend(error))) => return Err(error.into()),
+            Err(error) => {
+                let message = error.to_string();
+                skipped.push(SkippedPlan {
+                    file,
+                    completed,
+                    message,
+                });
+            }
+        }
+    }
+    Ok((plans, skipped))
+}
+
+/// Adds the plans whose completed tasks are only known from the records of a team's runs, as they are after a prune.
+fn add_plans_of_runs(origins: &mut Vec<PlanOrigin>, runs: &BTreeMap<String, Vec<TrackedPart>>, root: &Path) {
+    for (path, parts) in runs {
+        if origins.iter().any(|origin| origin.path == *path) {
+            continue;
+        }
+
         let completed = parts.iter().filter(|part| part.is_done).count();
-        if !is_known && completed > 0 && settings.root.join(path).is_file() {
+        if completed > 0 && root.join(path).is_file() {
             origins.push(PlanOrigin {
                 path: path.clone(),
                 is_in_worktree: true,
@@ -155,30 +210,6 @@ async fn find_ticks(context: &Context, file: Option<&str>) -> Result<(Vec<Pendin
             });
         }
     }
-
-    for origin in origins {
-        let file = origin.path;
-        let message = if origin.is_in_worktree {
-            match Ticks::find(&store, &settings.root, &file, &file, tracked(&file)).await {
-                Ok(ticks) => {
-                    let path = file.clone();
-                    plans.push(PendingPlan { file, path, ticks });
-                    continue;
-                }
-                Err(TickError::Plan(PlanError::Backend(error))) => return Err(error.into()),
-                Err(error) => error.to_string(),
-            }
-        } else {
-            format!("{} isn't a file in this worktree", mention(&file))
-        };
-
-        skipped.push(SkippedPlan {
-            file,
-            completed: origin.completed,
-            message,
-        });
-    }
-    Ok((plans, skipped))
 }
 
 impl Ticked {

@@ -23,6 +23,9 @@ use crate::story::{LogFile, catch_up};
 const IDLE_HISTORY_TTL: Duration = Duration::from_secs(120);
 
 /// There's one history for each length of range in use, so that a short range never pays for a long one.
+///
+/// An entry is taken out of its cell while it's brought up to date, so that no borrow is held across an `await`. If the
+/// update fails, the entry is gone, and the next refresh reads it from the start.
 #[derive(Default)]
 pub(super) struct Histories {
     ranges: RefCell<HashMap<u64, CachedHistory>>,
@@ -122,11 +125,13 @@ impl Histories {
     /// Returns the task graph. Its tasks are only read again if events have been missed.
     pub(super) async fn graph(&self, store: &Store) -> Result<TaskGraph, CliError> {
         let last = store.state().await?.csn;
+
         let mut cached = self.graph.take();
-        if let Some((records, cursor)) = &mut cached
-            && !apply_events(store, records, cursor, last).await?
-        {
-            cached = None;
+        if let Some((records, cursor)) = &mut cached {
+            let is_up_to_date = apply_events(store, records, cursor, last).await?;
+            if !is_up_to_date {
+                cached = None;
+            }
         }
 
         let (records, cursor) = match cached {

@@ -44,6 +44,7 @@ pub(in crate::ui::dashboard) fn render_lines(lines: &[&Line]) -> Markup {
     html! { ol.log { @for line in lines { li { (render_line(line)) } } } }
 }
 
+/// Renders a line as `agentcoord log` prints it: the event's number, its time and a sentence, separated by two spaces.
 fn render_line(line: &Line) -> Markup {
     let columns: Vec<&str> = line.text.trim_end().splitn(3, "  ").collect();
     let [_number, time, sentence] = columns[..] else {
@@ -51,8 +52,8 @@ fn render_line(line: &Line) -> Markup {
         return html! { (line.text) };
     };
 
-    let after_name = sentence.strip_prefix(shorten_principal(&line.actor));
-    let rest = after_name.filter(|rest| line.actor.contains(':') && rest.starts_with([' ', ':']));
+    // If the sentence starts with the name of whoever acted, that name becomes a link.
+    let rest = strip_actor(sentence, &line.actor);
     let text = render_code_spans(rest.unwrap_or(sentence));
 
     html! {
@@ -65,4 +66,17 @@ fn render_line(line: &Line) -> Markup {
             }
         }
     }
+}
+
+/// Returns the rest of a sentence that starts with the actor's name. For `agent:ann`, `ann took a lock` becomes
+/// ` took a lock`.
+fn strip_actor<'a>(sentence: &'a str, actor: &str) -> Option<&'a str> {
+    // An actor without a prefix, such as `system`, has no page to link to.
+    if !actor.contains(':') {
+        return None;
+    }
+
+    let rest = sentence.strip_prefix(shorten_principal(actor))?;
+    let is_whole_name = rest.starts_with([' ', ':']);
+    is_whole_name.then_some(rest)
 }
