@@ -84,8 +84,11 @@ impl LeaseClock {
             return reading.boot.saturating_sub(self.boot);
         }
 
-        let since = |wall: WallMs| wall.saturating_sub(self.wall);
-        since(reading.wall).min(since(reading.own_wall).max(WALL_STEP_LIMIT))
+        // Follow the backend's clock, but only as far as the caller's clock confirms. Small steps need no confirmation.
+        let backend_elapsed = reading.wall.saturating_sub(self.wall);
+        let caller_elapsed = reading.own_wall.saturating_sub(self.wall);
+        let max_elapsed = caller_elapsed.max(WALL_STEP_LIMIT);
+        backend_elapsed.min(max_elapsed)
     }
 
     /// Advances the clock to a new reading. It never goes backward.
@@ -106,6 +109,8 @@ impl LeaseClock {
             reading.boot
         };
 
+        // The time used for pruning follows the wall clock, but only gains on the lease clock by a limited amount in
+        // each step. It's 0 until the first step.
         let max_jump = if is_same_epoch && is_same_boot {
             WALL_STEP_LIMIT
         } else {
@@ -117,6 +122,7 @@ impl LeaseClock {
             reading.wall.min(self.sure + elapsed + max_jump)
         };
 
+        // Clients get time to reconnect after an epoch change. The very first step has no earlier clients to wait for.
         let reconnect_until = if is_same_epoch || self.epoch == Epoch(0) {
             self.reconnect_until
         } else {

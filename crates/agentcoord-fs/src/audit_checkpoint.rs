@@ -75,15 +75,24 @@ impl AuditCheckpoint {
 
 /// Drops each head whose neighbors are closer to each other than to the newest head, so the gaps grow with age. That
 /// way a few dozen heads cover a log of any length, and still show almost exactly where data was lost.
+///
+/// `heads` is ordered newest first, and its first and last heads are always kept. For example, in `[100, 90, 85, 80]`,
+/// 85 is dropped, because the gap that it leaves (90 to 80) is no wider than the distance from 100 to 90.
 fn thin_out(heads: Vec<Head>) -> Vec<Head> {
     let newest = heads.first().map_or(0, |head| head.seq);
     let mut kept: Vec<Head> = Vec::new();
     let mut rest = heads.into_iter().peekable();
 
     while let Some(head) = rest.next() {
-        let neighbors = kept.last().zip(rest.peek());
-        let is_close = |(newer, older): (&Head, &Head)| newer.seq - older.seq <= newest - newer.seq;
-        if !neighbors.is_some_and(is_close) {
+        let is_redundant = match (kept.last(), rest.peek()) {
+            (Some(newer), Some(older)) => {
+                let gap = newer.seq - older.seq;
+                let age = newest - newer.seq;
+                gap <= age
+            }
+            _ => false,
+        };
+        if !is_redundant {
             kept.push(head);
         }
     }

@@ -34,7 +34,9 @@ fn is_own(uid: u32) -> bool {
 }
 
 fn sudo_caller() -> Option<u32> {
-    SUDO_UID.get().copied().filter(|_| user() == 0)
+    let caller = *SUDO_UID.get()?;
+    let is_root = user() == 0;
+    is_root.then_some(caller)
 }
 
 /// Under `sudo`, transfers a new file to its directory's owner, as SQLite does with its log. Otherwise the user who ran
@@ -60,7 +62,11 @@ pub fn is_safe_directory(dir: &Path) -> bool {
 
 /// Returns whether other users own or can write to a directory, unless git trusts it or one of its ancestors.
 pub(crate) fn is_shared(dir: &Path, meta: &Metadata) -> bool {
-    (!is_own(owner(meta)) || others_can_write(meta)) && !dir.ancestors().any(is_safe_directory)
+    let is_private = is_own(owner(meta)) && !others_can_write(meta);
+    if is_private {
+        return false;
+    }
+    !dir.ancestors().any(is_safe_directory)
 }
 
 /// Reads `safe.directory` the way git does: from the system, global and command scopes, but never from a repository's
@@ -75,6 +81,7 @@ fn read_safe_directories() -> Vec<String> {
         git.env_remove(name);
     }
 
+    // If git is missing or the setting isn't set, no directory is trusted.
     let output = read_stdout(&mut git).unwrap_or_default();
     String::from_utf8_lossy(&output)
         .lines()

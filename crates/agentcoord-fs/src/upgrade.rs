@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use agentcoord_core::formats::{Earlier, Texts};
+use agentcoord_core::ids::Epoch;
 use agentcoord_core::machine::rows::Rows;
 use agentcoord_core::mode::{FIRST_EPOCH, ModeEngine, ModeRow, Phase, epoch_at};
 use agentcoord_core::record::SCHEMA_AFTER_FIRST;
@@ -30,6 +31,22 @@ const FIRST_RELEASE_REDIS_URL: &str = "redis://127.0.0.1:6379";
 const FAILOVER_REASON: &str = "an earlier version of agentcoord has used this workspace";
 
 const CONVERT_ACTION: &str = "convert the database from an earlier version's format";
+
+/// The mode that a namespace has after the conversion.
+struct NextMode {
+    row: ModeRow,
+    /// The blobs that were stored or deleted by events replayed from the journals.
+    replayed_blobs: Texts,
+}
+
+impl NextMode {
+    fn without_replay(row: ModeRow) -> Self {
+        Self {
+            row,
+            replayed_blobs: Texts::default(),
+        }
+    }
+}
 
 /// Converts a namespace to the current format, if it was written by an earlier release. A copy of the old database is
 /// kept next to the new one.
@@ -88,9 +105,13 @@ fn convert(namespace: &Namespace, txn: &Transaction<'_>) -> Result<()> {
     let run = |sql: &str| txn.execute_batch(sql).map_err(Fault::sqlite(CONVERT_ACTION));
 
     run(statements::RENAME_FIRST_RELEASE_COLUMN)?;
-    let row = mode_row::read(txn)?;
+    let old_mode = mode_row::read(txn)?;
     let (mut earlier, tables) = read_old_tables(txn)?;
-    let next = row.map(|row| next_mode(namespace, row, &mut earlier)).transpose()?;
+    let next_mode = match old_mode {
+        Some(row) => Some(prepare_next_mode(namespace, row, &mut earlier)?),
+        // No backend has been chosen yet.
+        None => None,
+    };
     let snapshot = earlier.upgrade()?;
 
     for table in statements::KEPT_TABLES {
@@ -109,15 +130,21 @@ fn convert(namespace: &Namespace, txn: &Transaction<'_>) -> Result<()> {
         run(&statements::restore_table(table))?;
     }
 
-    let Some((row, texts)) = next else { return Ok(()) };
+    match next_mode {
+        Some(next_mode) => write_next_mode(txn, &next_mode),
+        None => Ok(()),
+    }
+}
+
+fn write_next_mode(txn: &Transaction<'_>, next_mode: &NextMode) -> Result<()> {
     let mut rows = SqliteRows::new(txn);
-    for blob in &texts.stored {
+    for blob in &next_mode.replayed_blobs.stored {
         rows.put_blob(blob)?;
     }
-    for name in &texts.gone {
+    for name in &next_mode.replayed_blobs.gone {
         rows.delete_blob(name)?;
     }
-    mode_row::write(txn, &row)
+    mode_row::write(txn, &next_mode.row)
 }
 
 /// Reads the records to convert, and the names of all the tables to replace.
@@ -145,59 +172,70 @@ fn read_old_tables(txn: &Transaction<'_>) -> Result<(Earlier, Vec<String>)> {
 
 /// Returns the mode to use after the conversion. The state in Redis is in the earlier format too, so SQLite takes over
 /// if this host has everything that Redis acknowledged. It later fails back to Redis, as it would after an outage.
-fn next_mode(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier) -> Result<(ModeRow, Texts)> {
+///
+/// If SQLite takes over, the journaled events that the database is missing are applied to `earlier`.
+fn prepare_next_mode(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier) -> Result<NextMode> {
+    // A namespace that has used Redis but has no saved URL was using the first release's default.
     if row.instance.is_some() && namespace.redis_url()?.is_none() {
         namespace.save_redis_url(FIRST_RELEASE_REDIS_URL)?;
     }
 
-    let now_secs = SystemClock::new().read().wall / 1000;
-    let epoch = epoch_at(now_secs.saturating_sub(FIRST_EPOCH), Some(row.epoch));
-    let activate_sqlite = |row: ModeRow| ModeRow {
-        epoch,
-        engine: ModeEngine::Files,
-        phase: Phase::Serving,
-        ..row
-    };
-
-    let journaled_epoch = match row.begin_failover("", FAILOVER_REASON) {
+    // Redis is active and this host has journaled its replies, so start a failover.
+    if let Some(preparing) = row.begin_failover("", FAILOVER_REASON) {
         // The earlier release's processes stop acknowledging writes once they see this word.
-        Some(preparing) => {
-            namespace.mode_file().write(preparing.word())?;
-            Some(row.epoch)
-        }
-        None => row.epoch_taken_over(),
-    };
-    let Some(journaled_epoch) = journaled_epoch else {
-        let row = match (row.engine, row.phase) {
-            // Clearing the run ID forces a check of the state in Redis.
-            (ModeEngine::Redis, _) => ModeRow { run_id: None, ..row },
-            // The state is still in Redis, and whoever started this switch can complete it.
-            (ModeEngine::Files, Phase::Preparing) => row,
-            (ModeEngine::Files, _) => activate_sqlite(row),
-        };
-        return Ok((row, Texts::default()));
-    };
+        namespace.mode_file().write(preparing.word())?;
+        let journaled_epoch = row.epoch;
+        return replay_journals(namespace, row, journaled_epoch, earlier);
+    }
 
-    let journaled = journal::read_all(namespace, journaled_epoch)?;
+    // The earlier release was in the middle of a failover, so finish it.
+    if let Some(journaled_epoch) = row.epoch_taken_over() {
+        return replay_journals(namespace, row, journaled_epoch, earlier);
+    }
+
+    let next_row = match (row.engine, row.phase) {
+        // Clearing the run ID forces a check of the state in Redis.
+        (ModeEngine::Redis, _) => ModeRow { run_id: None, ..row },
+        // The state is still in Redis, and whoever started this switch can complete it.
+        (ModeEngine::Files, Phase::Preparing) => row,
+        (ModeEngine::Files, _) => activate_sqlite(row),
+    };
+    Ok(NextMode::without_replay(next_row))
+}
+
+/// Applies an epoch's journaled events to `earlier`, and returns a mode in which SQLite is active. If the journals have
+/// a gap, nothing is applied, and the mode marks the replica as incomplete instead.
+fn replay_journals(namespace: &Namespace, row: ModeRow, epoch: Epoch, earlier: &mut Earlier) -> Result<NextMode> {
+    let journaled = journal::read_all(namespace, epoch)?;
     match replica::continuation(earlier.csn()?, journaled.events) {
         Ok(events) => {
-            let texts = earlier.apply(&events, &journaled.blobs)?;
-            let row = ModeRow {
+            let replayed_blobs = earlier.apply(&events, &journaled.blobs)?;
+            let row = activate_sqlite(ModeRow {
                 reported_by: None,
                 reason: Some(FAILOVER_REASON.to_owned()),
                 ..row
-            };
-            Ok((activate_sqlite(row), texts))
+            });
+            Ok(NextMode { row, replayed_blobs })
         }
         // Redis may still have the missing events.
         Err(gap) => {
             tracing::warn!(%gap, "SQLite is missing some changes, so the workspace will be copied from Redis");
-            let row = ModeRow {
+            Ok(NextMode::without_replay(ModeRow {
                 replica_complete: false,
                 run_id: None,
                 ..row
-            };
-            Ok((row, Texts::default()))
+            }))
         }
+    }
+}
+
+/// Returns a row that makes SQLite the active backend, in a new epoch.
+fn activate_sqlite(row: ModeRow) -> ModeRow {
+    let now_secs = SystemClock::new().read().wall / 1000;
+    ModeRow {
+        epoch: epoch_at(now_secs.saturating_sub(FIRST_EPOCH), Some(row.epoch)),
+        engine: ModeEngine::Files,
+        phase: Phase::Serving,
+        ..row
     }
 }

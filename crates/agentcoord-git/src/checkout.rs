@@ -16,18 +16,32 @@ const COMMIT_HOOKS: [&str; 4] = ["pre-commit", "prepare-commit-msg", "commit-msg
 
 /// Lists the roots of a repository's checkouts, the main one first, without starting git.
 pub fn checkout_roots(common_dir: &Path) -> Vec<PathBuf> {
-    // A bare repository has no index, and no files beside it.
-    let has_main = common_dir.ends_with(".git") && common_dir.join("index").exists();
-    let main = common_dir.parent().filter(|_| has_main).map(Path::to_owned);
+    let mut roots = Vec::new();
 
-    // Most repositories have no linked worktrees, and one that was deleted has no root.
-    let linked = std::fs::read_dir(common_dir.join("worktrees"))
-        .into_iter()
-        .flatten()
-        .flatten();
-    main.into_iter()
-        .chain(linked.filter_map(|entry| real(&recorded_root(&entry.path())?).ok()))
-        .collect()
+    // A bare repository has no index, and no files beside it.
+    if common_dir.join("index").exists() {
+        roots.extend(main_root(common_dir).map(Path::to_owned));
+    }
+
+    // A linked worktree that was deleted has no root.
+    let linked = list_linked_git_dirs(common_dir).filter_map(|git_dir| real(&recorded_root(&git_dir)?).ok());
+    roots.extend(linked);
+    roots
+}
+
+/// Returns the root of the main worktree, which is only known if the git directory is a `.git` inside it.
+fn main_root(common_dir: &Path) -> Option<&Path> {
+    if common_dir.ends_with(".git") {
+        common_dir.parent()
+    } else {
+        None
+    }
+}
+
+fn list_linked_git_dirs(common_dir: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    // The directory doesn't exist unless the repository has linked worktrees.
+    let entries = std::fs::read_dir(common_dir.join("worktrees")).into_iter().flatten();
+    entries.filter_map(|entry| Some(entry.ok()?.path()))
 }
 
 /// Reads where a linked worktree was last seen.
@@ -37,6 +51,25 @@ fn recorded_root(git_dir: &Path) -> Option<PathBuf> {
         .join(path_of(dot_git.trim_ascii_end()))
         .parent()
         .map(Path::to_owned)
+}
+
+/// Returns whether a linked worktree's git directory records `root` as its location, even if `root` no longer exists.
+fn is_recorded_at(git_dir: &Path, root: &Path) -> bool {
+    let Some(recorded) = recorded_root(git_dir) else {
+        return false;
+    };
+
+    // With `worktree.useRelativePaths`, the recorded path looks like `/repo/.git/worktrees/fix/../../../../fix`. A
+    // missing directory can't be resolved, so we only compare what follows the last `..`.
+    let mut tail = PathBuf::new();
+    for component in recorded.components() {
+        if component == Component::ParentDir {
+            tail.clear();
+        } else {
+            tail.push(component);
+        }
+    }
+    tail.file_name().is_some() && root.ends_with(tail)
 }
 
 impl Git {
@@ -118,7 +151,7 @@ impl Checkout {
 
     /// Opens the repository's main worktree, unless it's bare or keeps its git directory elsewhere.
     pub fn main_checkout(&self) -> Option<Self> {
-        self.open_related(self.common_dir.parent().filter(|_| self.common_dir.ends_with(".git"))?)
+        self.open_related(main_root(&self.common_dir)?)
     }
 
     /// Like [`Self::open`] for a checkout of the same repository, which is often this one.
@@ -156,18 +189,22 @@ impl Checkout {
             .into_iter()
             .filter(|worktree| worktree.head_ref == name);
 
-        let open = |Worktree { root, .. }| {
-            // For a submodule, git lists the git directory in place of the main worktree.
-            let found = if root.join("HEAD").exists() {
-                Self::discover(&root).ok()
-            } else {
-                None
-            };
-            self.open_related(&root)
-                .or(found)
-                .unwrap_or_else(|| self.unreachable_checkout(root))
-        };
-        Ok(worktrees.map(open).collect())
+        Ok(worktrees.map(|worktree| self.open_listed(worktree.root)).collect())
+    }
+
+    /// Opens the checkout at a path from `git worktree list`, or returns an unreachable one if that fails.
+    fn open_listed(&self, root: PathBuf) -> Self {
+        if let Some(checkout) = self.open_related(&root) {
+            return checkout;
+        }
+
+        // For a submodule, git lists the git directory in place of the main worktree.
+        let is_git_dir = root.join("HEAD").exists();
+        if is_git_dir && let Ok(checkout) = Self::discover(&root) {
+            return checkout;
+        }
+
+        self.unreachable_checkout(root)
     }
 
     /// Returns false for a worktree that has been moved or deleted, or that git can't open for another reason.
@@ -176,22 +213,13 @@ impl Checkout {
         self.was_opened && self.root.join(".git").exists()
     }
 
+    /// Describes a worktree whose files can't be found. Git runs in its git directory instead.
     fn unreachable_checkout(&self, root: PathBuf) -> Self {
-        // With `worktree.useRelativePaths`, the recorded path has `..` in it.
-        let is_its = |git_dir: &PathBuf| {
-            let recorded = recorded_root(git_dir).unwrap_or_default();
-            let tail: PathBuf = recorded
-                .components()
-                .rev()
-                .take_while(|part| *part != Component::ParentDir)
-                .collect::<Vec<_>>()
-                .into_iter()
-                .rev()
-                .collect();
-            tail.file_name().is_some() && root.ends_with(tail)
-        };
-        let git_dir = self.linked_git_dirs().find(is_its);
-        let git_dir = git_dir.unwrap_or_else(|| self.common_dir.clone());
+        // If it isn't one of the linked worktrees, it's the main one.
+        let git_dir = self
+            .linked_git_dirs()
+            .find(|git_dir| is_recorded_at(git_dir, &root))
+            .unwrap_or_else(|| self.common_dir.clone());
         let git = Git::at(&git_dir)
             .with_env("GIT_DIR", &git_dir)
             .with_env("GIT_WORK_TREE", &git_dir);
@@ -206,11 +234,7 @@ impl Checkout {
 
     /// Lists the git directories of the linked worktrees, of which most repositories have none.
     pub fn linked_git_dirs(&self) -> impl Iterator<Item = PathBuf> + use<> {
-        std::fs::read_dir(self.common_dir.join("worktrees"))
-            .into_iter()
-            .flatten()
-            .flatten()
-            .map(|entry| entry.path())
+        list_linked_git_dirs(&self.common_dir)
     }
 
     /// Finds the worktree in which a rebase is about to move a branch. HEAD is detached there in the meantime.
@@ -231,6 +255,7 @@ impl Checkout {
             .linked_git_dirs()
             .chain([self.common_dir.clone()])
             .find(is_rebasing)?;
+        // The main worktree has no recorded root, and contains its git directory.
         recorded_root(&git_dir).or_else(|| git_dir.parent().map(Path::to_owned))
     }
 
@@ -238,9 +263,13 @@ impl Checkout {
     pub fn operation_in_progress(&self) -> Option<Operation> {
         let uses_reftable = self.common_dir.join("reftable").exists();
         let exists = |marker: &str| {
+            if self.git_dir.join(marker).exists() {
+                return true;
+            }
+
             // With reftable, the markers of a cherry-pick and a revert aren't files.
             let is_ref = uses_reftable && ["CHERRY_PICK_HEAD", "REVERT_HEAD"].contains(&marker);
-            self.git_dir.join(marker).exists() || is_ref && matches!(self.git.find_commit(marker), Ok(Some(_)))
+            is_ref && matches!(self.git.find_commit(marker), Ok(Some(_)))
         };
         Operation::MARKERS
             .iter()
@@ -254,6 +283,7 @@ impl Checkout {
         let runs = |name: &&str| {
             let file = hooks_dir.join(name);
             let is_executable = file.metadata().is_ok_and(|found| is_executable(&found));
+            // A hook that can't be read as text, such as a compiled program, always counts.
             is_executable && std::fs::read_to_string(&file).map_or(true, |text| counts(&text))
         };
         if COMMIT_HOOKS.iter().any(runs) {

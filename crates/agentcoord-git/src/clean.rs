@@ -11,38 +11,56 @@ impl Git {
     /// Deletes everything that's untracked or ignored, except for the `kept` paths and what `patterns` match. These are
     /// in `.gitignore` syntax, so the last one that matches wins.
     pub fn clean(&self, patterns: &[OsString], kept: &[RepoPath], interrupt: &Interrupt) -> Result<()> {
-        let exclude = |pattern: OsString| ["--exclude".into(), pattern];
-        let excludes = || patterns.iter().cloned().flat_map(exclude);
-        let clean_except = |kept: &[RepoPath]| {
-            self.command(["clean", "-ffdxq"])
-                .args(excludes())
-                .args(kept.iter().map(RepoPath::ignore_pattern).flat_map(exclude))
-                .until(interrupt)
-        };
-
         if GitCommand::count_fitting(kept) == kept.len() {
-            return clean_except(kept).run().map(drop);
+            self.clean_command(patterns, kept, interrupt).run().map(drop)
+        } else {
+            self.clean_in_batches(patterns, kept, interrupt)
         }
+    }
 
-        // Git only takes exceptions on the command line. With too many for that, we name what has to go instead.
-        let listing = self.command(["ls-files", "--others", "--directory", "-z"]);
+    /// Cleans when there are too many `kept` paths for a command line, which is the only place where git takes
+    /// exceptions. We list the untracked paths, and name the ones that have to go instead.
+    fn clean_in_batches(&self, patterns: &[OsString], kept: &[RepoPath], interrupt: &Interrupt) -> Result<()> {
+        // With `--directory`, a directory that has no tracked files is listed as a single path.
+        let untracked = self
+            .command(["ls-files", "--others", "--directory", "-z"])
+            .args(exclude_args(patterns.iter().cloned()))
+            .list_paths()?;
+
         let mut unwanted = Vec::new();
-        for path in listing.args(excludes()).list_paths()? {
+        for path in untracked {
             if kept.iter().any(|kept| path.starts_with(kept)) {
                 continue;
             }
 
-            let inside: Vec<RepoPath> = kept.iter().filter(|kept| kept.starts_with(&path)).cloned().collect();
-            if inside.is_empty() {
+            let kept_inside: Vec<RepoPath> = kept.iter().filter(|kept| kept.starts_with(&path)).cloned().collect();
+            if kept_inside.is_empty() {
                 unwanted.push(path);
             } else {
-                clean_except(&inside).paths([&path]).run()?;
+                // Part of this directory has to stay, so it gets a command of its own with only those exceptions.
+                self.clean_command(patterns, &kept_inside, interrupt)
+                    .paths([&path])
+                    .run()?;
             }
         }
 
         if !unwanted.is_empty() {
-            list_in_batches(&unwanted, || clean_except(&[]))?;
+            list_in_batches(&unwanted, || self.clean_command(patterns, &[], interrupt))?;
         }
         Ok(())
     }
+
+    /// Builds a `git clean` that spares the `kept` paths and what `patterns` match.
+    fn clean_command(&self, patterns: &[OsString], kept: &[RepoPath], interrupt: &Interrupt) -> GitCommand {
+        // `-ff` includes nested repositories, `-d` directories, and `-x` ignored files.
+        self.command(["clean", "-ffdxq"])
+            .args(exclude_args(patterns.iter().cloned()))
+            .args(exclude_args(kept.iter().map(RepoPath::ignore_pattern)))
+            .until(interrupt)
+    }
+}
+
+/// Puts `--exclude` before each pattern.
+fn exclude_args(patterns: impl Iterator<Item = OsString>) -> impl Iterator<Item = OsString> {
+    patterns.flat_map(|pattern| [OsString::from("--exclude"), pattern])
 }

@@ -109,6 +109,7 @@ pub struct Git {
     pub(crate) dir: PathBuf,
     variables: Vec<(&'static str, OsString)>,
     settings: Vec<OsString>,
+    /// Whether git inherits the [`LOCATION_VARIABLES`], which are normally removed.
     keeps_location: bool,
     has_own_process_group: bool,
 }
@@ -282,6 +283,7 @@ pub struct GitCommand {
     name: String,
     input: Option<Vec<u8>>,
     interrupt: Option<Interrupt>,
+    /// Whether the command is stopped if this process is killed.
     is_guarded: bool,
     is_memoized: bool,
 }
@@ -319,12 +321,16 @@ impl GitCommand {
         const MAX_LENGTH: usize = 24_000;
         const QUOTES_AND_SPACE: usize = 3;
 
+        let mut count = 0;
         let mut length = 0;
-        let fits = |(index, path): &(usize, &RepoPath)| {
+        for path in paths {
             length += path.pathspec().len() + QUOTES_AND_SPACE;
-            *index == 0 || length <= MAX_LENGTH
-        };
-        paths.into_iter().enumerate().take_while(fits).count()
+            if count > 0 && length > MAX_LENGTH {
+                break;
+            }
+            count += 1;
+        }
+        count
     }
 
     /// Sets what the command reads from stdin.
@@ -411,9 +417,11 @@ impl GitCommand {
         }
     }
 
-    /// Leaves out the directory and the settings, which come before the subcommand.
+    /// Returns the key that the output is memoized under: the input, and the arguments from the subcommand on. For
+    /// `git -C <dir> -c <setting> cat-file -p <id>`, those are `cat-file -p <id>`.
     fn to_question(&self) -> Question {
         let subcommand = self.name.trim_start_matches("git ");
+        // Skip `-C <dir>` first, because the directory could have the same name as the subcommand.
         let args = self.command.get_args().skip(2).skip_while(|arg| *arg != subcommand);
         (args.map(OsStr::to_owned).collect(), self.input.clone())
     }
@@ -543,13 +551,18 @@ fn stop(child: &mut Child) {
     }
 }
 
-/// Finds the lock file that git couldn't create. Its message is the only place where git names it.
+/// Finds the lock file that git couldn't create. Its message is the only place where git names it:
+/// `fatal: Unable to create '/repo/.git/index.lock': File exists.`
 fn find_lock_file(stderr: &[u8]) -> Option<PathBuf> {
+    // The first letter is left out, so that both "Unable" and "unable" match.
+    const BEFORE_PATH: &[u8] = b"nable to create '";
+    const AFTER_PATH: &[u8] = b"': File exists";
     let position = |text: &[u8], word: &[u8]| text.windows(word.len()).position(|window| window == word);
 
-    const BEFORE: &[u8] = b"nable to create '";
-    let rest = &stderr[position(stderr, BEFORE)? + BEFORE.len()..];
-    Some(path_of(&rest[..position(rest, b"': File exists")?]))
+    let start = position(stderr, BEFORE_PATH)? + BEFORE_PATH.len();
+    let rest = &stderr[start..];
+    let length = position(rest, AFTER_PATH)?;
+    Some(path_of(&rest[..length]))
 }
 
 /// Splits output that git separates with NUL bytes.

@@ -35,18 +35,23 @@ impl FailTask {
     /// Creates a failure report. `audit` is the audit entry to write if the task won't be retried.
     #[must_use]
     pub fn new(key: String, token: Token, reason: String, retry: bool, audit: String) -> Self {
-        // The leading digits of a UUID are random, so we don't need another source of randomness.
-        let digits = u32::from_str_radix(&Id::random().as_str()[..8], 16).unwrap_or_default();
-        let chance = (u64::from(digits) * u64::from(MAX_CHANCE + 1)) >> 32;
         Self {
             key,
             token,
             reason,
             retry,
-            chance: u32::try_from(chance).unwrap_or_default(),
+            chance: pick_chance(),
             audit,
         }
     }
+}
+
+/// Picks a random number from 0 to [`MAX_CHANCE`], inclusive.
+fn pick_chance() -> u32 {
+    // An ID starts with eight random hex digits, so we don't need another source of randomness. They always parse.
+    let id = Id::random();
+    let random = u32::from_str_radix(&id.as_str()[..8], 16).unwrap_or_default();
+    random % (MAX_CHANCE + 1)
 }
 
 impl Verb for FailTask {
@@ -63,8 +68,9 @@ impl Verb for FailTask {
 
 /// Retries a failed, cancelled or dead task by returning it to the queue with a fresh set of attempts.
 ///
-/// It also frees a blocked task from lost dependencies that have been deleted, since those can never be retried. Only
-/// earlier releases delete a task that others are waiting for.
+/// It can also be used on a blocked task, which then stops waiting for any dependency that finished without completing
+/// and has since been deleted. Such a dependency can never be retried, so it would block the task forever. This only
+/// happens with data from earlier releases, which could delete a task while others were waiting for it.
 ///
 /// # Behavior
 /// - `redrive_resets_the_crash_count`.

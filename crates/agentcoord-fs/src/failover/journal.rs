@@ -176,6 +176,8 @@ impl Journal {
     /// Events that other processes have journaled only count if the mode word, read afterwards, still says that Redis
     /// is active. Once a failover starts reading the journals, an event can land in one that it has already read, which
     /// would leave a gap before the later events in this journal.
+    ///
+    /// If other processes' events fill a gap, this also writes the events that were held in memory because of it.
     #[must_use]
     pub fn high_watermark(&self, epoch: Epoch) -> Csn {
         let shared = self.inner.watermarks.get(Watermark::Known, epoch);
@@ -251,6 +253,7 @@ impl Journal {
             last,
         });
 
+        // If events are missing between the last known one and this reply, hold the reply's events until they arrive.
         if reply.after > writer.known {
             if let Some(answered) = &answered {
                 // Keep this in memory only. The events aren't written yet, so after a crash the request has to count as
@@ -275,15 +278,24 @@ impl Journal {
         let known = writer.known;
         drop(writer);
 
-        // With stronger durability, `sync` sets the watermark once the events are on disk.
-        let shared = self.inner.watermarks.get(Watermark::Known, epoch);
-        if shared.is_none_or(|shared| shared < known) && self.inner.durability == Durability::Process {
-            self.inner.watermarks.set(Watermark::Known, epoch, known);
-        }
+        self.publish_known(epoch, known);
 
         // The write must precede the next read of the mode word, and some processors could reorder the two.
         fence(Ordering::SeqCst);
         Ok(RecordOutcome::Stored)
+    }
+
+    /// Tells other processes that this host has every event up to `known`, unless the watermark is already that high.
+    fn publish_known(&self, epoch: Epoch, known: Csn) {
+        // With stronger durability, `sync` sets the watermark once the events are on disk.
+        if self.inner.durability != Durability::Process {
+            return;
+        }
+
+        let shared = self.inner.watermarks.get(Watermark::Known, epoch);
+        if shared.is_none_or(|shared| shared < known) {
+            self.inner.watermarks.set(Watermark::Known, epoch, known);
+        }
     }
 
     /// Syncs the journal to disk, if acknowledged writes have to survive a power failure.
@@ -320,7 +332,8 @@ impl Journal {
 }
 
 impl WriterState {
-    /// Appends a reply, with the events that directly follow the last known one.
+    /// Appends a reply, with the events that directly follow the last known one. `answered` is the request that it
+    /// answers, if any, and `replica` is passed on to [`Slot::append`].
     fn append_reply(
         &mut self,
         answered: Option<Answered>,
@@ -348,7 +361,11 @@ impl WriterState {
 
             let mut events = first.remove();
             events.retain(|logged| logged.csn > self.known);
-            if !events.is_empty() && self.append_reply(None, events, || None).is_err() {
+            if events.is_empty() {
+                continue;
+            }
+
+            if self.append_reply(None, events, || None).is_err() {
                 // The waiting caller will read these events again.
                 return;
             }

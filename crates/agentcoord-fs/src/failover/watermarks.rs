@@ -13,7 +13,7 @@ use agentcoord_system::files::FileExt;
 use crate::error::Fault;
 use crate::open;
 
-/// The size of a watermark in bytes: an epoch, a CSN, and a checksum of both.
+/// The size of a watermark in bytes: an epoch, a CSN, and a checksum of both, each a little-endian `u64`.
 const WATERMARK_BYTES: usize = 24;
 
 #[derive(Debug)]
@@ -21,6 +21,7 @@ pub(crate) struct Watermarks {
     file: File,
 }
 
+/// The kinds of watermark, numbered by their position in the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Watermark {
     /// The last event that the journals and the replica cover between them.
@@ -29,6 +30,12 @@ pub(crate) enum Watermark {
     Replica = 1,
     /// The last event seen in a reply, if this host keeps no journals.
     Seen = 2,
+}
+
+impl Watermark {
+    fn file_offset(self) -> u64 {
+        self as u64 * WATERMARK_BYTES as u64
+    }
 }
 
 impl Watermarks {
@@ -41,29 +48,26 @@ impl Watermarks {
     /// Returns an epoch's watermark, or `None` if it belongs to another epoch, is torn, or hasn't been written yet.
     pub(crate) fn get(&self, mark: Watermark, epoch: Epoch) -> Option<Csn> {
         let mut bytes = [0; WATERMARK_BYTES];
-        self.file
-            .read_exact_at(&mut bytes, mark as u64 * WATERMARK_BYTES as u64)
-            .ok()?;
+        self.file.read_exact_at(&mut bytes, mark.file_offset()).ok()?;
 
-        let value = |at: usize| bytes[at..at + 8].try_into().map(u64::from_le_bytes).unwrap_or_default();
-        let stored_epoch = value(0);
-        let csn = value(8);
-        let is_valid = stored_epoch == epoch.0 && value(16) == checksum(stored_epoch, csn);
+        let (fields, _) = bytes.as_chunks::<8>();
+        let stored_epoch = u64::from_le_bytes(fields[0]);
+        let csn = u64::from_le_bytes(fields[1]);
+        let stored_checksum = u64::from_le_bytes(fields[2]);
+
+        let is_valid = stored_epoch == epoch.0 && stored_checksum == checksum(stored_epoch, csn);
         is_valid.then_some(Csn(csn))
     }
 
     /// Sets a watermark. A failed write is safe to ignore, because it only makes the watermark lag.
     pub(crate) fn set(&self, mark: Watermark, epoch: Epoch, csn: Csn) {
-        let mut bytes = [0; WATERMARK_BYTES];
-        for (at, value) in [epoch.0, csn.0, checksum(epoch.0, csn.0)].into_iter().enumerate() {
-            bytes[at * 8..at * 8 + 8].copy_from_slice(&value.to_le_bytes());
-        }
-
-        drop(self.file.write_all_at(&bytes, mark as u64 * WATERMARK_BYTES as u64));
+        let fields = [epoch.0, csn.0, checksum(epoch.0, csn.0)].map(u64::to_le_bytes);
+        drop(self.file.write_all_at(fields.as_flattened(), mark.file_offset()));
     }
 }
 
-/// Returns a checksum that depends on every bit of both numbers, so that a mix of two writes is rejected.
+/// Returns a checksum that depends on every bit of both numbers, so that a mix of two writes is rejected. It's
+/// never 0, so a part of the file that hasn't been written yet is rejected too.
 fn checksum(epoch: u64, csn: u64) -> u64 {
     (epoch.rotate_left(32) ^ csn).wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1
 }

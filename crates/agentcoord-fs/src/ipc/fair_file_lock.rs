@@ -26,14 +26,22 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 /// The size in bytes of the PID that's written to a lock file.
 const PID_BYTES: usize = 11;
 
+/// The locked files, or why they couldn't be locked.
 type Outcome = Result<LockFiles, LockFault>;
-/// The index of a lock file, and why it couldn't be locked.
-type LockFault = (usize, io::Error);
+
+/// A failure to lock or unlock one of the files.
+#[derive(Debug)]
+struct LockFault {
+    /// The file's position in [`FairFileLock::paths`].
+    index: usize,
+    error: io::Error,
+}
 
 /// A lock, shared by all threads of a process.
 #[derive(Debug)]
 pub(crate) struct FairFileLock {
     resource: &'static str,
+    /// The lock files, in the order that they're locked. Whoever has the last one holds the lock.
     paths: Vec<PathBuf>,
     timeout: Duration,
     /// Idle slots. The next caller reuses one, so the number of threads and open files is bounded by the peak number of
@@ -44,22 +52,30 @@ pub(crate) struct FairFileLock {
 /// The open lock files and the waiting thread that one caller needs.
 #[derive(Debug, Default)]
 struct Slot {
-    /// The open files, or `None` while they're locked or being waited for.
+    /// The open files, or `None` if they haven't been opened yet, or a guard or the thread has them.
     idle: Option<LockFiles>,
+    /// Started the first time that this slot's caller has to wait.
     thread: Option<WaiterThread>,
 }
 
+/// A handle to a thread that blocks on the lock files, so that its caller can time out.
 #[derive(Debug)]
 struct WaiterThread {
+    /// Passes the thread the files to lock.
     jobs: Sender<LockFiles>,
-    /// The caller that the thread is waiting on behalf of. Its `reply_to` is `None` once it has given up.
-    request: Arc<Mutex<Request>>,
+    state: Arc<Mutex<WaiterState>>,
 }
 
-#[derive(Debug, Default)]
-struct Request {
-    reply_to: Option<Sender<Outcome>>,
-    is_waiting: bool,
+/// What a [`WaiterThread`] is doing.
+#[derive(Debug)]
+enum WaiterState {
+    /// It has no files to lock.
+    Idle,
+    /// It's waiting for the lock, and will send the outcome to this caller.
+    Waiting(Sender<Outcome>),
+    /// It's still waiting, but its caller has timed out. It will release the lock as soon as it gets it, unless another
+    /// caller has taken over by then.
+    Abandoned,
 }
 
 /// The open lock files. A caller locks them in order, and can resume where it was interrupted.
@@ -104,10 +120,11 @@ impl FairFileLock {
         Ok(guard)
     }
 
-    /// Locks the last file if all files are free.
+    /// Locks the last file if all files are free. An error also yields `None`, and [`FairFileLock::lock`] reports it.
     pub(crate) fn try_lock(&self) -> Option<Guard<'_>> {
         let mut guard = self.new_guard();
         let Some(files) = self.try_acquire(&mut guard.slot).ok()? else {
+            // We may have locked some of the earlier files. We aren't going to wait, so give up our place in the queue.
             guard.slot.idle = guard.slot.idle.take().and_then(LockFiles::release);
             return None;
         };
@@ -117,6 +134,7 @@ impl FairFileLock {
         Some(guard)
     }
 
+    /// Returns a guard that doesn't hold the lock yet. Dropping it returns its slot to the pool, even after a failure.
     fn new_guard(&self) -> Guard<'_> {
         Guard {
             lock: self,
@@ -136,7 +154,7 @@ impl FairFileLock {
         let mut files = self.take_or_open_files(&mut slot.idle)?;
         match files.lock(|file| locks::try_lock(file).map_err(io::Error::from)) {
             Ok(()) => Ok(Some(files)),
-            Err((_, error)) if error.kind() == io::ErrorKind::WouldBlock => {
+            Err(failure) if failure.error.kind() == io::ErrorKind::WouldBlock => {
                 slot.idle = Some(files);
                 Ok(None)
             }
@@ -184,8 +202,8 @@ impl FairFileLock {
         }
     }
 
-    fn lock_fault(&self, (file, error): LockFault) -> Fault {
-        Fault::io("lock", &self.paths[file])(error)
+    fn lock_fault(&self, failure: LockFault) -> Fault {
+        Fault::io("lock", &self.paths[failure.index])(failure.error)
     }
 
     /// Returns an error that names the process holding the last locked file.
@@ -230,19 +248,19 @@ impl WaiterThread {
     /// Starts the thread. `path` is only used in error messages.
     fn start(path: &Path) -> Result<Self, Fault> {
         let (jobs, inbox) = mpsc::channel::<LockFiles>();
-        let request = Arc::new(Mutex::new(Request::default()));
-        let shared = Arc::clone(&request);
+        let state = Arc::new(Mutex::new(WaiterState::Idle));
+        let shared_state = Arc::clone(&state);
 
         let thread = move || {
             for mut files in inbox {
                 let outcome = files
                     .lock(|file| retry_on_interrupt(|| locks::lock(file)))
                     .map(|()| files);
-                let mut request = shared.lock();
-                request.is_waiting = false;
-                if let Some(reply_to) = request.reply_to.take() {
-                    // If the caller has given up, the error returns the files, and dropping them unlocks them.
-                    drop(reply_to.send(outcome));
+
+                // If no caller receives the outcome, the files in it are dropped, which unlocks them.
+                let mut state = shared_state.lock();
+                if let WaiterState::Waiting(caller) = std::mem::replace(&mut *state, WaiterState::Idle) {
+                    drop(caller.send(outcome));
                 }
             }
         };
@@ -251,29 +269,37 @@ impl WaiterThread {
             .name("agentcoord-flock".into())
             .spawn(thread)
             .map_err(Fault::io("start a thread to lock", path))?;
-        Ok(Self { jobs, request })
+        Ok(Self { jobs, state })
     }
 
+    /// Returns whether the thread is waiting for the lock, with or without a caller.
     fn is_waiting(&self) -> bool {
-        self.request.lock().is_waiting
+        !matches!(*self.state.lock(), WaiterState::Idle)
     }
 
-    /// Returns a receiver for the outcome. `files` is sent to the thread, unless it's still waiting for earlier ones.
-    fn submit(&self, files: impl FnOnce() -> Result<LockFiles, Fault>) -> Result<Receiver<Outcome>, Fault> {
-        let (reply_to, receiver) = mpsc::channel();
-        let mut request = self.request.lock();
+    /// Asks the thread for the lock, and returns a receiver for the outcome. If the thread is still waiting on behalf
+    /// of an earlier caller, this caller takes over that wait, and `take_files` isn't called.
+    fn submit(&self, take_files: impl FnOnce() -> Result<LockFiles, Fault>) -> Result<Receiver<Outcome>, Fault> {
+        let (caller, receiver) = mpsc::channel();
+        let mut state = self.state.lock();
 
-        // If the thread has exited, the sender isn't stored, so the receiver is disconnected.
-        let is_waiting = request.is_waiting || self.jobs.send(files()?).is_ok();
-        *request = Request {
-            reply_to: is_waiting.then_some(reply_to),
-            is_waiting,
-        };
+        if matches!(*state, WaiterState::Idle) {
+            let files = take_files()?;
+            if self.jobs.send(files).is_err() {
+                // The thread has exited. The sender is dropped here, so the caller finds the receiver disconnected.
+                return Ok(receiver);
+            }
+        }
+
+        *state = WaiterState::Waiting(caller);
         Ok(receiver)
     }
 
     fn give_up(&self) {
-        self.request.lock().reply_to = None;
+        let mut state = self.state.lock();
+        if matches!(*state, WaiterState::Waiting(_)) {
+            *state = WaiterState::Abandoned;
+        }
     }
 }
 
@@ -282,16 +308,17 @@ impl LockFiles {
     fn lock(&mut self, lock: impl Fn(&LockFile) -> io::Result<()>) -> Result<(), LockFault> {
         while let Some(file) = self.all.get(self.acquired) {
             let index = self.acquired;
-            lock(file).map_err(|error| (index, error))?;
+            lock(file).map_err(|error| LockFault { index, error })?;
             self.acquired += 1;
 
+            // The guard writes the PID to the last file.
             if self.acquired < self.all.len() {
                 write_pid(file);
             }
 
             // Hold each file until the next one is locked, so that no other process can jump the queue.
-            if index > 0 {
-                locks::unlock(&self.all[index - 1]).map_err(|error| (index - 1, error))?;
+            if let Some(previous) = index.checked_sub(1) {
+                locks::unlock(&self.all[previous]).map_err(|error| LockFault { index: previous, error })?;
             }
         }
         Ok(())
@@ -299,8 +326,10 @@ impl LockFiles {
 
     /// Unlocks the files for reuse. If that fails, this returns `None` and closes them, which also unlocks them.
     fn release(self) -> Option<Self> {
-        let is_free = self.acquired == 0 || locks::unlock(&self.all[self.acquired - 1]).is_ok();
-        is_free.then_some(Self { acquired: 0, ..self })
+        if let Some(held) = self.acquired.checked_sub(1) {
+            locks::unlock(&self.all[held]).ok()?;
+        }
+        Some(Self { acquired: 0, ..self })
     }
 }
 

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
 use agentcoord_core::engine::Channel;
+use agentcoord_core::ids::Id;
 use agentcoord_system::files::{FileExt, FileId};
 use agentcoord_system::fork::PerProcess;
 use agentcoord_system::locks::{self, LockFile};
@@ -58,28 +59,48 @@ impl Signals {
     pub(crate) fn send(&self, topics: &[String]) {
         let mut others_may_wait = false;
         for topic in topics {
-            if !subscriber::deliver_locally(self.database, topic) {
-                continue;
-            }
-
-            others_may_wait = true;
-            if let Some(Channel::Client(client)) = Channel::from_topic(topic)
-                && !self.waiters.is_symlink()
-                && let Ok(Some(file)) = open::existing_writable_file(&client_wake_file(&self.waiters, &client))
-            {
-                drop(file.write_all_at(b".", 0));
+            let is_delivered = subscriber::deliver_locally(self.database, topic);
+            match Channel::from_topic(topic) {
+                // A client belongs to one process, and this one is ours.
+                Some(Channel::Client(_)) if is_delivered => {}
+                Some(Channel::Client(client)) => {
+                    self.notify_client(&client);
+                    others_may_wait = true;
+                }
+                _ => others_may_wait = true,
             }
         }
 
         if others_may_wait {
-            drop(self.wakes.write_all_at(b".", 0));
+            notify(&self.wakes);
+        }
+        self.notify_followers();
+    }
+
+    /// Notifies a client in another process. If its file doesn't exist, nobody is watching it.
+    fn notify_client(&self, client: &Id) {
+        // A symlink in place of the directory would redirect the write to a file outside the state directory.
+        if self.waiters.is_symlink() {
+            return;
         }
 
-        match locks::try_lock(&self.feed) {
-            Ok(()) => drop(locks::unlock(&self.feed)),
-            Err(_) => drop(self.feed.write_all_at(b".", 0)),
+        if let Ok(Some(file)) = open::existing_writable_file(&client_wake_file(&self.waiters, client)) {
+            notify(&file);
         }
     }
+
+    fn notify_followers(&self) {
+        match locks::try_lock(&self.feed) {
+            // Every follower holds a shared lock, so there are none.
+            Ok(()) => drop(locks::unlock(&self.feed)),
+            Err(_) => notify(&self.feed),
+        }
+    }
+}
+
+/// Wakes the processes that are watching a file. Only the write matters, not what's written.
+fn notify(file: &File) {
+    drop(file.write_all_at(b".", 0));
 }
 
 /// Makes commits write to the feed for as long as the returned file is open.

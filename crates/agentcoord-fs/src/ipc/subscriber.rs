@@ -58,15 +58,13 @@ impl Subscriber {
     }
 }
 
-/// Delivers one of a commit's topics to the waiters in this process. Returns whether other processes might be waiting
-/// for it too.
+/// Delivers one of a commit's topics to the waiters in this process. Returns whether any of them has subscribed to
+/// it.
 pub(super) fn deliver_locally(database: FileId, topic: &str) -> bool {
     let all: Vec<_> = subscribers().iter().filter_map(Weak::upgrade).collect();
     let mut is_delivered = false;
     for subscriber in all.iter().filter(|subscriber| subscriber.database == database) {
         is_delivered |= subscriber.deliver(topic);
     }
-
-    // A client belongs to one process.
-    !is_delivered || !matches!(Channel::from_topic(topic), Some(Channel::Client(_)))
+    is_delivered
 }

@@ -45,10 +45,13 @@ pub fn default_location(state_dir: &Path) -> Option<PathBuf> {
 /// Returns a repository's state directory, which is either `default_dir` or under `home`. Nothing is changed on disk.
 #[must_use]
 pub fn locate_state_dir(default_dir: &Path, home: &Path) -> PathBuf {
+    // The state may already have been relocated.
     let mut recorded = recorded_names(default_dir).into_iter().map(|name| home.join(name));
     if let Some(dir) = recorded.find(|dir| belongs_to(dir, default_dir)) {
         return dir;
     }
+
+    // A repository on a local disk keeps its state in its git directory.
     if !default_dir.parent().is_some_and(is_foreign) {
         return default_dir.to_owned();
     }
@@ -61,7 +64,8 @@ pub fn locate_state_dir(default_dir: &Path, home: &Path) -> PathBuf {
         return path;
     }
 
-    // An earlier repository at the same path may have left its state behind.
+    // Pick a new directory. An earlier repository at the same path may have left its state behind, so skip any
+    // directory that already links back to a repository.
     (0..)
         .map(|number| home.join(generate_name(default_dir, number)))
         .find(|dir| default_location(dir).is_none())
@@ -74,14 +78,9 @@ pub fn locate_state_dir(default_dir: &Path, home: &Path) -> PathBuf {
 /// `Unavailable` on I/O errors, or if another process is busy with the state. The state stays intact, and the next call
 /// picks up where this one stopped.
 pub fn prepare_state_dir(default_dir: &Path, home: &Path) -> Result<PathBuf> {
-    let is_ready = |dir: &Path| {
-        let link = default_location(dir);
-        dir.parent() != Some(home) || link.is_some_and(|known| known == default_dir || known.exists())
-    };
-
     let dir = locate_state_dir(default_dir, home);
     // If the directory can't hold any state, the caller will find out why when it opens it.
-    if is_ready(&dir) || !StateDir::is_usable_path(home) {
+    if is_prepared(&dir, default_dir, home) || !StateDir::is_usable_path(home) {
         return Ok(dir);
     }
 
@@ -89,24 +88,45 @@ pub fn prepare_state_dir(default_dir: &Path, home: &Path) -> Result<PathBuf> {
     let _lock = file_lock::lock_directory(home)?;
     // Another process may have just done this, possibly through a different path to the repository.
     let dir = locate_state_dir(default_dir, home);
-    if is_ready(&dir) {
+    if is_prepared(&dir, default_dir, home) {
         return Ok(dir);
     }
 
     open::ensure_private_directory(&dir)?;
+    // The link is written last, so without one, the state hasn't been moved here completely.
     if default_location(&dir).is_none() {
         adoption::adopt(default_dir, &dir)?;
     }
     record_name(default_dir, &dir)?;
-
-    let link = layout::repository_link(&dir);
-    let temp_file = layout::temp_file(&link);
-    write_pointer(default_dir, &temp_file)
-        .and_then(|()| replace(&temp_file, &link))
-        .map_err(Fault::io("write", &link))?;
+    write_repository_link(&dir, default_dir)?;
     Ok(dir)
 }
 
+/// Returns whether the state directory `dir` can be used as it is.
+fn is_prepared(dir: &Path, default_dir: &Path, home: &Path) -> bool {
+    let is_relocated = dir.parent() == Some(home);
+    if !is_relocated {
+        return true;
+    }
+
+    match default_location(dir) {
+        // The link may be another path to this repository. If it leads nowhere, the repository has moved, and the link
+        // has to be updated.
+        Some(linked) => linked == default_dir || linked.exists(),
+        None => false,
+    }
+}
+
+/// Atomically links the state directory `dir` back to its repository.
+fn write_repository_link(dir: &Path, default_dir: &Path) -> Result<(), Fault> {
+    let link = layout::repository_link(dir);
+    let temp_file = layout::temp_file(&link);
+    write_pointer(default_dir, &temp_file)
+        .and_then(|()| replace(&temp_file, &link))
+        .map_err(Fault::io("write", &link))
+}
+
+/// Derives a state directory's name from its repository's path. Each `number` gives a different name.
 fn generate_name(default_dir: &Path, number: u32) -> String {
     let path = default_dir.as_os_str().as_encoded_bytes();
     sha256(&[path, &number.to_le_bytes()].concat())[..NAME_LENGTH].to_owned()
@@ -114,8 +134,20 @@ fn generate_name(default_dir: &Path, number: u32) -> String {
 
 /// Returns whether a state directory belongs to a repository, even if the repository has moved.
 fn belongs_to(dir: &Path, default_dir: &Path) -> bool {
-    let is_same = |known: &Path| known == default_dir || !known.exists() || open::is_same_directory(known, default_dir);
-    default_location(dir).is_some_and(|known| is_same(&known))
+    let Some(linked) = default_location(dir) else {
+        return false;
+    };
+    if linked == default_dir {
+        return true;
+    }
+
+    // If nothing is left at the linked path, the repository has moved from there.
+    if !linked.exists() {
+        return true;
+    }
+
+    // The linked path is either another mount of this repository, or the original that it was copied from.
+    open::is_same_directory(&linked, default_dir)
 }
 
 /// Returns the names of a repository's state directories on all machines.
@@ -133,13 +165,17 @@ fn recorded_names(default_dir: &Path) -> Vec<String> {
 
 /// Records the state directory's name in the repository, and removes any names that it inherited by being copied.
 fn record_name(default_dir: &Path, dir: &Path) -> Result<(), Fault> {
-    let own = layout::relocation_index(default_dir).join(dir.file_name().unwrap_or_default());
-    fs::create_dir_all(layout::relocation_index(default_dir)).map_err(Fault::io("create", &own))?;
-    open::file(&own)?;
+    let index = layout::relocation_index(default_dir);
+    let own_entry = index.join(dir.file_name().unwrap_or_default());
+    fs::create_dir_all(&index).map_err(Fault::io("create", &own_entry))?;
+    open::file(&own_entry)?;
 
+    // Another name that has a state directory on this machine belongs to the repository that this one was copied from.
+    // The remaining names belong to other machines.
     for name in recorded_names(default_dir) {
-        let entry = own.with_file_name(&name);
-        if entry != own && dir.with_file_name(&name).exists() {
+        let entry = index.join(&name);
+        let is_on_this_machine = dir.with_file_name(&name).exists();
+        if entry != own_entry && is_on_this_machine {
             fs::remove_file(&entry).map_err(Fault::io("delete", &entry))?;
         }
     }

@@ -72,9 +72,17 @@ impl Committer {
 
     /// Starts a transaction on the read connection, if that's possible without waiting for another process or the disk.
     pub(crate) fn try_begin<'a>(&'a self, reader: &'a Reader) -> Option<WriteTransaction<'a>> {
+        // A commit that has to survive a power failure waits for the disk.
+        if self.durability != Durability::Process {
+            return None;
+        }
         // A connection that was opened on a full disk would start the transaction, and then fail without saying why.
-        let is_quick = self.durability == Durability::Process && reader.can_write().unwrap_or(false);
-        let guard = self.database.try_lock_writes().filter(|_| is_quick)?;
+        if !reader.can_write().unwrap_or(false) {
+            return None;
+        }
+
+        // Errors are safe to ignore here, because the caller falls back to `begin`, which reports them.
+        let guard = self.database.try_lock_writes()?;
         begin(guard, &reader.conn, Duration::ZERO).ok()
     }
 
@@ -103,7 +111,7 @@ impl Committer {
         let conn = txn.conn;
         let started = Instant::now();
         let mut rows = SqliteRows::new(conn);
-        // The row cannot change while this transaction is open.
+        // The row cannot change while this transaction is open. An error is kept as text, to give to every request.
         let mode = mode_row::read(conn).map_err(|e| e.to_string());
 
         let mut batch: Vec<(RequestNo, T, Result<StepOutput>)> = Vec::new();
@@ -112,8 +120,9 @@ impl Committer {
             let result = check_epoch(&mode, &call).and_then(|()| run(conn, &mut rows, &call, &*self.clock));
             batch.push((call.request, caller, result));
 
-            // If SQLite has rolled the transaction back, the other requests wait for the next one.
-            if batch.len() >= MAX_BATCH || started.elapsed() >= max_duration || conn.is_autocommit() {
+            // If the batch is full or SQLite has rolled it back, the other requests wait for the next transaction.
+            let is_full = batch.len() >= MAX_BATCH || started.elapsed() >= max_duration;
+            if is_full || !is_in_transaction(conn) {
                 break;
             }
         }
@@ -122,20 +131,7 @@ impl Committer {
         // Let other processes write while the responses are delivered.
         drop(txn);
 
-        let mut responses = Vec::with_capacity(batch.len());
-        let mut wakes = Vec::new();
-        for (request, caller, result) in batch {
-            let response = match (result, &committed) {
-                (Ok(output), Ok(())) => {
-                    wakes.extend(output.wakes);
-                    Ok(output.answer)
-                }
-                (Ok(_), Err(fault)) => Err(fault.clone().into_commit_error(request)),
-                (Err(error), _) => Err(error),
-            };
-            responses.push((caller, response));
-        }
-        Committed { responses, wakes }
+        collect_responses(batch, &committed)
     }
 
     /// Checkpoints the write-ahead log.
@@ -144,6 +140,25 @@ impl Committer {
             self.database.checkpoint(conn);
         }
     }
+}
+
+/// Combines each request's own result with the result of the commit. A request only succeeds if both did.
+fn collect_responses<T>(batch: Vec<(RequestNo, T, Result<StepOutput>)>, committed: &Result<(), Fault>) -> Committed<T> {
+    let mut responses = Vec::with_capacity(batch.len());
+    let mut wakes = Vec::new();
+
+    for (request, caller, result) in batch {
+        let response = match (result, committed) {
+            (Ok(output), Ok(())) => {
+                wakes.extend(output.wakes);
+                Ok(output.answer)
+            }
+            (Ok(_), Err(fault)) => Err(fault.clone().into_commit_error(request)),
+            (Err(error), _) => Err(error),
+        };
+        responses.push((caller, response));
+    }
+    Committed { responses, wakes }
 }
 
 fn begin<'a>(write_guard: Guard<'a>, conn: &'a Connection, timeout: Duration) -> Result<WriteTransaction<'a>, Fault> {
@@ -184,6 +199,7 @@ fn run_first(conn: &Connection, rows: &mut SqliteRows<'_>, call: &Call, clock: &
     machine::run(rows, call, &clock.read()).inspect_err(|_| roll_back(conn))
 }
 
+/// Runs a later request in a savepoint, so that its failure doesn't undo the requests before it.
 fn run_in_savepoint(
     conn: &Connection,
     rows: &mut SqliteRows<'_>,
@@ -195,14 +211,14 @@ fn run_in_savepoint(
     let result = machine::run(rows, call, &clock.read());
 
     // After some failures, such as a full disk, SQLite aborts the whole transaction, so there's no savepoint left.
-    if result.is_err() && !conn.is_autocommit() {
+    if result.is_err() && is_in_transaction(conn) {
         rows.restore(saved);
         if execute(conn, "ROLLBACK TO step").is_err() {
             roll_back(conn);
         }
     }
 
-    if !conn.is_autocommit()
+    if is_in_transaction(conn)
         && let Err(e) = execute(conn, "RELEASE step")
     {
         roll_back(conn);
@@ -212,7 +228,7 @@ fn run_in_savepoint(
 }
 
 fn finish(conn: &Connection, rows: &mut SqliteRows<'_>) -> Result<(), Fault> {
-    if conn.is_autocommit() {
+    if !is_in_transaction(conn) {
         let reason = "the commit was rolled back because another request in it failed".into();
         return Err(Fault::NotCommitted { reason });
     }
@@ -224,10 +240,15 @@ fn finish(conn: &Connection, rows: &mut SqliteRows<'_>) -> Result<(), Fault> {
 
 /// Rolls back any uncommitted changes.
 fn roll_back(conn: &Connection) {
-    if !conn.is_autocommit() {
+    if is_in_transaction(conn) {
         // If the rollback fails too, the next BEGIN reports it.
         drop(execute(conn, "ROLLBACK"));
     }
+}
+
+/// Returns whether a transaction is open. SQLite is in autocommit mode whenever there isn't one.
+fn is_in_transaction(conn: &Connection) -> bool {
+    !conn.is_autocommit()
 }
 
 fn execute(conn: &Connection, sql: &str) -> rusqlite::Result<()> {

@@ -21,6 +21,14 @@ const APPLICATION_ID: i32 = 0x4167_436F;
 /// know this version refuse to open it.
 const PLACEHOLDER_VERSION: u32 = 1_000;
 
+/// The result of trying to create the tables.
+enum Initialized {
+    /// The tables exist now.
+    Ready,
+    /// The file system doesn't support a write-ahead log, so SQLite stayed in this journal mode.
+    WithoutLog { mode: String },
+}
+
 /// Opens the database for reading, or returns `None` if it has no tables.
 pub(super) fn open(path: &Path) -> Result<Option<Reader>> {
     let with_version = |reader: Reader| Ok((read_version(&reader.conn)?, reader));
@@ -59,7 +67,7 @@ fn read_version(conn: &Connection) -> Result<u32> {
 pub(super) fn create(path: &Path) -> Result<()> {
     let deadline = Instant::now() + BUSY_TIMEOUT;
 
-    // It also doesn't wait for a process that's recovering from a crash at this point, so retry.
+    // Changing the journal mode fails at once if another process is recovering from a crash, so retry for a while.
     let result = loop {
         match initialize(&mut connection::create(path)?) {
             Err(e) if e.sqlite_error_code() == Some(ErrorCode::DatabaseBusy) && Instant::now() < deadline => {
@@ -70,8 +78,8 @@ pub(super) fn create(path: &Path) -> Result<()> {
     };
 
     match result.map_err(Fault::sqlite("create the database"))? {
-        None => Ok(()),
-        Some(mode) => Err(Error::Backend {
+        Initialized::Ready => Ok(()),
+        Initialized::WithoutLog { mode } => Err(Error::Backend {
             reason: format!(
                 "this file system does not support a write-ahead log (journal mode {mode}); use another state directory"
             ),
@@ -80,17 +88,16 @@ pub(super) fn create(path: &Path) -> Result<()> {
     }
 }
 
-/// Creates the tables, unless they exist. Returns the journal mode if the file system does not support a write-ahead
-/// log.
-fn initialize(conn: &mut Connection) -> rusqlite::Result<Option<String>> {
+/// Creates the tables, unless they exist.
+fn initialize(conn: &mut Connection) -> rusqlite::Result<Initialized> {
     let version: u32 = conn.pragma_query_value(None, "user_version", |row| row.get(0))?;
     if !matches!(version, 0 | PLACEHOLDER_VERSION) {
-        return Ok(None);
+        return Ok(Initialized::Ready);
     }
 
     let mode: String = conn.pragma_update_and_check(None, "journal_mode", "WAL", |row| row.get(0))?;
     if mode != "wal" {
-        return Ok(Some(mode));
+        return Ok(Initialized::WithoutLog { mode });
     }
 
     let txn = conn.transaction_with_behavior(TransactionBehavior::Immediate)?;
@@ -98,7 +105,7 @@ fn initialize(conn: &mut Connection) -> rusqlite::Result<Option<String>> {
     txn.pragma_update(None, "application_id", APPLICATION_ID)?;
     txn.pragma_update(None, "user_version", SCHEMA)?;
     txn.commit()?;
-    Ok(None)
+    Ok(Initialized::Ready)
 }
 
 /// Switches a database to a write-ahead log, and opens that log.
@@ -106,6 +113,7 @@ pub(super) fn enable_log(conn: &Connection) -> Result<()> {
     if let Err(error) = conn.pragma_update_and_check(None, "journal_mode", "WAL", |_| Ok(())) {
         tracing::debug!(%error, "could not turn on the write-ahead log; the database works without it");
     }
+    // SQLite only opens the log on the next read.
     read_version(conn).map(drop)
 }
 

@@ -47,7 +47,7 @@ struct Queue {
     requests: VecDeque<(Call, ResponseSender)>,
     /// Committed requests whose responses are held until after the checkpoint, so that a process that exits right away
     /// doesn't leave a long log behind.
-    committed: Responses<ResponseSender>,
+    held_responses: Responses<ResponseSender>,
     is_closed: bool,
 }
 
@@ -110,13 +110,17 @@ impl Drop for Writer {
 }
 
 impl Shared {
+    fn has_requests(&self) -> bool {
+        !self.queue.lock().requests.is_empty()
+    }
+
     fn pop_request(&self) -> Option<(Call, ResponseSender)> {
         self.queue.lock().requests.pop_front()
     }
 
     /// Commits the queued requests. Returns `false` if there's work left for the background thread.
     fn commit_quickly(&self) -> bool {
-        if self.queue.lock().requests.is_empty() {
+        if !self.has_requests() {
             return true;
         }
 
@@ -139,11 +143,11 @@ impl Shared {
         self.signals.send(&wakes);
 
         if has_long_log {
-            self.queue.lock().committed.extend(responses);
+            self.queue.lock().held_responses.extend(responses);
             return false;
         }
         send_responses(responses);
-        self.queue.lock().requests.is_empty()
+        !self.has_requests()
     }
 
     /// Commits all requests, blocking for as long as necessary.
@@ -151,15 +155,16 @@ impl Shared {
         let mut committer = self.committer.lock();
         loop {
             // Respond to the committed requests before waiting for other processes.
-            let mut responses = std::mem::take(&mut self.queue.lock().committed);
-            if !responses.is_empty() {
+            let held = std::mem::take(&mut self.queue.lock().held_responses);
+            let responses = if !held.is_empty() {
                 // Only the checkpoint needs the connection. If it can't be opened, a later commit will checkpoint.
                 drop(committer.open());
-            } else if self.queue.lock().requests.is_empty() {
-                return;
+                held
+            } else if self.has_requests() {
+                self.commit_batch(&mut committer)
             } else {
-                responses = self.commit_batch(&mut committer);
-            }
+                return;
+            };
 
             if committer.database().has_long_log() {
                 committer.checkpoint();
@@ -171,7 +176,11 @@ impl Shared {
     /// Waits for the write lock, and commits one batch of requests.
     fn commit_batch(&self, committer: &mut Committer) -> Responses<ResponseSender> {
         if let Err(error) = committer.open() {
-            return Vec::from_iter(self.pop_request().map(|(_, caller)| (caller, Err(error))));
+            // Only the oldest request fails. The next one will try to open the connection again.
+            return match self.pop_request() {
+                Some((_, caller)) => vec![(caller, Err(error))],
+                None => Vec::new(),
+            };
         }
 
         match committer.begin() {
@@ -195,8 +204,10 @@ impl Shared {
     /// The background thread's main loop.
     fn serve(&self) {
         loop {
-            // If a rule panics, the remaining requests still get their responses.
-            while catch_unwind(AssertUnwindSafe(|| self.commit_all())).is_err() {}
+            // If a rule panics, start again, so that the remaining requests still get their responses.
+            if catch_unwind(AssertUnwindSafe(|| self.commit_all())).is_err() {
+                continue;
+            }
             if self.queue.lock().is_closed {
                 return;
             }

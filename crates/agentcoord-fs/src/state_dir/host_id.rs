@@ -21,7 +21,13 @@ pub(super) struct HostId {
     pub(super) copied_from: Option<PathBuf>,
 }
 
-/// A directory's location.
+impl HostId {
+    fn new(id: Id) -> Self {
+        Self { id, copied_from: None }
+    }
+}
+
+/// A directory's location. `machine` and `boot` are the IDs of the machine and of its boot at the time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Location {
     machine: String,
@@ -29,6 +35,18 @@ struct Location {
     device: u64,
     boot: String,
     path: PathBuf,
+}
+
+/// What has happened to a directory since its location was stored.
+enum Change {
+    /// It's exactly where it was.
+    Unchanged,
+    /// It has been moved, restored or mounted elsewhere, or the machine has rebooted.
+    Moved,
+    /// It's a copy of a directory that still exists.
+    Copied { original: PathBuf },
+    /// It came from another machine.
+    FromOtherMachine,
 }
 
 /// Returns a state directory's ID, generating one if the directory is new.
@@ -39,38 +57,41 @@ struct Location {
 pub(super) fn load_or_create(dir: &Path) -> Result<HostId, Fault> {
     let file = layout::host_id_file(dir);
     let current = Location::read(dir)?;
-    let with_id = |id| HostId { id, copied_from: None };
-    if let Some((id, _)) = read_id_file(&file)?.filter(|(_, location)| *location == current) {
-        return Ok(with_id(id));
+    if let Some((id, stored)) = read_id_file(&file)?
+        && stored == current
+    {
+        return Ok(HostId::new(id));
     }
 
     // Without the lock, two processes that both find no ID could write different ones.
     let _lock = file_lock::lock_directory(dir)?;
-    let stored = read_id_file(&file)?;
-    let old = stored.as_ref().map(|(id, _)| id.clone());
-    let host = match stored {
-        Some((id, location)) if location == current => return Ok(with_id(id)),
-        Some((id, location)) if location.is_same(&current) => with_id(id),
-        Some((id, location)) => match location.find_original(&current) {
-            Some(original) => {
-                set_aside(dir)?;
-                HostId {
-                    id: Id::random(),
-                    copied_from: Some(original),
-                }
-            }
-            None if location.machine == current.machine => with_id(id),
-            None => with_id(Id::random()),
-        },
-        None => with_id(Id::random()),
+    let Some((id, stored)) = read_id_file(&file)? else {
+        return store_new_id(&file, &current).map(HostId::new);
     };
 
-    match open::replace(&file, &current.serialize(&host.id)) {
-        // The location will be written by a later process, once there's disk space.
-        Err(fault) if fault.is_disk_full() && old.as_ref() == Some(&host.id) => {}
-        written => written?,
+    match stored.classify_change(&current) {
+        Change::Unchanged => Ok(HostId::new(id)),
+        Change::Moved => match open::replace(&file, &current.serialize(&id)) {
+            Ok(()) => Ok(HostId::new(id)),
+            // The location will be written by a later process, once there's disk space.
+            Err(fault) if fault.is_disk_full() => Ok(HostId::new(id)),
+            Err(fault) => Err(fault),
+        },
+        Change::Copied { original } => {
+            set_aside(dir)?;
+            Ok(HostId {
+                id: store_new_id(&file, &current)?,
+                copied_from: Some(original),
+            })
+        }
+        Change::FromOtherMachine => store_new_id(&file, &current).map(HostId::new),
     }
-    Ok(host)
+}
+
+fn store_new_id(file: &Path, location: &Location) -> Result<Id, Fault> {
+    let id = Id::random();
+    open::replace(file, &location.serialize(&id))?;
+    Ok(id)
 }
 
 /// Returns the path that this machine last used to open a state directory. Returns `None` if the directory is a copy,
@@ -117,23 +138,55 @@ impl Location {
         })
     }
 
+    /// Compares this stored location with the directory's current one.
+    fn classify_change(&self, current: &Self) -> Change {
+        if self == current {
+            return Change::Unchanged;
+        }
+        if self.is_same(current) {
+            return Change::Moved;
+        }
+        if let Some(original) = self.find_original(current) {
+            return Change::Copied { original };
+        }
+
+        // The original is gone, as it is after a move to another file system or a restore from a backup.
+        if self.machine == current.machine {
+            Change::Moved
+        } else {
+            Change::FromOtherMachine
+        }
+    }
+
     /// Returns whether both are the same directory, perhaps under another path or after a reboot.
     ///
     /// Some file systems get a new device number on every mount, so device numbers are only compared within one boot.
     fn is_same(&self, current: &Self) -> bool {
-        let is_same_mount = self.boot == current.boot && self.device == current.device;
-        let is_after_reboot = self.boot != current.boot && self.machine == current.machine && self.path == current.path;
-        self.inode == current.inode && (is_same_mount || is_after_reboot)
+        if self.inode != current.inode {
+            return false;
+        }
+
+        if self.boot == current.boot {
+            self.device == current.device
+        } else {
+            self.machine == current.machine && self.path == current.path
+        }
     }
 
     /// Returns the original directory, if it's still at this location and isn't `current`.
     fn find_original(&self, current: &Self) -> Option<PathBuf> {
         let (device, inode) = files::id(&self.path).ok()?;
         let is_current = (device, inode) == (current.device, current.inode);
+        if is_current {
+            return None;
+        }
+
         let is_directory = self.path.is_dir() && !self.path.is_symlink();
-        (inode == self.inode && is_directory && !is_current).then(|| self.path.clone())
+        let is_original = is_directory && inode == self.inode;
+        is_original.then(|| self.path.clone())
     }
 
+    /// Returns the contents of the ID file, which is one line: `<id> <machine> <inode> <device> <boot> <path in hex>`.
     fn serialize(&self, id: &Id) -> String {
         let Self {
             machine,
@@ -175,7 +228,7 @@ fn decode_hex(text: &str) -> Option<Vec<u8>> {
     text.as_bytes().chunks(2).map(decode_byte).collect()
 }
 
-/// Converts an ID to its stored form.
+/// Converts a machine or boot ID to a single word for the ID file. A missing ID becomes `-`.
 fn to_field(id: String) -> String {
     if id.is_empty() {
         "-".to_owned()

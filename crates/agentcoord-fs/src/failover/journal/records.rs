@@ -1,4 +1,8 @@
 //! The format of a journal record: a length, a checksum and a MessagePack array.
+//!
+//! ```text
+//! | length of the body (u32, little-endian) | CRC-32 of the body (u32, little-endian) | body |
+//! ```
 
 use agentcoord_core::Result;
 use agentcoord_core::ids::{Csn, Epoch, Id, RequestNo};
@@ -71,25 +75,31 @@ pub(super) fn decode_all(bytes: &[u8]) -> (Vec<Record>, u64) {
     let mut records = Vec::new();
     let mut offset = 0;
 
-    while let Some(header) = bytes.get(offset..offset + HEADER_BYTES) {
-        let read_u32 = |from: usize| header[from..from + 4].try_into().map(u32::from_le_bytes).unwrap_or(0);
-        let length = read_u32(0) as usize;
-        let checksum = read_u32(4);
-
-        let Some(body) = bytes.get(offset + HEADER_BYTES..offset + HEADER_BYTES + length.min(MAX_RECORD_BYTES)) else {
-            break;
-        };
-        if crc32fast::hash(body) != checksum {
-            break;
-        }
-        let Ok(record) = agentcoord_core::op::decode(body, "journal") else {
-            break;
-        };
-
+    while let Some((record, size)) = decode_first(&bytes[offset..]) {
         records.push(record);
-        offset += HEADER_BYTES + length;
+        offset += size;
     }
     (records, offset as u64)
+}
+
+/// Decodes the record at the start of `bytes`, and returns it with its size, including the header. Returns `None` if
+/// it's incomplete or corrupt.
+fn decode_first(bytes: &[u8]) -> Option<(Record, usize)> {
+    let (length, after_length) = bytes.split_first_chunk::<4>()?;
+    let (checksum, after_header) = after_length.split_first_chunk::<4>()?;
+
+    let length = u32::from_le_bytes(*length) as usize;
+    if length > MAX_RECORD_BYTES {
+        return None;
+    }
+
+    let body = after_header.get(..length)?;
+    if crc32fast::hash(body) != u32::from_le_bytes(*checksum) {
+        return None;
+    }
+
+    let record: Record = agentcoord_core::op::decode(body, "journal").ok()?;
+    Some((record, HEADER_BYTES + length))
 }
 
 #[cfg(test)]

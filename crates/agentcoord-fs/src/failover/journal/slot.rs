@@ -1,4 +1,8 @@
 //! A journal slot, which alternates between two files. Its process keeps the first file locked until it exits.
+//!
+//! Records are appended to the active file. Once that's large, and nothing in the other file is needed any more, the
+//! other file is emptied and becomes the active one. A file is still needed if one of its requests has no reply yet, or
+//! if the replica doesn't have all its events.
 
 use std::collections::HashSet;
 use std::fs::File;
@@ -22,29 +26,35 @@ const ROTATE_AFTER_BYTES: u64 = 256 * 1_024;
 /// The number of slots, which limits how many processes can run at once.
 const MAX_SLOTS: usize = 65_536;
 
+/// Identifies a request by its client and its number.
+type RequestKey = (Id, RequestNo);
+
 /// A locked slot.
 #[derive(Debug)]
 pub(super) struct Slot {
     number: usize,
     segments: [Segment; 2],
+    /// The index of the segment that new records are appended to.
     active: usize,
     /// The number of records appended since the slot was locked.
     appended: u64,
     /// Requests that have neither a reply nor a waiting caller, because the process exited or the caller gave up.
-    in_doubt: HashSet<(Id, RequestNo)>,
+    abandoned: HashSet<RequestKey>,
 }
 
+/// One of a slot's two files, with a summary of the records in it.
 #[derive(Debug)]
 struct Segment {
     file: Arc<LockFile>,
     path: PathBuf,
+    /// The offset just after its last valid record, which is where the next one goes.
     end: u64,
     /// The latest epoch of its records.
     epoch: Epoch,
     /// The last event that's in the file, or that one of its requests may have caused.
     last_event: Csn,
     /// That epoch's unanswered requests, including those about to be sent.
-    unanswered: HashSet<(Id, RequestNo)>,
+    unanswered: HashSet<RequestKey>,
 }
 
 impl Slot {
@@ -61,7 +71,7 @@ impl Slot {
         Err(Error::unavailable("too many processes are using this workspace"))
     }
 
-    /// Locks and returns the slots of processes that have exited.
+    /// Locks and returns the slots of processes that have exited. A slot that can't be read is left for a later call.
     pub(super) fn lock_orphaned(files: &Files, own: usize) -> Vec<Self> {
         list_slots(files)
             .into_iter()
@@ -70,6 +80,7 @@ impl Slot {
             .collect()
     }
 
+    /// Locks a slot and loads what its previous owner left in it. Returns `None` if a running process holds it.
     fn try_lock(files: &Files, number: usize) -> Result<Option<Self>> {
         let [first_path, second_path] = files.journal(number);
         let Some(first_file) = file_lock::try_lock(&first_path)? else {
@@ -79,20 +90,24 @@ impl Slot {
 
         let (first, first_replies) = Segment::load(first_file, first_path)?;
         let (second, second_replies) = Segment::load(second_file, second_path)?;
-        let active = usize::from(second.end > 0 && second.end < first.end);
+
+        // The slot switches files when one has grown large, so if both have records, we continue in the shorter one.
+        let is_second_active = second.end > 0 && second.end < first.end;
         let mut slot = Self {
             number,
             segments: [first, second],
-            active,
+            active: if is_second_active { 1 } else { 0 },
             appended: 0,
-            in_doubt: HashSet::new(),
+            abandoned: HashSet::new(),
         };
 
         // A reply and its request can be in different files.
         for answered in first_replies.iter().chain(&second_replies) {
             slot.mark_answered(answered);
         }
-        slot.in_doubt = slot
+
+        // The previous owner has exited, so nobody is waiting for the requests that are still unanswered.
+        slot.abandoned = slot
             .segments
             .iter()
             .flat_map(|segment| segment.unanswered.iter().cloned())
@@ -119,13 +134,14 @@ impl Slot {
             .map(|segment| (Arc::clone(&segment.file), segment.path.clone()))
     }
 
+    /// Returns an epoch's abandoned requests that have no reply, ordered by request number.
     pub(super) fn in_doubt(&self, epoch: Epoch) -> Vec<InDoubtRequest> {
         let unanswered: HashSet<_> = self
             .segments
             .iter()
             .filter(|segment| segment.epoch == epoch)
             .flat_map(|segment| &segment.unanswered)
-            .filter(|request| self.in_doubt.contains(request))
+            .filter(|request| self.abandoned.contains(request))
             .collect();
 
         let mut in_doubt: Vec<InDoubtRequest> = unanswered
@@ -139,14 +155,11 @@ impl Slot {
         in_doubt
     }
 
+    /// Records that a request's caller has stopped waiting. This does nothing if the request already has its reply.
     pub(super) fn abandon(&mut self, client: &Id, request: RequestNo) {
         let request = (client.clone(), request);
-        if self
-            .segments
-            .iter()
-            .any(|segment| segment.unanswered.contains(&request))
-        {
-            self.in_doubt.insert(request);
+        if is_unanswered(&self.segments, &request) {
+            self.abandoned.insert(request);
         }
     }
 
@@ -174,26 +187,24 @@ impl Slot {
             segment.truncate();
         }
 
-        let segments = &self.segments;
-        self.in_doubt
-            .retain(|request| segments.iter().any(|segment| segment.unanswered.contains(request)));
+        self.abandoned.retain(|request| is_unanswered(&self.segments, request));
     }
 
     /// Empties any file whose events are all in the replica.
     pub(super) fn truncate_replicated(&mut self, replica: Csn) {
-        for segment in self
-            .segments
-            .iter_mut()
-            .filter(|segment| segment.can_truncate(Some(replica)))
-        {
-            segment.truncate();
+        for segment in &mut self.segments {
+            if segment.can_truncate(Some(replica)) {
+                segment.truncate();
+            }
         }
     }
 
-    /// Appends a record. `replica` returns the replica's last event in the record's epoch, if that's known.
+    /// Appends a record. `replica` returns the replica's last event in the record's epoch, if that's known. It's a
+    /// function because it has to read a file, and is only needed when the active segment is full.
     pub(super) fn append(&mut self, record: &Record, replica: impl FnOnce() -> Option<Csn>) -> Result<()> {
         let other = 1 - self.active;
-        if self.segments[self.active].end > ROTATE_AFTER_BYTES && self.segments[other].can_truncate(replica()) {
+        let is_full = self.segments[self.active].end > ROTATE_AFTER_BYTES;
+        if is_full && self.segments[other].can_truncate(replica()) {
             self.segments[other].truncate();
             self.active = other;
         }
@@ -221,7 +232,7 @@ impl Slot {
                 segment.last_event = segment.last_event.max(*last);
             }
         }
-        self.in_doubt.remove(&request);
+        self.abandoned.remove(&request);
     }
 }
 
@@ -249,6 +260,7 @@ impl Segment {
         Ok((segment, records.into_iter().filter_map(answered).collect()))
     }
 
+    /// Updates the summary with a record that's in the file. Only the latest epoch's records count.
     fn track_record(&mut self, record: &Record) {
         let epoch = record.epoch();
         if epoch > self.epoch {
@@ -284,7 +296,12 @@ impl Segment {
 
     /// Returns whether the file can be emptied: every request has its reply, and the replica has all its events.
     fn can_truncate(&self, replica: Option<Csn>) -> bool {
-        self.end == 0 || (self.unanswered.is_empty() && replica.is_some_and(|replica| replica >= self.last_event))
+        if self.end == 0 {
+            return true;
+        }
+
+        let is_replicated = replica.is_some_and(|replica| replica >= self.last_event);
+        is_replicated && self.unanswered.is_empty()
     }
 
     fn truncate(&mut self) {
@@ -297,6 +314,10 @@ impl Segment {
             self.unanswered.clear();
         }
     }
+}
+
+fn is_unanswered(segments: &[Segment], request: &RequestKey) -> bool {
+    segments.iter().any(|segment| segment.unanswered.contains(request))
 }
 
 /// Reads the records in every slot, including the slots of running processes.
@@ -330,6 +351,7 @@ pub(super) fn size(files: &Files) -> (u64, usize) {
     (bytes, locked)
 }
 
+/// Returns the numbers of the existing slots, in order. Slot 3, for example, consists of the files `3.a` and `3.b`.
 fn list_slots(files: &Files) -> Vec<usize> {
     let paths = open::list_directory(&files.journals).unwrap_or_default();
     let number = |path: &PathBuf| path.file_name()?.to_str()?.strip_suffix(".a")?.parse().ok();
