@@ -146,6 +146,7 @@ impl State {
 
 type Records = Vec<(Table, String, ByteBuf)>;
 
+/// Converts the shared state and the records, which are keyed by table name and key, to the current format.
 pub(super) fn upgrade(state: State, records: BTreeMap<(String, String), Vec<u8>>) -> Result<(record::State, Records)> {
     // Do this first, because the owner paths of locks and sessions name every session above them.
     let owners = Owners::from_records(&records)?;
@@ -187,6 +188,7 @@ pub(super) fn upgrade(state: State, records: BTreeMap<(String, String), Vec<u8>>
                 links.push(decode::<Link>(&bytes, "link").map_err(corrupt)?);
                 continue;
             }
+            // The key belongs to a task whose dependents hadn't all been told about its new state.
             "announcement" => {
                 announced.push(key);
                 continue;
@@ -195,6 +197,7 @@ pub(super) fn upgrade(state: State, records: BTreeMap<(String, String), Vec<u8>>
             "client" | "ring" => continue,
             unchanged => match Table::parse(unchanged) {
                 Some(table) => (table, bytes),
+                // The current format has no such table, so nothing would read the record.
                 None => continue,
             },
         };
@@ -206,8 +209,11 @@ pub(super) fn upgrade(state: State, records: BTreeMap<(String, String), Vec<u8>>
     Ok((state, upgraded))
 }
 
-/// The path of each session as an [owner](crate::owner).
-struct Owners(HashMap<String, Option<String>>);
+/// Builds the paths that sessions and lanes have as [owners](crate::owner), such as `<parent>/<session>/`.
+struct Owners {
+    /// The ID of each session's parent, if it has one.
+    parents: HashMap<String, Option<String>>,
+}
 
 impl Owners {
     fn from_records(records: &BTreeMap<(String, String), Vec<u8>>) -> Result<Self> {
@@ -217,7 +223,7 @@ impl Owners {
             let session: Session = decode(bytes, "session").map_err(|error| corrupt_record(table, key, error))?;
             parents.insert(key.clone(), session.parent.map(|parent| parent.to_string()));
         }
-        Ok(Self(parents))
+        Ok(Self { parents })
     }
 
     fn session_path(&self, session: &str) -> String {
@@ -226,7 +232,7 @@ impl Owners {
 
         // A session starts after its parent, so there are no cycles. The limit guards against corrupt records.
         for _ in 0..crate::limits::OWNER_DEPTH {
-            let Some(parent) = self.0.get(current).and_then(Option::as_deref) else {
+            let Some(parent) = self.parents.get(current).and_then(Option::as_deref) else {
                 break;
             };
             path.insert_str(0, &format!("{parent}/"));
@@ -242,11 +248,14 @@ impl Owners {
         } else {
             Lane::named(&lane.replace('/', "-")).ok()
         };
+        // If the lane has no valid name, the session itself becomes the owner.
         self.session_path(session.as_str()) + lane.unwrap_or_default().as_str()
     }
 }
 
 /// Builds a record in the current format, with new values for some fields and the rest copied from the old record.
+///
+/// For example, `migrate!(old as New { a: 1; b, c })` expands to `New { a: 1, b: old.b, c: old.c }`.
 macro_rules! migrate {
     ($old:ident as $record:ident { $($field:ident: $value:expr),+; $($same:ident),+ $(,)? }) => {
         $record { $($field: $value,)+ $($same: $old.$same,)+ }
@@ -299,77 +308,114 @@ fn upgrade_dependencies(records: &mut Records, links: Vec<Link>, announced: Vec<
         return Ok(());
     }
 
-    let mut tasks: BTreeMap<String, TaskRecord> = BTreeMap::new();
-    for (_, key, bytes) in records.iter().filter(|(table, ..)| *table == Table::Task) {
-        let task = decode(bytes, "task").map_err(|error| corrupt_record("task", key, error))?;
-        tasks.insert(key.clone(), task);
-    }
-
-    let keys_by_id: BTreeMap<String, String> = tasks
-        .iter()
-        .map(|(key, task)| (task.id.to_string(), key.clone()))
-        .collect();
-    let existing: HashSet<String> = records
-        .iter()
-        .filter(|(table, ..)| *table == Table::Dependency)
-        .map(|(_, key, _)| key.clone())
-        .collect();
-
-    let mut due: Vec<String> = announced;
-    let mut created: BTreeMap<String, DependencyRecord> = BTreeMap::new();
+    let mut graph = TaskGraph::load(records)?;
     for link in links {
-        let dependent = link.task;
         for id in link.ids {
-            let mut matches = keys_by_id
-                .range(id.clone()..)
-                .take_while(|(full, _)| full.starts_with(&id));
-            let (dependency, state) = match matches.find(|(_, key)| **key != dependent) {
-                Some((_, key)) => (key.clone(), DependencyState::Open),
-                None => (id, DependencyState::Lost),
-            };
-
-            let key = DependencyRecord::key(&dependency, &dependent);
-            let is_duplicate = created.contains_key(&key) || existing.contains(&key);
-            let Some(task) = tasks.get_mut(&dependent) else { break };
-            if is_duplicate {
-                // The list named it twice, so the task counted it twice.
-                task.waits_for = task
-                    .waits_for
-                    .and_then(|count| count.checked_sub(1))
-                    .filter(|count| *count > 0);
-                continue;
-            }
-
-            match state {
-                DependencyState::Lost => task.lost = Some(task.lost.unwrap_or(0) + 1),
-                _ => due.push(dependency.clone()),
-            }
-            created.insert(
-                key,
-                DependencyRecord {
-                    dependency,
-                    dependent: dependent.clone(),
-                    state,
-                },
-            );
+            graph.add_dependency(&link.task, id, now);
         }
     }
+    for key in &announced {
+        graph.mark_due(key, now);
+    }
+    graph.store(records)
+}
 
-    for key in due {
-        if let Some(task) = tasks.get_mut(&key) {
+/// The tasks and their dependencies, while the missing dependency records are being created.
+struct TaskGraph {
+    /// All tasks, by key.
+    tasks: BTreeMap<String, TaskRecord>,
+    /// The key of each task, by its full ID.
+    keys_by_id: BTreeMap<String, String>,
+    /// The keys of the dependency records that were already stored.
+    existing: HashSet<String>,
+    /// The new dependency records, by key.
+    created: BTreeMap<String, DependencyRecord>,
+}
+
+impl TaskGraph {
+    fn load(records: &Records) -> Result<Self> {
+        let mut tasks: BTreeMap<String, TaskRecord> = BTreeMap::new();
+        for (_, key, bytes) in records.iter().filter(|(table, ..)| *table == Table::Task) {
+            let task = decode(bytes, "task").map_err(|error| corrupt_record("task", key, error))?;
+            tasks.insert(key.clone(), task);
+        }
+
+        let keys_by_id = tasks
+            .iter()
+            .map(|(key, task)| (task.id.to_string(), key.clone()))
+            .collect();
+        let existing = records
+            .iter()
+            .filter(|(table, ..)| *table == Table::Dependency)
+            .map(|(_, key, _)| key.clone())
+            .collect();
+
+        Ok(Self {
+            tasks,
+            keys_by_id,
+            existing,
+            created: BTreeMap::new(),
+        })
+    }
+
+    /// Finds the key of the first task whose ID starts with `prefix`, other than the dependent task itself.
+    fn find_dependency(&self, prefix: &str, dependent: &str) -> Option<String> {
+        self.keys_by_id
+            .range(prefix.to_owned()..)
+            .take_while(|(id, _)| id.starts_with(prefix))
+            .find(|(_, key)| key.as_str() != dependent)
+            .map(|(_, key)| key.clone())
+    }
+
+    /// Records that the task with the key `dependent` waits for the task whose ID starts with `prefix`.
+    fn add_dependency(&mut self, dependent: &str, prefix: String, now: LeaseMs) {
+        let (dependency, state) = match self.find_dependency(&prefix, dependent) {
+            Some(key) => (key, DependencyState::Open),
+            None => (prefix, DependencyState::Lost),
+        };
+        let Some(task) = self.tasks.get_mut(dependent) else {
+            return;
+        };
+
+        let key = DependencyRecord::key(&dependency, dependent);
+        if self.created.contains_key(&key) || self.existing.contains(&key) {
+            // The list named it twice, so the task counted it twice. A count of zero is stored as `None`.
+            let remaining = task.waits_for.unwrap_or(0).saturating_sub(1);
+            task.waits_for = (remaining > 0).then_some(remaining);
+            return;
+        }
+
+        match state {
+            DependencyState::Lost => task.lost = Some(task.lost.unwrap_or(0) + 1),
+            _ => self.mark_due(&dependency, now),
+        }
+        let record = DependencyRecord {
+            dependency,
+            dependent: dependent.to_owned(),
+            state,
+        };
+        self.created.insert(key, record);
+    }
+
+    /// Makes a later step update the dependents of this task.
+    fn mark_due(&mut self, key: &str, now: LeaseMs) {
+        if let Some(task) = self.tasks.get_mut(key) {
             task.dependents_due = Some(now);
         }
     }
 
-    for (_, key, bytes) in records.iter_mut().filter(|(table, ..)| *table == Table::Task) {
-        if let Some(task) = tasks.get(key) {
-            *bytes = ByteBuf::from(task.stored()?);
+    /// Writes the tasks back, and adds the new dependency records.
+    fn store(self, records: &mut Records) -> Result<()> {
+        for (_, key, bytes) in records.iter_mut().filter(|(table, ..)| *table == Table::Task) {
+            if let Some(task) = self.tasks.get(key) {
+                *bytes = ByteBuf::from(task.stored()?);
+            }
         }
+        for (key, dependency) in self.created {
+            records.push((Table::Dependency, key, ByteBuf::from(dependency.stored()?)));
+        }
+        Ok(())
     }
-    for (key, dependency) in created {
-        records.push((Table::Dependency, key, ByteBuf::from(dependency.stored()?)));
-    }
-    Ok(())
 }
 
 fn corrupt_record(table: &str, key: &str, error: Error) -> Error {

@@ -1,4 +1,7 @@
 //! Searches any `Serialize` value for NaN and the infinities.
+//!
+//! serde can only walk a value through a [`Serializer`], which has dozens of methods. Only the two for floats check
+//! anything here. Macros generate the rest, which either succeed or pass a nested value back to the same check.
 
 use std::fmt::Display;
 
@@ -24,7 +27,16 @@ impl ser::Error for Stop {
     }
 }
 
-/// Implements methods whose arguments can't contain a float.
+/// Implements methods whose arguments can't contain a float, so that they always succeed.
+///
+/// The input is the return value and its type, followed by each method's name and argument types. For example,
+/// `accept!(Self => Self: serialize_tuple(usize))` expands to:
+///
+/// ```text
+/// fn serialize_tuple(self, _: usize) -> Result<Self, Stop> {
+///     Ok(Self)
+/// }
+/// ```
 macro_rules! accept {
     ($output:expr => $type:ty: $($method:ident($($argument:ty),*)),+ $(,)?) => {
         $(fn $method(self, $(_: $argument),*) -> Result<$type, Stop> {
@@ -33,7 +45,16 @@ macro_rules! accept {
     };
 }
 
-/// Implements methods whose last argument is a nested value.
+/// Implements methods whose last argument is a nested value, so that they check that value.
+///
+/// The input is the type of `self`, followed by each method's name and the types of the arguments before the value. For
+/// example, `descend!(Self: serialize_newtype_struct(&str))` expands to:
+///
+/// ```text
+/// fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &str, value: &T) -> Result<(), Stop> {
+///     value.serialize(FiniteCheck)
+/// }
+/// ```
 macro_rules! descend {
     ($receiver:ty: $($method:ident($($argument:ty),*)),+ $(,)?) => {
         $(fn $method<T: Serialize + ?Sized>(self: $receiver, $(_: $argument,)* value: &T) -> Result<(), Stop> {
@@ -42,7 +63,7 @@ macro_rules! descend {
     };
 }
 
-/// Implements the traits for sequences, maps and structs.
+/// Implements the traits for sequences, maps and structs. The listed methods check each element, and `end` succeeds.
 macro_rules! containers {
     ($($trait:ident { $($methods:tt)+ })+) => {
         $(impl ser::$trait for FiniteCheck {
@@ -78,6 +99,7 @@ impl Serializer for FiniteCheck {
         }
     }
 
+    // These values aren't floats, and have nothing inside them.
     accept! { () => ():
         serialize_i8(i8), serialize_i16(i16), serialize_i32(i32), serialize_i64(i64), serialize_i128(i128),
         serialize_u8(u8), serialize_u16(u16), serialize_u32(u32), serialize_u64(u64), serialize_u128(u128),
@@ -85,6 +107,7 @@ impl Serializer for FiniteCheck {
         serialize_none(), serialize_unit(), serialize_unit_struct(&str), serialize_unit_variant(&str, u32, &str),
     }
 
+    // These start a container. serde passes its elements to the value that's returned, through the traits below.
     accept! { Self => Self:
         serialize_seq(Option<usize>),
         serialize_tuple(usize),
@@ -95,6 +118,7 @@ impl Serializer for FiniteCheck {
         serialize_struct_variant(&str, u32, &str, usize),
     }
 
+    // These wrap a single value.
     descend! { Self:
         serialize_some(),
         serialize_newtype_struct(&str),

@@ -24,6 +24,7 @@ impl JsonText {
     /// # Errors
     /// If the text isn't valid JSON.
     pub fn parse(json: &str) -> serde_json::Result<Self> {
+        // Validate first, because `tokens` relies on valid JSON.
         serde_json::from_str::<IgnoredAny>(json)?;
         RawValue::from_string(tokens(json).map(simplify_escapes).collect()).map(Self)
     }
@@ -60,18 +61,21 @@ impl JsonText {
         let mut previous = "";
 
         for token in tokens(self.get()) {
-            let is_first = matches!(previous, "{" | "[");
-            let is_end = matches!(token, "}" | "]");
-            let is_empty = is_first && is_end;
-            let starts_line = (is_first || is_end || previous == ",") && !is_empty && depth <= MAX_INDENTED_DEPTH;
+            // A closing bracket counts as inside its container here, so that both brackets are treated alike.
+            let is_indented = depth <= MAX_INDENTED_DEPTH;
+            if matches!(token, "}" | "]") {
+                depth -= 1;
+            }
 
-            depth -= usize::from(is_end);
-            if starts_line {
+            if is_indented && has_line_break_between(previous, token) {
                 pretty.push('\n');
                 pretty.extend(iter::repeat_n("  ", depth));
             }
             pretty.push_str(if token == ":" { ": " } else { token });
-            depth += usize::from(matches!(token, "{" | "["));
+
+            if matches!(token, "{" | "[") {
+                depth += 1;
+            }
             previous = token;
         }
         pretty
@@ -91,6 +95,17 @@ impl<'de> Deserialize<'de> for JsonText {
     }
 }
 
+/// Returns whether pretty output starts a new line between two adjacent tokens.
+fn has_line_break_between(previous: &str, next: &str) -> bool {
+    let closes_container = matches!(next, "}" | "]");
+    match previous {
+        // An empty object or array stays on one line.
+        "{" | "[" => !closes_container,
+        "," => true,
+        _ => closes_container,
+    }
+}
+
 /// Splits valid JSON into strings, numbers, keywords and punctuation.
 fn tokens(mut json: &str) -> impl Iterator<Item = &str> {
     iter::from_fn(move || {
@@ -98,6 +113,7 @@ fn tokens(mut json: &str) -> impl Iterator<Item = &str> {
         let length = match json.bytes().next()? {
             b'{' | b'}' | b'[' | b']' | b':' | b',' => 1,
             _ => {
+                // Let serde_json find the end of the string, number or keyword. It can't fail on valid JSON.
                 let mut values = serde_json::Deserializer::from_str(json).into_iter::<IgnoredAny>();
                 values.next()?.ok()?;
                 values.byte_offset()

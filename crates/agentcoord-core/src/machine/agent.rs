@@ -29,18 +29,17 @@ pub(super) fn register(step: &mut Step<'_>, request: RegisterAgent) -> StepResul
         return Err(Policy::IdTaken.into());
     }
 
-    let mut parent_path = None;
-    let mut parent_agent = None;
-    if let Some(parent) = &request.parent {
-        let (key, agent, path) = resolve_parent(step, parent)?;
-        parent_path = Some(path);
-        parent_agent = Some((key, agent));
-    }
+    let parent = match &request.parent {
+        Some(owner) => Some(resolve_parent(step, owner)?),
+        None => None,
+    };
+    let parent_path = parent.as_ref().map(|parent| parent.path.clone());
 
-    // A command that runs under its agent's name acts for that agent, instead of becoming a second one with that name.
-    let (key, agent) = match parent_agent.filter(|(_, agent)| agent.name == request.name) {
-        Some(parent_agent) => parent_agent,
-        None => match find_existing_agent(step, &request, is_generated, former_name)? {
+    let (key, agent) = match parent {
+        // A command that runs under its agent's name acts for that agent, instead of becoming a second one with that
+        // name.
+        Some(parent) if parent.agent.name == request.name => (parent.agent_key, parent.agent),
+        _ => match find_existing_agent(step, &request, is_generated, former_name)? {
             ExistingAgent::Live(key, agent) => return resume_session(step, key, agent, request),
             ExistingAgent::Ended(key, mut agent) => {
                 reuse_agent(&mut agent, &request);
@@ -141,8 +140,11 @@ fn sorted_capabilities(capabilities: &[String]) -> Option<Vec<String>> {
     (!sorted.is_empty()).then_some(sorted)
 }
 
+/// The agent that a registration continues, with its key.
 enum ExistingAgent {
+    /// The caller resumes this agent's live session.
     Live(String, AgentRecord),
+    /// This agent's session has ended, and the caller starts a new one for it.
     Ended(String, AgentRecord),
     /// There is none. The new agent gets this name, or else the first free one.
     New(Option<String>),
@@ -158,6 +160,7 @@ fn find_existing_agent(
     is_generated: bool,
     former_name: Option<String>,
 ) -> StepResult<ExistingAgent> {
+    // A caller whose session expired gets its former name back, unless a live agent has it.
     if let Some(name) = former_name {
         let Some(entry) = step.scan(&Range::under(&["name", &name]), 1)?.pop() else {
             return Ok(ExistingAgent::New(Some(name)));
@@ -169,6 +172,8 @@ fn find_existing_agent(
         }
     }
 
+    // First come the caller's own agents, which have its configured name and key. Last comes the agent that currently
+    // goes by the requested name, which may belong to someone else.
     let mut candidates = step.scan(
         &Range::under(&["configured", &request.name, &request.key]),
         limits::WORK_PER_STEP,
@@ -184,10 +189,13 @@ fn find_existing_agent(
         let is_own = position < configured_count || is_same_conversation(&agent, request);
         let is_live = step.live_session(&agent.session)?.is_some();
 
-        if is_live && is_own && request.resume {
+        let may_resume = is_own && request.resume;
+        // Only a name that the caller chose can take over someone else's agent.
+        let may_reuse = is_own || !is_generated;
+        if is_live && may_resume {
             return Ok(ExistingAgent::Live(key, agent));
         }
-        if !is_live && (is_own || !is_generated) {
+        if !is_live && may_reuse {
             return Ok(ExistingAgent::Ended(key, agent));
         }
     }
@@ -200,8 +208,17 @@ fn is_same_conversation(agent: &AgentRecord, request: &Register) -> bool {
     !request.key.is_empty() && agent.key == request.key
 }
 
-/// Finds the agent that an owner acts for, and the owner's path.
-fn resolve_parent(step: &mut Step<'_>, parent: &Owner) -> StepResult<(String, AgentRecord, String)> {
+/// The owner that a new session runs under.
+struct Parent {
+    /// The owner's path.
+    path: String,
+    /// The agent that the owner acts for.
+    agent: AgentRecord,
+    agent_key: String,
+}
+
+/// Looks up the owner that a new session runs under. Refuses if it has ended, or is already nested too deeply.
+fn resolve_parent(step: &mut Step<'_>, parent: &Owner) -> StepResult<Parent> {
     let id = &parent.session;
     let session = step.require_session(id)?;
     let owner = lock::resolve_owner(step, id, &session, &parent.lane)?;
@@ -214,7 +231,11 @@ fn resolve_parent(step: &mut Step<'_>, parent: &Owner) -> StepResult<(String, Ag
     let agent = step
         .get::<AgentRecord>(&session.agent)?
         .ok_or_else(|| stale_session(id))?;
-    Ok((session.agent, agent, owner))
+    Ok(Parent {
+        path: owner,
+        agent,
+        agent_key: session.agent,
+    })
 }
 
 fn create_agent(

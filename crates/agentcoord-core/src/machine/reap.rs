@@ -17,9 +17,13 @@ pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> StepResult<()> {
         let [_, _, table, key] = entry.parts()[..] else {
             continue;
         };
-        let Some(table) = Table::parse(table).filter(|_| step.is_indexed(&entry)) else {
+        let Some(table) = Table::parse(table) else {
             continue;
         };
+        // Processing an earlier item may have dealt with this one already.
+        if !step.is_indexed(&entry) {
+            continue;
+        }
 
         step.reaped += 1;
         match table {

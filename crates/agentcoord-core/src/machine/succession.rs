@@ -2,6 +2,9 @@
 //!
 //! Messages never move, and each inbox keeps its own read mark. A successor reads the inbox where it is and advances
 //! that mark, so whoever has the name next continues from there.
+//!
+//! Only a *namesake* can be a successor: a process with the same configured name, such as the `reviewer-2` that started
+//! beside `reviewer`.
 
 use crate::agent::SessionKind;
 use crate::board::{InheritInboxes, Inherited};
@@ -11,49 +14,69 @@ use crate::principal::Principal;
 use crate::record::{AgentRecord, InboxRecord, KeyRecord};
 use crate::table::Range;
 
-/// Records who has taken over an inbox.
+/// Records who has taken over an inbox. It's stored in a [`KeyRecord`], with the successor in `key` and the message
+/// number in `digest`.
 struct Succession {
     successor: String,
     /// The last message that the successor was given. It can't mark later ones as read.
     delivered: u64,
 }
 
+/// Gives the reader the inboxes of its namesakes that are gone, and takes back the ones that it may no longer read.
 pub(super) fn inherit(step: &mut Step<'_>, request: InheritInboxes) -> StepResult<Inherited> {
     let namesakes = list_namesakes(step, &request.reader)?;
     let running = filter_running(step, &namesakes)?;
     let mut inboxes = Vec::new();
 
     for address in namesakes {
+        // A succession only counts while the successor is running, and an inbox has one successor at a time.
         let current = load_succession(step, &address)?.filter(|current| running.contains(&current.successor));
-        let recorded = match current {
-            Some(current) if current.successor != request.reader => continue,
-            current => current.map(|current| current.delivered),
-        };
-
-        let key = succession_key(&address);
-        if !running.contains(&request.reader) || !is_vacant(step, &address)? {
-            if step.get::<KeyRecord>(&key)?.is_some() {
-                step.delete::<KeyRecord>(&key)?;
-            }
+        let has_other_successor = current
+            .as_ref()
+            .is_some_and(|current| current.successor != request.reader);
+        if has_other_successor {
             continue;
         }
 
-        let delivered = if request.inboxes.contains(&address) {
-            request.up_to
+        if running.contains(&request.reader) && is_vacant(step, &address)? {
+            record_succession(step, &request, &address, current)?;
+            inboxes.push(address);
         } else {
-            0
-        };
-        if recorded.is_none_or(|recorded| recorded < delivered) {
-            step.put_key_record(
-                Some(key),
-                request.reader.clone(),
-                delivered.to_string(),
-                limits::KEY_TTL,
-            )?;
+            end_succession(step, &address)?;
         }
-        inboxes.push(address);
     }
     Ok(Inherited { inboxes })
+}
+
+/// Records the reader as an inbox's successor. If it already is, this only writes if it has been given newer messages.
+fn record_succession(
+    step: &mut Step<'_>,
+    request: &InheritInboxes,
+    address: &str,
+    current: Option<Succession>,
+) -> StepResult<()> {
+    let was_read = request.inboxes.iter().any(|inbox| inbox == address);
+    let delivered = if was_read { request.up_to } else { 0 };
+    if current.is_some_and(|current| current.delivered >= delivered) {
+        return Ok(());
+    }
+
+    let key = succession_key(address);
+    step.put_key_record(
+        Some(key),
+        request.reader.clone(),
+        delivered.to_string(),
+        limits::KEY_TTL,
+    )
+}
+
+/// Forgets an inbox's successor, if it has one.
+fn end_succession(step: &mut Step<'_>, address: &str) -> StepResult<()> {
+    let key = succession_key(address);
+    if step.get::<KeyRecord>(&key)?.is_some() {
+        step.delete::<KeyRecord>(&key)?;
+    }
+    Ok(())
 }
 
 /// Advances the read marks of the inboxes that `reader` has taken over.
@@ -111,6 +134,7 @@ fn list_namesakes(step: &mut Step<'_>, address: &str) -> StepResult<Vec<String>>
         addresses.push(base_address);
     }
 
+    // The empty part selects the agents that have no conversation key.
     for entry in step.scan(&Range::under(&["configured", &base, ""]), limits::WORK_PER_STEP)? {
         if let Some(agent) = step.get::<AgentRecord>(entry.key())?
             && agent.name != base
@@ -121,6 +145,8 @@ fn list_namesakes(step: &mut Step<'_>, address: &str) -> StepResult<Vec<String>>
     Ok(addresses)
 }
 
+/// Finds the name that an address's agent was configured with, such as `reviewer` for `agent:reviewer-2`. If the agent
+/// no longer exists, that's the name in the address.
 fn find_configured_name(step: &mut Step<'_>, address: &str) -> StepResult<Option<String>> {
     Ok(match find_agent(step, address)? {
         // A conversation has no namesakes. Its messages are for it alone, and wait until it's resumed.

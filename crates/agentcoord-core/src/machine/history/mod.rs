@@ -59,7 +59,9 @@ fn delete_record(step: &mut Step<'_>, table: Table, key: &str, pruned: &mut Prun
         Table::Approval => (delete_approval(step, key)?, &mut pruned.approvals),
         _ => (delete_session(step, key, &mut pruned.agents)?, &mut pruned.sessions),
     };
-    *counter += u64::from(is_deleted);
+    if is_deleted {
+        *counter += 1;
+    }
     Ok(is_deleted)
 }
 
@@ -102,8 +104,7 @@ fn delete_recipient(step: &mut Step<'_>, address: &str, deleted_agents: &mut u64
     if let Some(entry) = step.scan(&Range::under(&["name", name]), 1)?.pop()
         && let Some(agent) = step.get::<AgentRecord>(entry.key())?
     {
-        let is_live = !step.scan(&Range::under(&["live", entry.key()]), 1)?.is_empty();
-        if is_live || step.get::<SessionRecord>(agent.session.as_str())?.is_some() {
+        if has_live_session(step, entry.key())? || step.get::<SessionRecord>(agent.session.as_str())?.is_some() {
             return Ok(());
         }
         step.delete::<AgentRecord>(entry.key())?;
@@ -150,17 +151,25 @@ fn delete_session(step: &mut Step<'_>, key: &str, deleted_agents: &mut u64) -> S
     };
     step.delete::<SessionRecord>(key)?;
 
+    let Some(agent) = step.get::<AgentRecord>(&session.agent)? else {
+        return Ok(true);
+    };
     // The agent may have started another session since.
-    let agent = step.get::<AgentRecord>(&session.agent)?;
-    if let Some(agent) = agent.filter(|agent| agent.session.as_str() == key)
-        && step.scan(&Range::under(&["live", &session.agent]), 1)?.is_empty()
-        && !is_kept_for_mail(step, &agent)?
-    {
+    let is_latest = agent.session.as_str() == key;
+    if !is_latest || has_live_session(step, &session.agent)? {
+        return Ok(true);
+    }
+
+    if !is_kept_for_mail(step, &agent)? {
         step.delete::<AgentRecord>(&session.agent)?;
         *deleted_agents += 1;
         delete_recipient(step, &Principal::Agent(&session.name).to_string(), deleted_agents)?;
     }
     Ok(true)
+}
+
+fn has_live_session(step: &mut Step<'_>, agent_key: &str) -> StepResult<bool> {
+    Ok(!step.scan(&Range::under(&["live", agent_key]), 1)?.is_empty())
 }
 
 /// Returns whether an agent has messages that may still be read, by a resumed conversation or a process's successor.
@@ -169,8 +178,14 @@ fn is_kept_for_mail(step: &mut Step<'_>, agent: &AgentRecord) -> StepResult<bool
         return Ok(false);
     }
 
-    // A successor that starts later can only find a numbered name through its agent.
+    // Only conversations have a key, and they can be resumed.
+    let is_conversation = !agent.key.is_empty();
+    // A successor that starts later can only find a numbered name, such as `reviewer-2`, through its agent.
     let is_numbered = agent.name != agent.base;
+    if is_conversation || is_numbered {
+        return Ok(true);
+    }
+
     let address = Principal::Agent(&agent.name).to_string();
-    Ok(!agent.key.is_empty() || is_numbered || !succession::list_candidates(step, &address)?.is_empty())
+    Ok(!succession::list_candidates(step, &address)?.is_empty())
 }

@@ -6,11 +6,12 @@ use crate::machine::step::{Step, StepResult};
 
 pub(in crate::machine) fn record(step: &mut Step<'_>, request: RecordOutcome) -> StepResult<OutcomeRecorded> {
     let key = StoredOutcome::record_key(&request.subject);
-    let repeats = step
-        .get(&key)?
-        .map(StoredOutcome::from_record)
-        .filter(|latest| request.fold && !latest.is_expired(step.now) && latest.text == request.text)
-        .map_or(0, |latest| latest.count);
+    let latest = step.get(&key)?.map(StoredOutcome::from_record);
+    let is_repeated = |latest: &StoredOutcome| latest.text == request.text && !latest.is_expired(step.now);
+    let repeats = match latest {
+        Some(latest) if request.fold && is_repeated(&latest) => latest.count,
+        _ => 0,
+    };
 
     // A step that writes nothing appends no event.
     if repeats >= limits::OUTCOME_REPEATS {

@@ -15,6 +15,9 @@ use crate::task::TaskStatus;
 const PASS_KEY: &str = "history/prune";
 
 /// How far a pass over the finished tasks has come.
+///
+/// Between steps, it's saved in a [`KeyRecord`]. The record's `key` holds `last_kept`, and its `digest` holds the other
+/// two fields: `12/1` means that 12 tasks were kept and that the pass must be repeated.
 #[derive(Default)]
 struct Pass {
     /// The last task that was kept, as `time/key`. Every earlier task has been kept or deleted.
@@ -49,6 +52,7 @@ impl Pass {
         step.put_key_record(Some(PASS_KEY.to_owned()), last_kept, digest, limits::KEY_TTL)
     }
 
+    /// Returns the part of the index that the pass hasn't covered yet.
     fn remaining(&self) -> Range {
         let all = index::finals(Table::Task);
         match self.last_kept.as_ref().and_then(|position| position.split_once('/')) {
@@ -74,7 +78,8 @@ pub(super) fn prune(step: &mut Step<'_>, cutoff: &Cutoff, pruned: &mut Pruned) -
             break;
         }
         if step.is_full() || reads >= limits::PRUNE_READS {
-            return pass.save(step).map(|()| true);
+            pass.save(step)?;
+            return Ok(true);
         }
 
         let dependents = step.scan(&Range::under(&["dep", key]), limits::DEPENDENCIES + 1)?;
@@ -86,11 +91,13 @@ pub(super) fn prune(step: &mut Step<'_>, cutoff: &Cutoff, pruned: &mut Pruned) -
         }
 
         if !delete_task(step, key, &mut pass)? {
-            return pass.save(step).map(|()| true);
+            pass.save(step)?;
+            return Ok(true);
         }
         pruned.tasks += 1;
     }
 
+    // The pass is complete, so the next one starts from the beginning.
     if step.get::<KeyRecord>(PASS_KEY)?.is_some() {
         step.delete::<KeyRecord>(PASS_KEY)?;
     }
@@ -104,6 +111,7 @@ fn is_needed(step: &mut Step<'_>, dependents: &[Entry]) -> StepResult<bool> {
         return Ok(true);
     }
 
+    // A dependency record's key is `<dependency>/<dependent>`.
     for (_, key) in dependents.iter().filter_map(|entry| entry.key().split_once('/')) {
         let dependent = step.get::<TaskRecord>(key)?;
         if dependent.is_some_and(|task| task.status != TaskStatus::Completed) {
@@ -113,7 +121,8 @@ fn is_needed(step: &mut Step<'_>, dependents: &[Entry]) -> StepResult<bool> {
     Ok(false)
 }
 
-/// Deletes a task, after its dependency records and failed attempts. Returns false if the step fills up first.
+/// Deletes a task, after its dependency records and failed attempts. Returns `false` if it has to wait for a
+/// later step, for example because this one is full.
 ///
 /// Its idempotency key stays until it expires, so that a repeated request doesn't recreate a task that's been done.
 fn delete_task(step: &mut Step<'_>, key: &str, pass: &mut Pass) -> StepResult<bool> {
@@ -127,13 +136,19 @@ fn delete_task(step: &mut Step<'_>, key: &str, pass: &mut Pass) -> StepResult<bo
 
     for entry in step.scan(&index::needs(key), limits::WORK_PER_STEP)? {
         step.delete::<DependencyRecord>(entry.key())?;
-        pass.must_repeat |= pass.kept > 0;
+        // The pass may have kept an earlier task only because this one depended on it.
+        if pass.kept > 0 {
+            pass.must_repeat = true;
+        }
     }
+
+    // Delete the newest failed attempt first, so that the ones that are left are still numbered from 1.
     while !step.is_full()
         && let Some(number) = task.failed_attempts
     {
         step.delete::<FailedAttemptRecord>(&FailedAttemptRecord::key(key, number))?;
-        task.failed_attempts = number.checked_sub(1).filter(|left| *left > 0);
+        let remaining = number.saturating_sub(1);
+        task.failed_attempts = (remaining > 0).then_some(remaining);
     }
     // The number of failed attempts tells a later step where to continue.
     if step.is_full() {

@@ -2,6 +2,9 @@
 //!
 //! Owners form a tree ([`crate::owner`]). A request isn't blocked by the locks and waits of its own owner or the owners
 //! above it. Nor is it blocked by a waiter for one of those locks, because it would then be waiting for itself.
+//!
+//! An owner's path starts with the path of each owner above it, so `a.starts_with(b)` means that `a` is `b` or is below
+//! it.
 
 use crate::ids::Token;
 use crate::limits;
@@ -10,7 +13,7 @@ use crate::machine::lock::overlap::{Overlap, OverlapScan, PAGE_SIZE, holder_kind
 use crate::machine::step::{Step, StepResult};
 use crate::owner::ancestors_and_self;
 use crate::record::{LockRecord, LockTicketRecord};
-use crate::table::Range;
+use crate::table::{Entry, Range};
 
 /// The maximum number of conflicts listed in a reply, and of blockers examined per waiter.
 pub(super) const MAX_CONFLICTS: usize = 8;
@@ -28,6 +31,7 @@ pub(super) struct Blockers {
     pub(super) is_clear: bool,
 }
 
+/// Finds up to `limit` holders and older waiters of these kinds that block a request.
 pub(super) fn find_blockers(
     step: &mut Step<'_>,
     request: &LockTicketRecord,
@@ -61,14 +65,19 @@ pub(super) fn resolve_blocker(
     let path = LockPath::parse(&overlap.path)?;
 
     if overlap.is_holder {
-        // Automatic locks of different checkouts protect different files.
-        let is_in_other_checkout = |lock: &LockRecord| {
-            lock.checkout.is_some() && request.checkout.is_some() && lock.checkout != request.checkout
+        let Some(lock) = step.get::<LockRecord>(&overlap.key)? else {
+            return Ok(None);
         };
-        let lock = step.get::<LockRecord>(&overlap.key)?;
         // An owner above is waiting for this one to finish. If its lock were in the way, both would wait forever.
-        let lock = lock.filter(|lock| !request.owner.starts_with(&lock.owner) && !is_in_other_checkout(lock));
-        return Ok(lock.map(|lock| Blocker::Holder(path, lock)));
+        if request.owner.starts_with(&lock.owner) {
+            return Ok(None);
+        }
+        // Automatic locks of different checkouts protect different files.
+        let are_both_automatic = lock.checkout.is_some() && request.checkout.is_some();
+        if are_both_automatic && lock.checkout != request.checkout {
+            return Ok(None);
+        }
+        return Ok(Some(Blocker::Holder(path, lock)));
     }
 
     let Some(waiter) = step.get::<LockTicketRecord>(&overlap.key)? else {
@@ -83,9 +92,16 @@ pub(super) fn resolve_blocker(
 /// An owner and the owners above it, with what they hold.
 pub(super) struct Lineage<'a> {
     owner: &'a str,
-    /// The owners that hold anything, starting at the root, and whether any of their locks may be shared. Loaded on
-    /// first use.
-    holders: Option<Vec<(&'a str, bool)>>,
+    /// The owners that hold anything, starting at the root. Loaded on first use.
+    holders: Option<Vec<HoldingOwner<'a>>>,
+}
+
+/// An owner that holds at least one lock.
+#[derive(Clone, Copy)]
+struct HoldingOwner<'a> {
+    owner: &'a str,
+    /// If this is false, all of its locks are exclusive.
+    may_have_shared: bool,
 }
 
 impl<'a> Lineage<'a> {
@@ -93,18 +109,15 @@ impl<'a> Lineage<'a> {
         Self { owner, holders: None }
     }
 
-    fn load_holders(&mut self, step: &mut Step<'_>) -> StepResult<&[(&'a str, bool)]> {
+    fn load_holders(&mut self, step: &mut Step<'_>) -> StepResult<&[HoldingOwner<'a>]> {
         if self.holders.is_none() {
             let mut holders = Vec::new();
             for owner in ancestors_and_self(self.owner) {
                 let held = step.scan(&Range::under(&["held", owner]), PAGE_SIZE)?;
                 // There may be a shared lock beyond a full page, so let `is_upgrade` search for it.
-                let has_shared = held.len() == PAGE_SIZE
-                    || held
-                        .iter()
-                        .any(|entry| entry.parts()[3] == LockMode::Shared.holder_kind());
+                let may_have_shared = held.len() == PAGE_SIZE || held.iter().any(is_shared_lock);
                 if !held.is_empty() {
-                    holders.push((owner, has_shared));
+                    holders.push(HoldingOwner { owner, may_have_shared });
                 }
             }
             self.holders = Some(holders);
@@ -112,8 +125,9 @@ impl<'a> Lineage<'a> {
         Ok(self.holders.as_deref().unwrap_or_default())
     }
 
+    /// Returns whether a waiter is waiting for a lock that one of these owners holds.
     fn blocks_waiter(&mut self, step: &mut Step<'_>, waiter: &LockTicketRecord) -> StepResult<bool> {
-        for (owner, _) in self.load_holders(step)?.to_vec() {
+        for HoldingOwner { owner, .. } in self.load_holders(step)?.to_vec() {
             // A waiter below this owner isn't blocked by its locks, so it isn't waiting for them.
             if !waiter.owner.starts_with(owner)
                 && holds_overlapping(step, owner, &waiter.paths, holder_kinds(waiter.mode))?
@@ -126,11 +140,9 @@ impl<'a> Lineage<'a> {
 
     /// Returns whether a request would upgrade one of these owners' shared locks to an exclusive one.
     pub(super) fn is_upgrade(&mut self, step: &mut Step<'_>, request: &LockTicketRecord) -> StepResult<bool> {
-        for (owner, has_shared) in self.load_holders(step)?.to_vec() {
-            if has_shared
-                && request.mode == LockMode::Exclusive
-                && holds_overlapping(step, owner, &request.paths, &["hs"])?
-            {
+        for HoldingOwner { owner, may_have_shared } in self.load_holders(step)?.to_vec() {
+            let could_upgrade = may_have_shared && request.mode == LockMode::Exclusive;
+            if could_upgrade && holds_overlapping(step, owner, &request.paths, &["hs"])? {
                 return Ok(true);
             }
         }
@@ -148,7 +160,7 @@ impl<'a> Lineage<'a> {
         };
         let owner = self.owner;
         // The owner itself comes last, if it holds anything.
-        if self.load_holders(step)?.last().is_none_or(|(last, _)| *last != owner) {
+        if self.load_holders(step)?.last().is_none_or(|last| last.owner != owner) {
             return Ok(None);
         }
 
@@ -175,7 +187,7 @@ impl<'a> Lineage<'a> {
         };
 
         let mut token = None;
-        for (owner, _) in self.load_holders(step)?.to_vec() {
+        for HoldingOwner { owner, .. } in self.load_holders(step)?.to_vec() {
             // A lock that covers every path also covers the first, so there's no need to search the others.
             let mut scan = OverlapScan::new(step, &["held", owner], &paths[..1], &["h", "hs"], 0);
             while let Some(overlap) = scan.next(step)? {
@@ -185,6 +197,11 @@ impl<'a> Lineage<'a> {
         }
         Ok(token)
     }
+}
+
+/// Returns whether an entry in the `held` index belongs to a shared lock.
+fn is_shared_lock(entry: &Entry) -> bool {
+    matches!(entry.parts()[..], [_index, _owner, _path, kind, ..] if kind == LockMode::Shared.holder_kind())
 }
 
 /// Returns whether an owner holds a lock of these kinds that overlaps these paths. Locks held by the owners below it

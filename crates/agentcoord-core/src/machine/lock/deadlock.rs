@@ -31,6 +31,9 @@ const MAX_LOCKS_CHECKED: usize = limits::WORK_PER_STEP;
 /// them gets its lock.
 const MAX_WAITS_CHECKED: usize = 8;
 
+/// The index of the requester's node, where the search starts.
+const REQUESTER: usize = 0;
+
 /// A request that waits for itself.
 pub(super) enum Cycle {
     /// Each of these lanes waits for a lock that the next one holds. The first is the requester's.
@@ -59,13 +62,19 @@ struct Edge {
     queued: Option<String>,
 }
 
+/// A search for a cycle that leads back to `request`.
 struct Search<'a> {
     ticket: &'a Ticket,
     request: &'a LockTicketRecord,
     nodes: Vec<Node>,
+    /// The lanes that have been added to `nodes`.
     visited: BTreeSet<String>,
-    /// The paths for which all holders that conflict with a mode are known, or all conflicting waiters up to a number.
+    /// The paths whose edges have all been followed, so that other waiters on the same path can skip them.
+    ///
+    /// The value is the place in the queue of the newest waiter for which that was done. It only matters for edges to
+    /// waiters: every waiter is blocked by the same holders, but a newer one has more waiters ahead of it.
     explored: BTreeMap<(LockPath, LockMode, EdgeKind), u64>,
+    /// How many more edges the search may follow before it gives up.
     edges_left: usize,
 }
 
@@ -104,8 +113,10 @@ pub(super) fn find_cycle(
         edges_left: limits::LOCK_EDGES,
     };
 
-    // Take the newest waiter first, so that the older ones it finds don't have to be looked up again.
-    let mut to_holders = VecDeque::from([0]);
+    // Each node is expanded twice. First it waits in `to_holders`, to have its edges to holders followed. It then moves
+    // to `to_waiters`, which is only worked on while no edges to holders are left. That list is a stack: taking the
+    // newest waiter first means that the older ones it finds don't have to be looked up again.
+    let mut to_holders = VecDeque::from([REQUESTER]);
     let mut to_waiters = Vec::new();
     loop {
         let first_new_node = search.nodes.len();
@@ -137,7 +148,9 @@ fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecor
             return Ok(true);
         }
         for entry in &held {
-            paths.insert(LockPath::parse(entry.parts()[2])?);
+            // The entry starts with the index's name, the owner and the path.
+            let path = entry.parts()[2];
+            paths.insert(LockPath::parse(path)?);
         }
 
         // Scan two extra: one for the ticket itself, and one to detect that there are too many.
@@ -153,12 +166,20 @@ fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecor
     }
 
     for path in paths {
-        let mut scan = OverlapScan::new(step, &["path"], &[path], &[WATCHER_KIND, "w", "ws"], NEVER);
-        while let Some(overlap) = scan.next(step)? {
-            let waiter = step.get::<LockTicketRecord>(&overlap.key)?;
-            if waiter.is_some_and(|waiter| !request.owner.starts_with(strip_guards(&waiter.owner))) {
-                return Ok(true);
-            }
+        if has_waiter_in_other_lane(step, path, &request.owner)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns whether anyone outside an owner's lane, and the lanes above it, is waiting for an overlapping path.
+fn has_waiter_in_other_lane(step: &mut Step<'_>, path: LockPath, owner: &str) -> StepResult<bool> {
+    let mut scan = OverlapScan::new(step, &["path"], &[path], &[WATCHER_KIND, "w", "ws"], NEVER);
+    while let Some(overlap) = scan.next(step)? {
+        let waiter = step.get::<LockTicketRecord>(&overlap.key)?;
+        if waiter.is_some_and(|waiter| !owner.starts_with(strip_guards(&waiter.owner))) {
+            return Ok(true);
         }
     }
     Ok(false)
@@ -209,7 +230,7 @@ impl Search<'_> {
             let (owner, agent, name) = match resolve_blocker(step, waiter, &overlap, owners)? {
                 Some(Blocker::Holder(_, lock)) => (lock.owner, lock.agent, lock.name),
                 Some(Blocker::Waiter(_, other)) => (other.owner, other.agent, other.name),
-                // It may block another waiter on this path.
+                // This entry doesn't block this waiter, but it may block another, so the path can't count as explored.
                 None => {
                     skipped_any = true;
                     continue;
@@ -217,10 +238,11 @@ impl Search<'_> {
             };
 
             let lane = strip_guards(&owner);
-            if self.request.owner.starts_with(lane) {
+            let leads_to_requester = self.request.owner.starts_with(lane);
+            if leads_to_requester {
                 // Waiting for a guard in the same lane isn't a cycle, because guards are async tasks in one process
                 // that take turns.
-                if node_index == 0 {
+                if node_index == REQUESTER {
                     skipped_any = true;
                     continue;
                 }
@@ -260,7 +282,7 @@ impl Search<'_> {
 
     /// Lists what a lane and the owners below it are waiting for. An ended session isn't waiting for anything.
     fn list_waits(&mut self, step: &mut Step<'_>, node_index: usize) -> StepResult<Vec<Keyed<LockTicketRecord>>> {
-        if node_index == 0 {
+        if node_index == REQUESTER {
             let key = self.ticket.as_str().to_owned();
             let record = self.request.clone();
             return Ok(vec![Keyed { key, record }]);
@@ -301,11 +323,17 @@ impl Search<'_> {
                 path: edge.path.to_string(),
                 intent: edge.intent,
             });
-            first_queued = edge.queued.or(first_queued);
+            // The walk goes backwards, so this ends up as the queued request that's closest to the requester.
+            if edge.queued.is_some() {
+                first_queued = edge.queued;
+            }
             next_edge = node.incoming.clone();
         }
 
         cycle.reverse();
-        first_queued.map_or(Cycle::Deadlock(cycle), Cycle::QueueOrder)
+        match first_queued {
+            Some(ticket) => Cycle::QueueOrder(ticket),
+            None => Cycle::Deadlock(cycle),
+        }
     }
 }

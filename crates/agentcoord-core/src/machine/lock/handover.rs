@@ -22,7 +22,29 @@ const PATHS_PER_STEP: usize = 4 * limits::WORK_PER_STEP;
 /// The extra cost of an offer, whose writes cost as much as three checks.
 const OFFER_COST: usize = 2;
 
-/// Continues the work that an earlier step left unfinished.
+/// Which part of an [`index::path`] entry is the path.
+const PATH_PART: usize = 1;
+/// Which part of a waiter's [`index::path`] entry is its place in the queue.
+const SEQ_PART: usize = 3;
+
+/// How far a check of the waiters in some part of the index got.
+enum Progress {
+    Finished,
+    /// The step ran out of budget. A later step continues from this position in the index.
+    StoppedAt(Vec<u8>),
+}
+
+/// What to check along with a waiter.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    WaiterOnly,
+    /// Also check the waits of the holders that block it. This waiter doesn't block those, because it's waiting for
+    /// their owners. Any waiter that's skipped here is found when it asks again.
+    FollowHolders,
+}
+
+/// Continues the work that an earlier step left unfinished: releasing an owner's locks, revoking a path, or checking
+/// the waiters of freed paths. See [`HandoverRecord`] for the fields that each of those uses.
 pub(in crate::machine) fn resume_handover(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     let Some(record) = step.get::<HandoverRecord>(key)? else {
         return Ok(());
@@ -37,6 +59,7 @@ pub(in crate::machine) fn resume_handover(step: &mut Step<'_>, key: &str) -> Ste
         return revoke_path(step, path, last, notice).map(drop);
     }
 
+    // The saved position only applies to the first path. The others start from the beginning.
     let mut from = record.from.unwrap_or_default().into_bytes();
     for path in record.paths {
         step.work.freed_paths.push_back(FreedPath {
@@ -55,13 +78,13 @@ pub(in crate::machine) fn hand_over_paths(step: &mut Step<'_>) -> StepResult<()>
 
     let mut paths_left = PATHS_PER_STEP;
     while let Some(freed) = step.work.freed_paths.pop_front() {
-        let resume_at = if paths_left == 0 {
-            Some(freed.from)
-        } else {
-            check_overlapping_waiters(step, &freed.path, freed.from)?
-        };
-        paths_left = paths_left.saturating_sub(1);
-        if let Some(from) = resume_at {
+        if paths_left == 0 {
+            step.work.freed_paths.push_front(freed);
+            break;
+        }
+        paths_left -= 1;
+
+        if let Progress::StoppedAt(from) = check_overlapping_waiters(step, &freed.path, freed.from)? {
             step.work.freed_paths.push_front(FreedPath { path: freed.path, from });
             break;
         }
@@ -81,8 +104,8 @@ pub(in crate::machine) fn hand_over_paths(step: &mut Step<'_>) -> StepResult<()>
     Ok(())
 }
 
-/// Checks the waiters that a freed path may unblock. If the step runs out of budget, returns where it stopped.
-fn check_overlapping_waiters(step: &mut Step<'_>, path: &LockPath, from: Vec<u8>) -> StepResult<Option<Vec<u8>>> {
+/// Checks the waiters that a freed path may unblock, starting at the index position `from`.
+fn check_overlapping_waiters(step: &mut Step<'_>, path: &LockPath, from: Vec<u8>) -> StepResult<Progress> {
     for region in Region::overlapping(path, step.state.counts.subtrees > 0) {
         let mut range = region.range(&["path"]);
         // An earlier step has checked the waiters here.
@@ -90,41 +113,45 @@ fn check_overlapping_waiters(step: &mut Step<'_>, path: &LockPath, from: Vec<u8>
             continue;
         }
 
-        if let Region::Exact(path) = &region {
-            let resume_at = check_queue_head(step, path, &from)?;
-            if resume_at.is_some() {
-                return Ok(resume_at);
+        let progress = match &region {
+            Region::Exact(path) => check_queue_head(step, path, &from)?,
+            Region::Prefix(_) => {
+                if range.from < from {
+                    range.from.clone_from(&from);
+                }
+                check_queues_in(step, range)?
             }
-            continue;
-        }
-
-        if range.from < from {
-            range.from.clone_from(&from);
-        }
-        while let Some(entry) = step.scan(&range, 1)?.pop() {
-            let path = entry.parts()[1].to_owned();
-            let resume_at = check_queue_head(step, &path, &range.from)?;
-            if resume_at.is_some() {
-                return Ok(resume_at);
-            }
-
-            // A path without waiters costs a scan, too.
-            step.work.checks_left = step.work.checks_left.saturating_sub(1);
-            range.from = Range::under(&["path", &path]).to;
+        };
+        if let Progress::StoppedAt(position) = progress {
+            return Ok(Progress::StoppedAt(position));
         }
     }
-    Ok(None)
+    Ok(Progress::Finished)
+}
+
+/// Checks the head of the queue for each path in a range of the `path` index.
+fn check_queues_in(step: &mut Step<'_>, mut range: Range) -> StepResult<Progress> {
+    while let Some(entry) = step.scan(&range, 1)?.pop() {
+        let path = entry.parts()[PATH_PART].to_owned();
+        if let Progress::StoppedAt(position) = check_queue_head(step, &path, &range.from)? {
+            return Ok(Progress::StoppedAt(position));
+        }
+
+        // A path without waiters costs a scan, too.
+        step.work.checks_left = step.work.checks_left.saturating_sub(1);
+        range.from = Range::under(&["path", &path]).to;
+    }
+    Ok(Progress::Finished)
 }
 
 /// Checks the waiters that could be next for a path: those that don't take a lock, the oldest exclusive waiter, and the
 /// shared waiters ahead of it.
-fn check_queue_head(step: &mut Step<'_>, path: &str, from: &[u8]) -> StepResult<Option<Vec<u8>>> {
+fn check_queue_head(step: &mut Step<'_>, path: &str, from: &[u8]) -> StepResult<Progress> {
     let mut watchers = Range::under(&["path", path, WATCHER_KIND]);
     watchers.from = watchers.from.max(from.to_vec());
     let after_watchers = watchers.to.clone();
-    let resume_at = check_waiters_in(step, watchers)?;
-    if resume_at.is_some() {
-        return Ok(resume_at);
+    if let Progress::StoppedAt(position) = check_waiters_in(step, watchers)? {
+        return Ok(Progress::StoppedAt(position));
     }
 
     // The oldest exclusive waiter blocks everyone behind it, so they don't need checking, however many there are.
@@ -133,10 +160,10 @@ fn check_queue_head(step: &mut Step<'_>, path: &str, from: &[u8]) -> StepResult<
     if let Some(first_exclusive) = first_exclusive {
         if step.work.checks_left == 0 {
             // The requests that don't take a lock are done, so the next step starts after them.
-            return Ok(Some(from.to_vec().max(after_watchers)));
+            return Ok(Progress::StoppedAt(from.to_vec().max(after_watchers)));
         }
-        seq_bound = first_exclusive.parts()[3].to_owned();
-        check_waiter(step, first_exclusive.key(), true)?;
+        seq_bound = first_exclusive.parts()[SEQ_PART].to_owned();
+        check_waiter(step, first_exclusive.key(), Scope::FollowHolders)?;
     }
 
     let shared_waiters = Range {
@@ -146,27 +173,24 @@ fn check_queue_head(step: &mut Step<'_>, path: &str, from: &[u8]) -> StepResult<
     check_waiters_in(step, shared_waiters)
 }
 
-/// Checks the waiters in a range, in order. If the step runs out of budget, returns where it stopped.
-fn check_waiters_in(step: &mut Step<'_>, mut range: Range) -> StepResult<Option<Vec<u8>>> {
+/// Checks the waiters in a range, in order.
+fn check_waiters_in(step: &mut Step<'_>, mut range: Range) -> StepResult<Progress> {
     while range.from < range.to
         && let Some(entry) = step.scan(&range, 1)?.pop()
     {
         if step.work.checks_left == 0 {
-            return Ok(Some(entry.0));
+            return Ok(Progress::StoppedAt(entry.0));
         }
-        check_waiter(step, entry.key(), true)?;
+        check_waiter(step, entry.key(), Scope::FollowHolders)?;
         range = range.after(&entry);
     }
-    Ok(None)
+    Ok(Progress::Finished)
 }
 
 /// Offers the lock to a waiter if nothing blocks it, or removes the waiter if its session has ended.
-///
-/// With `follow_holders`, also checks the waits of the holders that block it. This waiter doesn't block those, because
-/// it's waiting for their owners. Any waiter that's skipped here is found when it asks again.
-fn check_waiter(step: &mut Step<'_>, key: &str, follow_holders: bool) -> StepResult<()> {
+fn check_waiter(step: &mut Step<'_>, key: &str, scope: Scope) -> StepResult<()> {
     step.work.checks_left = step.work.checks_left.saturating_sub(1);
-    let Some(mut waiter) = step.get::<LockTicketRecord>(key)?.filter(LockTicketRecord::is_queued) else {
+    let Some(waiter) = step.get::<LockTicketRecord>(key)?.filter(LockTicketRecord::is_queued) else {
         return Ok(());
     };
 
@@ -177,30 +201,42 @@ fn check_waiter(step: &mut Step<'_>, key: &str, follow_holders: bool) -> StepRes
         return Ok(());
     }
 
-    // Unless we follow the holders, one blocker is enough to know that the waiter has to keep waiting.
-    let limit = if follow_holders { MAX_CONFLICTS } else { 1 };
+    let limit = match scope {
+        // One blocker is enough to know that the waiter has to keep waiting.
+        Scope::WaiterOnly => 1,
+        Scope::FollowHolders => MAX_CONFLICTS,
+    };
     let found = find_blockers(step, &waiter, conflicting_kinds(waiter.mode), limit)?;
-    if follow_holders {
-        for blocker in &found.first {
-            let Blocker::Holder(_, lock) = blocker else { continue };
-            for entry in step.scan(
-                &index::owner_and_descendants("waits", &lock.owner),
-                limits::WORK_PER_STEP,
-            )? {
-                check_waiter(step, entry.key(), false)?;
-            }
+    if scope == Scope::FollowHolders {
+        check_waits_of_holders(step, &found.first)?;
+    }
+
+    if found.is_clear {
+        offer_lock(step, key, waiter)?;
+    }
+    Ok(())
+}
+
+/// Checks the requests that the holders among these blockers, and the owners below them, are waiting on.
+fn check_waits_of_holders(step: &mut Step<'_>, blockers: &[Blocker]) -> StepResult<()> {
+    for blocker in blockers {
+        let Blocker::Holder(_, lock) = blocker else { continue };
+        let waits = index::owner_and_descendants("waits", &lock.owner);
+        for entry in step.scan(&waits, limits::WORK_PER_STEP)? {
+            check_waiter(step, entry.key(), Scope::WaiterOnly)?;
         }
     }
+    Ok(())
+}
 
-    if !found.is_clear {
-        return Ok(());
-    }
-
+/// Wakes a waiter that nothing blocks, and offers it the lock if it asked for one.
+fn offer_lock(step: &mut Step<'_>, key: &str, mut waiter: LockTicketRecord) -> StepResult<()> {
     step.wake(key);
     let until = step.state.clock.offer_until();
 
-    // Keep the result for as long as an offer lasts. A caller that comes later checks again.
-    if waiter.look.is_some() {
+    // This request only waits for the paths to become free. Keep that result for as long as an offer lasts. A caller
+    // that comes later checks again.
+    if !waiter.acquires() {
         waiter.look = Some(Look::Free);
         waiter.deadline = Some(until);
         return step.put(key, &waiter);

@@ -88,20 +88,24 @@ fn acquire_or_enqueue(step: &mut Step<'_>, body: AcquireLock, look: Option<Look>
 
     step.put(ticket.as_str(), &request)?;
     match cycle {
+        // This cycle is only due to the order of the queue, which the recheck fixes by moving a waiter to the front.
         Some(_) => recheck_waiter(step, ticket, request, MAX_MOVES),
         None => queued_reply(step, ticket, &request, &blockers),
     }
 }
 
-/// Answers a blocked request that doesn't wait. It may still pass waiters that can't get their locks before it's done.
+/// Answers a blocked request that doesn't wait.
+///
+/// If only waiters block it, and they're themselves waiting for the requester, it goes ahead of them and is granted.
+/// They couldn't get their locks before the requester is done anyway.
 fn refuse_or_pass(
     step: &mut Step<'_>,
     ticket: &Ticket,
     mut request: LockTicketRecord,
     blockers: Vec<Blocker>,
 ) -> StepResult<Acquire> {
-    let is_free = blockers.iter().all(|blocker| matches!(blocker, Blocker::Waiter(..)));
-    if is_free && find_cycle_within_limit(step, ticket, &request)?.is_some() {
+    let has_no_holders = blockers.iter().all(|blocker| matches!(blocker, Blocker::Waiter(..)));
+    if has_no_holders && find_cycle_within_limit(step, ticket, &request)?.is_some() {
         request.seq = FRONT_OF_QUEUE;
         if let Attempt::Succeeded(reply) = try_acquire(step, ticket, &request)? {
             return Ok(reply);
@@ -167,14 +171,13 @@ enum Attempt {
 /// Grants a request if nothing blocks it.
 fn try_acquire(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecord) -> StepResult<Attempt> {
     let mut owners = Lineage::new(&request.owner);
-    let takes_lock = request.look.is_none();
-    let held = if takes_lock {
-        owners.find_same_lock(step, request)?
-    } else {
-        None
-    };
-    if takes_lock && held.is_none() && owners.is_upgrade(step, request)? {
-        return Err(Policy::LockUpgrade.into());
+    // The lock that the owner already has on exactly these paths, if any.
+    let mut held = None;
+    if request.acquires() {
+        held = owners.find_same_lock(step, request)?;
+        if held.is_none() && owners.is_upgrade(step, request)? {
+            return Err(Policy::LockUpgrade.into());
+        }
     }
 
     // Check even if the owner already has this lock, because an owner below it may now hold one of the paths.
@@ -182,7 +185,7 @@ fn try_acquire(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecord)
     if !found.is_clear {
         return Ok(Attempt::Blocked(found.first));
     }
-    if !takes_lock {
+    if !request.acquires() {
         return Ok(Attempt::Succeeded(Acquire::Free));
     }
 

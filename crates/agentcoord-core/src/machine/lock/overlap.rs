@@ -2,6 +2,10 @@
 //!
 //! A file overlaps itself, the subtrees above it and the subtree with the same name. A subtree also overlaps everything
 //! below it. This needs no storage beyond the entries that holders and waiters already have.
+//!
+//! After a prefix that selects the index, each entry has a path, a kind, a number and a record's key. The kind is `h`
+//! for an exclusive holder, `hs` for a shared one, `w` and `ws` for the corresponding waiters, and `f` for a request
+//! that only waits for the path to become free. The number is a holder's lock ID, or a waiter's place in the queue.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -93,11 +97,15 @@ pub(super) fn conflicting_kinds(mode: LockMode) -> &'static [&'static str] {
 pub(super) struct OverlapScan {
     /// The number of parts before the path.
     prefix_len: usize,
+    /// The parts of the index that haven't been read yet.
     ranges: VecDeque<Range>,
+    /// The kinds of entry to return.
     kinds: &'static [&'static str],
     /// Waiters with this number or higher are skipped.
     seq: u64,
+    /// The entries that have been read, but not yet examined.
     page: VecDeque<Entry>,
+    /// How many more entries the scan may read.
     entries_left: usize,
     /// Whether the scan stopped early because it was too long.
     pub(super) is_truncated: bool,
@@ -111,6 +119,8 @@ pub(super) struct Overlap {
 }
 
 impl OverlapScan {
+    /// Starts a scan of the index that `prefix` selects: `["path"]` for all holders and waiters, or `["held", owner]`
+    /// for one owner's locks. It only returns waiters that are ahead of `seq` in the queue. Holders ignore `seq`.
     pub(super) fn new(
         step: &Step<'_>,
         prefix: &[&str],
@@ -145,34 +155,15 @@ impl OverlapScan {
 
     /// Returns the next entry of a relevant kind.
     pub(super) fn next(&mut self, step: &mut Step<'_>) -> StepResult<Option<Overlap>> {
-        loop {
-            let Some(entry) = self.page.pop_front() else {
-                let Some(range) = self.ranges.front_mut() else {
-                    return Ok(None);
-                };
-                if self.entries_left == 0 {
-                    self.is_truncated = true;
-                    return Ok(None);
-                }
-
-                let page = step.scan(range, PAGE_SIZE)?;
-                // An empty range costs a scan, so it counts as an entry.
-                self.entries_left -= page.len().max(1).min(self.entries_left);
-                match page.last() {
-                    Some(last) if page.len() == PAGE_SIZE => *range = range.clone().after(last),
-                    _ => drop(self.ranges.pop_front()),
-                }
-                self.page = page.into();
-                continue;
-            };
-
+        while let Some(entry) = self.next_entry(step)? {
             let parts = entry.parts();
             let path = parts[self.prefix_len];
             let kind = parts[self.prefix_len + 1];
             let number = parts[self.prefix_len + 2];
 
             let is_holder = kind.starts_with('h');
-            if self.kinds.contains(&kind) && (is_holder || number < pad(self.seq).as_str()) {
+            let is_ahead = || is_holder || number < pad(self.seq).as_str();
+            if self.kinds.contains(&kind) && is_ahead() {
                 return Ok(Some(Overlap {
                     path: path.to_owned(),
                     is_holder,
@@ -180,18 +171,49 @@ impl OverlapScan {
                 }));
             }
 
-            // No more entries of this kind matter at this path, so move on.
-            let beyond = Range::under(&parts[..self.prefix_len + 2]).to;
-            self.page.retain(|other| other.0 >= beyond);
-            // There may be thousands of waiters left here, so seek past them instead of reading them.
-            if self.page.is_empty()
-                && let Some(range) = self.ranges.front_mut()
-                && range.from < beyond
-                && entry.0 < range.from
-                && beyond < range.to
-            {
-                range.from = beyond;
+            // The remaining entries with this path and kind have higher numbers, so they don't matter either.
+            let end_of_kind = Range::under(&parts[..self.prefix_len + 2]).to;
+            self.skip_ahead(&entry, end_of_kind);
+        }
+        Ok(None)
+    }
+
+    /// Returns the next entry of any kind, reading more pages as needed.
+    fn next_entry(&mut self, step: &mut Step<'_>) -> StepResult<Option<Entry>> {
+        while self.page.is_empty() {
+            let Some(range) = self.ranges.front_mut() else {
+                return Ok(None);
+            };
+            if self.entries_left == 0 {
+                self.is_truncated = true;
+                return Ok(None);
             }
+
+            let page = step.scan(range, PAGE_SIZE)?;
+            // An empty range costs a scan, so it counts as an entry.
+            self.entries_left = self.entries_left.saturating_sub(page.len().max(1));
+            match page.last() {
+                // A full page means that the range may have more entries.
+                Some(last) if page.len() == PAGE_SIZE => *range = range.clone().after(last),
+                _ => drop(self.ranges.pop_front()),
+            }
+            self.page = page.into();
+        }
+        Ok(self.page.pop_front())
+    }
+
+    /// Skips the entries between `current`, which was just examined, and the position `target`.
+    fn skip_ahead(&mut self, current: &Entry, target: Vec<u8>) {
+        self.page.retain(|entry| entry.0 >= target);
+        if !self.page.is_empty() {
+            return;
+        }
+
+        // There may be thousands of waiters left to skip, so seek past them instead of reading them.
+        let Some(range) = self.ranges.front_mut() else { return };
+        let resumes_in_skipped_part = current.0 < range.from && range.from < target;
+        if resumes_in_skipped_part && target < range.to {
+            range.from = target;
         }
     }
 }

@@ -22,31 +22,54 @@ pub(crate) type EncodeAnswer = Box<dyn FnOnce(Csn) -> Result<Vec<u8>>>;
 impl Step<'_> {
     /// Writes everything. Appends an event if the step changed more than heartbeats, or if the request is a retry.
     pub(crate) fn commit(mut self, encode_answer: EncodeAnswer) -> StepResult<StepOutput> {
-        let changed = self.call.again || self.has_changed();
-        if changed {
+        let is_logged = self.call.again || self.has_changed();
+        if is_logged {
             self.state.csn.0 += 1;
         }
 
         let mut answer = encode_answer(self.state.csn)?;
-        if changed {
+        if is_logged {
             self.store_reply(&answer)?;
         }
-
         // Add the tasks after storing the reply, to keep replay slots small. A retry fetches them separately.
         if !self.claimed_tasks.is_empty() {
-            let stored = |key| self.cache.get(&(Table::Task, key))?.bytes.as_deref();
-            let tasks: Vec<&[u8]> = std::mem::take(&mut self.claimed_tasks)
-                .into_iter()
-                .filter_map(stored)
-                .collect();
-            answer = with_attachment(&answer, &encode(&self.now)?, &tasks);
+            answer = self.attach_claimed_tasks(&answer)?;
         }
 
         // This has to follow the last record change, because any change can add a deadline.
         self.update_deadline_hints()?;
 
+        let images = self.flush_records()?;
+        self.flush_index()?;
+        if is_logged {
+            let stored_blobs = self.flush_blobs()?;
+            self.append_event(images, stored_blobs)?;
+        }
+
+        self.rows.set_state(&self.state)?;
+        Ok(StepOutput {
+            answer,
+            wakes: self.wakes,
+        })
+    }
+
+    /// Returns the reply with the records of the tasks that the caller has claimed.
+    fn attach_claimed_tasks(&mut self, answer: &[u8]) -> StepResult<Vec<u8>> {
+        let keys = std::mem::take(&mut self.claimed_tasks);
+        let tasks: Vec<&[u8]> = keys
+            .into_iter()
+            .filter_map(|key| self.cache.get(&(Table::Task, key))?.bytes.as_deref())
+            .collect();
+        Ok(with_attachment(answer, &encode(&self.now)?, &tasks))
+    }
+
+    /// Writes the changed records, which empties the cache. Returns the copies of them that go into the event, where a
+    /// deleted record is empty.
+    fn flush_records(&mut self) -> StepResult<Vec<Image>> {
+        let cache = std::mem::take(&mut self.cache);
         let mut images = Vec::new();
-        for ((table, key), cached) in self.cache.into_iter().filter(|(_, cached)| cached.is_changed()) {
+
+        for ((table, key), cached) in cache.into_iter().filter(|(_, cached)| cached.is_changed()) {
             match &cached.bytes {
                 Some(record) => self.rows.put(table, &key, record)?,
                 None => self.rows.delete(table, &key)?,
@@ -60,7 +83,11 @@ impl Step<'_> {
                 });
             }
         }
+        Ok(images)
+    }
 
+    /// Adds and removes the index entries that have changed.
+    fn flush_index(&mut self) -> StepResult<()> {
         for (entry, sign) in &self.index_delta {
             match sign {
                 1 => self.rows.enter(entry)?,
@@ -68,38 +95,40 @@ impl Step<'_> {
                 _ => {}
             }
         }
+        Ok(())
+    }
 
-        if changed {
-            let mut texts = Vec::new();
-            for (position, blob) in self.call.blobs.iter().enumerate() {
-                if !self.refused_blobs.contains(&position) {
-                    self.rows.put_blob(blob)?;
-                    texts.push(blob.name.clone());
-                }
+    /// Stores the call's blobs unless they were refused, and deletes the blobs of deleted records. Returns the names of
+    /// the stored ones.
+    fn flush_blobs(&mut self) -> StepResult<Vec<String>> {
+        let mut stored = Vec::new();
+        for (position, blob) in self.call.blobs.iter().enumerate() {
+            if !self.refused_blobs.contains(&position) {
+                self.rows.put_blob(blob)?;
+                stored.push(blob.name.clone());
             }
-            for name in &self.deleted_blobs {
-                self.rows.delete_blob(name)?;
-            }
-
-            self.rows.append(&Event {
-                csn: self.state.csn,
-                at: self.wall,
-                client: self.call.client.clone(),
-                request: self.call.request,
-                actor: self.call.actor.clone(),
-                verb: self.call.verb.to_owned(),
-                wakes: self.wakes.clone(),
-                images,
-                texts,
-                gone: self.deleted_blobs.clone(),
-            })?;
         }
 
-        self.rows.set_state(&self.state)?;
-        Ok(StepOutput {
-            answer,
-            wakes: self.wakes,
-        })
+        for name in &self.deleted_blobs {
+            self.rows.delete_blob(name)?;
+        }
+        Ok(stored)
+    }
+
+    fn append_event(&mut self, images: Vec<Image>, stored_blobs: Vec<String>) -> StepResult<()> {
+        self.rows.append(&Event {
+            csn: self.state.csn,
+            at: self.wall,
+            client: self.call.client.clone(),
+            request: self.call.request,
+            actor: self.call.actor.clone(),
+            verb: self.call.verb.to_owned(),
+            wakes: self.wakes.clone(),
+            images,
+            texts: stored_blobs,
+            gone: self.deleted_blobs.clone(),
+        })?;
+        Ok(())
     }
 
     /// Returns whether the step changed more than heartbeats. Those are safe to repeat, so they need neither an event

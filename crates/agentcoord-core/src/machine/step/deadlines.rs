@@ -1,4 +1,9 @@
 //! Finds the items that are due, and tracks when the next one will be.
+//!
+//! Three indexes are sorted by time: `due` has deadlines on the lease clock, `cal` has deadlines on the wall clock, and
+//! `idle` has records that may be deleted from a lease time onward. So that most steps needn't scan them, the shared
+//! state keeps two *hints*. Nothing in `due` or `idle` is earlier than `next_due`, and nothing in `cal` is earlier than
+//! `next_calendar`.
 
 use super::{Step, StepResult};
 use crate::table::{Entry, Range, index};
@@ -7,15 +12,18 @@ use crate::time::NEVER;
 impl Step<'_> {
     /// Lists up to `limit` items to process: those that are due, followed by records that may be deleted.
     pub(crate) fn due_entries(&mut self, limit: usize) -> StepResult<Vec<Entry>> {
-        let lease = (self.state.next_due <= self.now).then_some(self.now);
-        let wall = (self.state.next_calendar <= self.wall).then_some(self.wall);
-
+        let may_be_due = self.state.next_due <= self.now;
         let mut entries = Vec::new();
+
+        if may_be_due {
+            entries.extend(self.scan(&index::until("due", self.now), limit)?);
+        }
+        if self.state.next_calendar <= self.wall {
+            entries.extend(self.scan(&index::until("cal", self.wall), limit - entries.len())?);
+        }
         // Old idempotency keys and replay slots come last, so that they never delay a lock, claim or session.
-        for (name, time) in [("due", lease), ("cal", wall), ("idle", lease)] {
-            if let Some(time) = time {
-                entries.extend(self.scan(&index::until(name, time), limit - entries.len())?);
-            }
+        if may_be_due {
+            entries.extend(self.scan(&index::until("idle", self.now), limit - entries.len())?);
         }
         Ok(entries)
     }
@@ -42,14 +50,16 @@ impl Step<'_> {
         Ok(())
     }
 
+    /// Returns a time that's no later than the first entry of an index, given the hint from before this step.
     fn updated_hint(&mut self, index: &str, hint: u64, now: u64) -> StepResult<u64> {
-        // The first entries may have been processed, so read the index.
+        // The hinted time has passed, so this step may have processed the first entries. Read the index to find out.
         if hint <= now {
             return self.earliest_time(index);
         }
 
         let range = Range::under(&[index]);
-        // Until then, only a new entry matters. A hint that's too early costs one scan, but never misses anything.
+        // Otherwise, only the earliest entry that this step added can change the hint. Removals are ignored, because a
+        // hint that's too early costs one scan, but never misses anything.
         let added = self
             .index_delta
             .range(Entry(range.from)..Entry(range.to))
@@ -58,6 +68,8 @@ impl Step<'_> {
     }
 }
 
+/// Reads the time from an entry, which consists of the index's name, the time, a table and a key. An unreadable time
+/// counts as 0, which at worst makes a hint too early.
 fn entry_time(entry: &Entry) -> u64 {
     entry.parts().get(1).and_then(|time| time.parse().ok()).unwrap_or(0)
 }

@@ -17,24 +17,15 @@ pub(in crate::machine) fn assign(step: &mut Step<'_>, request: AssignTask) -> St
     };
     let person = Principal::Person(person).to_string();
     let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
+    require_assignable(&key, task.status, &request)?;
 
-    // A pending task is already in the queue.
-    let is_claimed = matches!(task.status, TaskStatus::Claimed | TaskStatus::InProgress);
-    if !is_claimed && (task.status != TaskStatus::Pending || request.to.is_none()) {
-        let expected = if request.to.is_some() {
-            "pending, claimed or in_progress"
-        } else {
-            "claimed or in_progress"
-        };
-        return Err(wrong_state(&key, task.status, expected));
-    }
-
-    let to = match &request.to {
+    let recipient = match &request.to {
         Some(id) => Some((id, step.require_session(id)?)),
         None => None,
     };
-    let is_offer = task.offer.is_some();
-    if request.to.is_some() && task.session == request.to && !is_offer {
+    // A session that has only been offered the task doesn't hold it yet, so it can still be given the task.
+    let is_same_session = request.to.is_some() && task.session == request.to;
+    if is_same_session && task.offer.is_none() {
         let holder = holder_name(&task).unwrap_or_default();
         return Err(Refusal::Held {
             noun: Noun::Task,
@@ -44,28 +35,50 @@ pub(in crate::machine) fn assign(step: &mut Step<'_>, request: AssignTask) -> St
         .into());
     }
 
-    if let Some(session) = task.session.clone() {
-        notify_claim(step, task.ticket.clone(), is_offer)?;
-        if !is_offer {
-            let notice = format!("{person} has taken the task {key} from you: {}", task.title);
-            notify_session(step, &session, notice)?;
-        }
-        end_claim(step, &key, &mut task)?;
-        // The agent didn't fail, so the attempt doesn't count.
-        task.attempt = task.attempt.saturating_sub(1);
-    }
+    take_from_holder(step, &key, &mut task, &person)?;
 
-    let Some((id, session)) = to else {
+    let Some((id, session)) = recipient else {
         make_ready(step, &key, task)?;
         return Ok(changed_reply(key, TaskStatus::Pending));
     };
 
     let ticket = Ticket::of(&step.call.client, step.call.request);
     begin_claim(step, &mut task, id, &session.agent, &session.name, ticket)?;
+    // The request's lease is only a fallback for tasks that don't have their own.
     task.deadline = task.lease.or(request.fallback).map(|lease| step.now + lease);
     step.put(&key, &task)?;
 
     let notice = format!("{person} has given you the task {key}: {}", task.title);
     notify_session(step, id, notice)?;
     Ok(changed_reply(key, TaskStatus::Claimed))
+}
+
+/// Refuses the request unless the task's status allows it.
+fn require_assignable(key: &str, status: TaskStatus, request: &AssignTask) -> StepResult<()> {
+    match (status, &request.to) {
+        (TaskStatus::Claimed | TaskStatus::InProgress, _) => Ok(()),
+        // A pending task can be given to an agent, but it can't be put back in the queue, because it's already there.
+        (TaskStatus::Pending, Some(_)) => Ok(()),
+        (_, Some(_)) => Err(wrong_state(key, status, "pending, claimed or in_progress")),
+        (_, None) => Err(wrong_state(key, status, "claimed or in_progress")),
+    }
+}
+
+/// Ends the task's claim or offer, if it has one, and notifies the session that loses it.
+fn take_from_holder(step: &mut Step<'_>, key: &str, task: &mut TaskRecord, person: &str) -> StepResult<()> {
+    let Some(session) = task.session.clone() else {
+        return Ok(());
+    };
+
+    let is_offer = task.offer.is_some();
+    notify_claim(step, task.ticket.clone(), is_offer)?;
+    if !is_offer {
+        let notice = format!("{person} has taken the task {key} from you: {}", task.title);
+        notify_session(step, &session, notice)?;
+    }
+
+    end_claim(step, key, task)?;
+    // The agent didn't fail, so the attempt doesn't count.
+    task.attempt = task.attempt.saturating_sub(1);
+    Ok(())
 }

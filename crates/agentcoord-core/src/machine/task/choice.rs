@@ -28,37 +28,11 @@ pub(super) fn choose_tasks(
     capabilities: &[String],
     limit: usize,
 ) -> StepResult<Vec<(String, TaskRecord)>> {
-    let mut keys = find_best_tasks(step, tags, capabilities, limit)?;
-    let mut uncontended = Vec::new();
-    let mut skipped = Vec::new();
-    let mut reserved = None;
-    let mut priority = None;
-    let mut position = 0;
-
-    while position < keys.len().min(limits::TASKS_COMPARED) && uncontended.len() < limit {
-        let Some(task) = step.get::<TaskRecord>(&keys[position])? else {
-            break;
-        };
-        // Free files don't justify starting less urgent work.
-        if *priority.get_or_insert(task.priority) != task.priority {
-            break;
-        }
-
-        if reserve_files(step, actor, &task, &mut reserved)? {
-            uncontended.push(position);
-        } else {
-            if skipped.is_empty() {
-                // Most claims take the first task, so only read more after skipping it. The longer list starts with the
-                // same tasks, so existing positions stay valid.
-                keys = match find_best_tasks(step, tags, capabilities, limit.max(limits::TASKS_COMPARED)) {
-                    Err(error) if error.is_too_complex() => keys,
-                    result => result?,
-                };
-            }
-            skipped.push(position);
-        }
-        position += 1;
-    }
+    let Candidates {
+        keys,
+        uncontended,
+        skipped,
+    } = compare_candidates(step, actor, tags, capabilities, limit)?;
 
     // Only count a skip if the task is really left behind. With too few free tasks, the claim takes it after all.
     if uncontended.len() == limit
@@ -67,7 +41,8 @@ pub(super) fn choose_tasks(
         record_skip(step, &keys[first])?;
     }
 
-    let by_preference = uncontended.into_iter().chain(skipped).chain(position..keys.len());
+    let not_compared = (uncontended.len() + skipped.len())..keys.len();
+    let by_preference = uncontended.into_iter().chain(skipped).chain(not_compared);
     let mut tasks = Vec::new();
     for position in by_preference.take(limit) {
         let key = &keys[position];
@@ -76,6 +51,70 @@ pub(super) fn choose_tasks(
         }
     }
     Ok(tasks)
+}
+
+/// The best ready tasks. The first few have been checked for files that others are working on.
+struct Candidates {
+    /// The tasks' keys, best first.
+    keys: Vec<String>,
+    /// The positions in `keys` of the tasks whose files are free.
+    uncontended: Vec<usize>,
+    /// The positions in `keys` of the tasks whose files are in use.
+    skipped: Vec<usize>,
+}
+
+/// Checks the files of the best ready tasks in order, until it has found `limit` tasks whose files are free.
+fn compare_candidates(
+    step: &mut Step<'_>,
+    actor: &SessionActor,
+    tags: &[String],
+    capabilities: &[String],
+    limit: usize,
+) -> StepResult<Candidates> {
+    let mut keys = find_best_tasks(step, tags, capabilities, limit)?;
+    let mut uncontended = Vec::new();
+    let mut skipped = Vec::new();
+    let mut reserved = None;
+    let mut first_priority = None;
+
+    for position in 0..limits::TASKS_COMPARED {
+        if uncontended.len() == limit {
+            break;
+        }
+        let Some(key) = keys.get(position) else { break };
+        let Some(task) = step.get::<TaskRecord>(key)? else {
+            break;
+        };
+
+        // Free files don't justify starting less urgent work.
+        let best_priority = *first_priority.get_or_insert(task.priority);
+        if task.priority != best_priority {
+            break;
+        }
+
+        if reserve_files(step, actor, &task, &mut reserved)? {
+            uncontended.push(position);
+            continue;
+        }
+
+        // Most claims take the first task, so only read more after the first skip. The longer list starts with the same
+        // tasks, so existing positions stay valid.
+        if skipped.is_empty() {
+            match find_best_tasks(step, tags, capabilities, limit.max(limits::TASKS_COMPARED)) {
+                Ok(longer) => keys = longer,
+                // Having more to choose from is optional, so make do with the shorter list.
+                Err(error) if error.is_too_complex() => {}
+                Err(error) => return Err(error),
+            }
+        }
+        skipped.push(position);
+    }
+
+    Ok(Candidates {
+        keys,
+        uncontended,
+        skipped,
+    })
 }
 
 /// Records that a claim skipped this task in favor of a newer one.
@@ -101,6 +140,7 @@ fn reserve_files(
         None => reserved.insert(paths_claimed_by_others(step, actor)?),
     };
 
+    // A task that has been skipped too often is taken even if its files are in use.
     if task.passed_over.unwrap_or(0) < limits::PASSES {
         let owner = actor.session.owner(actor.id.as_str());
         if paths.iter().any(|path| reserved.overlaps(path)) || lock::is_held_by_others(step, &owner, paths)? {
@@ -136,7 +176,9 @@ fn paths_claimed_by_others(step: &mut Step<'_>, actor: &SessionActor) -> StepRes
 /// A set of paths that can be checked for overlap without comparing every pair.
 #[derive(Default)]
 struct PathSet {
+    /// The paths that were added, such as `src/a.rs`.
     named: BTreeSet<LockPath>,
+    /// Those paths and the subtrees that contain them, such as `src/`.
     covering: BTreeSet<LockPath>,
 }
 
@@ -159,6 +201,10 @@ pub(super) fn has_capability(sorted: &[String], word: &str) -> bool {
 /// Returns, in order, the keys of the first `limit` ready tasks that have at least one of the tags and require only
 /// these capabilities.
 ///
+/// The `ready` index groups each tag's tasks by the *combination* of capabilities that they require, which is a sorted
+/// list such as `gpu linux`. The search reads the best tasks of each combination that the agent satisfies, and seeks
+/// past the other combinations.
+///
 /// This takes one seek per tag if no pending task requires anything. Otherwise it takes one more for each combination
 /// of these capabilities that some task requires, or that's a prefix of a required one. Other capabilities cost
 /// nothing. When more than one task is wanted, the rest of each combination is read in one scan, and each entry counts
@@ -169,6 +215,7 @@ fn find_best_tasks(
     capabilities: &[String],
     limit: usize,
 ) -> StepResult<Vec<String>> {
+    // The index lists every ready task under the empty tag.
     let any_tag = [String::new()];
     let tags = if tags.is_empty() { &any_tag } else { tags };
 
@@ -183,28 +230,26 @@ fn find_best_tasks(
                 break;
             };
             let words = split_words(required);
-            let seek_to = match words.iter().position(|word| !has_capability(capabilities, word)) {
-                None => {
-                    let same_combination = Range::under(&["ready", tag, required]).after(&entry);
-                    let rest = if limit > 1 {
-                        step.scan(&same_combination, limit - 1)?
-                    } else {
-                        Vec::new()
-                    };
-                    seeks_left = seeks_left.checked_sub(rest.len()).ok_or(Policy::TooComplex)?;
-                    found.extend(rest.iter().chain([&entry]).filter_map(sort_key));
+            let first_missing = words.iter().position(|word| !has_capability(capabilities, word));
 
-                    if capabilities.is_empty() || step.state.counts.demanding == 0 {
-                        // No other combination can match, so don't search for one.
-                        break;
-                    }
-                    // U+0001 sorts after the tasks that require just this, and before those that require more.
-                    Some(format!("{required}\u{1}"))
+            let seek_to = if let Some(position) = first_missing {
+                let Some(next) = next_combination(words, position, capabilities) else {
+                    break;
+                };
+                next
+            } else {
+                let rest = scan_rest_of_combination(step, tag, required, &entry, limit)?;
+                seeks_left = seeks_left.checked_sub(rest.len()).ok_or(Policy::TooComplex)?;
+                found.extend(rest.iter().chain([&entry]).filter_map(sort_key));
+
+                // No other combination can match if the agent has no capabilities, or if no task requires any.
+                if capabilities.is_empty() || step.state.counts.demanding == 0 {
+                    break;
                 }
-                Some(position) => next_combination(words, position, capabilities),
+                // U+0001 sorts after the tasks that require just this, and before those that require more.
+                format!("{required}\u{1}")
             };
 
-            let Some(seek_to) = seek_to else { break };
             range.from = Entry::of(&["ready", tag, &seek_to]).0;
             seeks_left = seeks_left.checked_sub(1).ok_or(Policy::TooComplex)?;
         }
@@ -213,6 +258,21 @@ fn find_best_tasks(
     Ok(found.into_iter().take(limit).map(|(_, key)| key).collect())
 }
 
+/// Reads the entries that follow `first` and require the same capabilities, until there are `limit` including `first`.
+fn scan_rest_of_combination(
+    step: &mut Step<'_>,
+    tag: &str,
+    required: &str,
+    first: &Entry,
+    limit: usize,
+) -> StepResult<Vec<Entry>> {
+    if limit <= 1 {
+        return Ok(Vec::new());
+    }
+    step.scan(&Range::under(&["ready", tag, required]).after(first), limit - 1)
+}
+
+/// Returns a `ready` entry's place in the claim order, and its task's key.
 fn sort_key(entry: &Entry) -> Option<(String, String)> {
     let [_, _, _, order, key] = entry.parts()[..] else {
         return None;
@@ -227,6 +287,7 @@ fn next_combination<'a>(mut words: Vec<&'a str>, position: usize, capabilities: 
     while let Some(word) = words.pop() {
         if let Some(next) = capabilities.iter().find(|capability| capability.as_str() > word) {
             words.push(next);
+            // This is the separator that `join_words` uses in the index.
             return Some(words.join("\u{1f}"));
         }
     }

@@ -13,33 +13,22 @@ use crate::task::{CompleteTask, EndTask, FailTask, TaskChanged, TaskStatus, Turn
 
 pub(in crate::machine) fn complete(step: &mut Step<'_>, request: CompleteTask) -> StepResult<TaskChanged> {
     let actor = step.require_actor()?;
-    end_task(step, &actor, EndTask::Complete(request))?.map_err(StepError::Refused)
+    let end = EndTask::Complete(request);
+    let (key, task) = find_task_to_end(step, &actor, &end)?;
+    end_task(step, key, task, end)
 }
 
 pub(in crate::machine) fn fail(step: &mut Step<'_>, request: FailTask) -> StepResult<TaskChanged> {
     let actor = step.require_actor()?;
-    end_task(step, &actor, EndTask::Fail(request))?.map_err(StepError::Refused)
+    let end = EndTask::Fail(request);
+    let (key, task) = find_task_to_end(step, &actor, &end)?;
+    end_task(step, key, task, end)
 }
 
 /// Completes or fails tasks, and claims the next ones. If all of those were refused, it claims nothing.
 pub(in crate::machine) fn turn(step: &mut Step<'_>, request: TurnTasks) -> StepResult<Turned> {
     let actor = step.require_actor()?;
-
-    let mut ends = Vec::with_capacity(request.ends.len());
-    // The call's blobs are the results, in the same order as the completions.
-    let mut blob_index = 0;
-    for outcome in request.ends {
-        let has_blob = matches!(&outcome, EndTask::Complete(completion) if completion.has_result);
-        let ended = end_task(step, &actor, outcome)?;
-
-        if has_blob {
-            if ended.is_err() {
-                step.refused_blobs.insert(blob_index);
-            }
-            blob_index += 1;
-        }
-        ends.push(ended);
-    }
+    let ends = end_tasks(step, &actor, request.ends)?;
 
     let may_claim = ends.is_empty() || ends.iter().any(Result::is_ok);
     let claims = match &request.claim {
@@ -49,20 +38,42 @@ pub(in crate::machine) fn turn(step: &mut Step<'_>, request: TurnTasks) -> StepR
     Ok(Turned { ends, claims })
 }
 
-/// Completes or fails a claimed task. A refusal that only affects this task is returned as a value, since nothing has
-/// changed at that point.
-fn end_task(step: &mut Step<'_>, actor: &SessionActor, end: EndTask) -> StepResult<Result<TaskChanged, Refusal>> {
-    let (key, task) = match find_task_to_end(step, actor, &end) {
-        Ok(found) => found,
-        Err(StepError::Refused(refusal)) => return Ok(Err(refusal)),
-        Err(error) => return Err(error),
-    };
+/// What became of one task in a `turn` request.
+type EndReply = Result<TaskChanged, Refusal>;
 
+/// Completes or fails each task. If the actor may not end one of them, the others still go ahead.
+fn end_tasks(step: &mut Step<'_>, actor: &SessionActor, ends: Vec<EndTask>) -> StepResult<Vec<EndReply>> {
+    let mut replies = Vec::with_capacity(ends.len());
+    // The call's blobs are the results, in the same order as the completions.
+    let mut blob_index = 0;
+
+    for end in ends {
+        let has_blob = matches!(&end, EndTask::Complete(completion) if completion.has_result);
+        let reply = match find_task_to_end(step, actor, &end) {
+            Ok((key, task)) => Ok(end_task(step, key, task, end)?),
+            // Nothing has changed for this task yet, so its refusal needn't undo the whole step.
+            Err(StepError::Refused(refusal)) => Err(refusal),
+            Err(error) => return Err(error),
+        };
+
+        if has_blob {
+            if reply.is_err() {
+                step.refused_blobs.insert(blob_index);
+            }
+            blob_index += 1;
+        }
+        replies.push(reply);
+    }
+    Ok(replies)
+}
+
+/// Completes or fails a task that [`find_task_to_end`] has returned.
+fn end_task(step: &mut Step<'_>, key: String, task: TaskRecord, end: EndTask) -> StepResult<TaskChanged> {
     let status = match end {
         EndTask::Complete(request) => complete_task(step, &key, task, &request)?,
         EndTask::Fail(request) => fail_task(step, &key, task, request)?,
     };
-    Ok(Ok(changed_reply(key, status)))
+    Ok(changed_reply(key, status))
 }
 
 /// Finds the task to complete or fail, provided that the acting session may do so. It doesn't change anything.
