@@ -93,7 +93,7 @@ fn run_cli(cli: Cli) -> Exit {
     let options = cli.global.options(&settings);
     let format = options.format;
     let context = Context::new(settings, options, Cli::command);
-    // Settings are resolved once, so newly approved ones take a fresh start.
+    // `team` offers to approve the repository's settings. They only take effect if we then start over.
     if matches!(cli.command, Command::Team(_)) {
         match commands::trust::offer_approval(&context) {
             Ok(true) => return run_cli(cli),
@@ -132,7 +132,7 @@ async fn run_and_print(context: &Context, cli: Cli) -> Result<Exit, CliError> {
     let (exit, delivered) = output::emit(answer.as_ref(), &meta, context.render_options());
 
     // Messages are only marked as read once they've been printed.
-    if let Some(receipt) = answer.receipt().filter(|_| delivered) {
+    if delivered && let Some(receipt) = answer.receipt() {
         let body = ReadInbox { up_to: receipt.up_to };
         context.connection().await?.run(&receipt.actor, body).await?;
         if let Some(agent) = context.invocation().agent_name() {

@@ -24,7 +24,7 @@ pub(crate) struct EventFormatter<'a> {
     nouns: Vec<String>,
     detail: Detail,
     narrator: Narrator,
-    /// Those whose latest refusal [`EventFormatter::format_for_stream`] has already shown.
+    /// The agents for which [`EventFormatter::format_for_stream`] has already shown a refusal.
     refused: HashSet<String>,
 }
 
@@ -91,7 +91,8 @@ impl<'a> EventFormatter<'a> {
         if let Some((who, repeats)) = refusal
             && self.detail == Detail::Normal
         {
-            let was_shown = !self.refused.insert(who) && repeats.count > 1;
+            let is_first_for_agent = self.refused.insert(who);
+            let was_shown = !is_first_for_agent && repeats.count > 1;
             if was_shown && !repeats.is_capped {
                 return Ok(String::new());
             }
@@ -125,7 +126,7 @@ impl<'a> EventFormatter<'a> {
             Some(Outcome::Refused(_)) => "lock",
             Some(Outcome::Worked(_)) => "task",
             Some(_) => "landing",
-            None => event.verb.split('/').next().unwrap_or_default(),
+            None => noun_of_verb(&event.verb),
         };
         let refusal = record.filter(|record| matches!(record.outcome, Outcome::Refused(_)));
         Ok(Line {
@@ -138,9 +139,14 @@ impl<'a> EventFormatter<'a> {
     }
 
     fn is_wanted(&self, event: &Event) -> bool {
-        let noun = event.verb.split('/').next().unwrap_or_default();
+        let noun = noun_of_verb(&event.verb);
         self.nouns.is_empty() || self.nouns.iter().any(|wanted| wanted == noun)
     }
+}
+
+/// Returns the first part of a verb, such as `lock` for `lock/acquire`.
+fn noun_of_verb(verb: &str) -> &str {
+    verb.split('/').next().unwrap_or_default()
 }
 
 #[derive(Serialize)]
@@ -166,6 +172,7 @@ struct ChangeView<'a> {
 
 fn format_line(event: &Event, sentence: &str) -> String {
     let timestamp = Stamp(event.at).rfc3339();
+    // This is the `12:00:00` in `2026-01-31T12:00:00Z`.
     let time_of_day = timestamp.get(11..19).unwrap_or_default();
 
     format!("{}  {time_of_day}  {}\n", event.csn.0, escape_line(sentence))

@@ -53,7 +53,11 @@ pub(crate) type Blocks = BTreeMap<String, Block>;
 pub(crate) async fn find_blocks(store: &Store, agents: &[Agent]) -> Result<Blocks, CliError> {
     let holder_count = agents.iter().filter(|agent| !agent.locks.is_empty()).count();
     let could_be_blocked = |agent: &&Agent| {
-        let other_holders = holder_count - usize::from(!agent.locks.is_empty());
+        let other_holders = if agent.locks.is_empty() {
+            holder_count
+        } else {
+            holder_count - 1
+        };
         agent.state != AgentState::Gone && other_holders > 0
     };
 
@@ -82,6 +86,7 @@ pub(crate) fn view_needs(needs: &[Need], blocks: &Blocks, reviews: &Reviews) -> 
     needs.iter().map(view).collect()
 }
 
+/// Finds out which of the named agents are blocked. Each read is skipped if the earlier ones have ruled everyone out.
 #[boxed]
 async fn read_blocks(store: &Store, names: &[&str]) -> Result<Blocks, CliError> {
     let mut blocks = Blocks::new();
@@ -95,19 +100,21 @@ async fn read_blocks(store: &Store, names: &[&str]) -> Result<Blocks, CliError> 
         return Ok(blocks);
     }
 
-    let (paths, state) = tokio::try_join!(biased; store.locks().list(), store.state())?;
-    let waiters = paths.iter().flat_map(|(_, state)| &state.waiters);
+    let (locked_paths, state) = tokio::try_join!(biased; store.locks().list(), store.state())?;
+    let waiters = locked_paths.iter().flat_map(|(_, path)| &path.waiters);
     let queued: BTreeSet<String> = waiters.map(|waiter| waiter.name.clone()).collect();
-    let holders = paths.into_iter().flat_map(|(_, state)| state.holders);
+    let holders = locked_paths.into_iter().flat_map(|(_, path)| path.holders);
     let locks: BTreeMap<_, Lock> = holders.map(|lock| (lock.number, lock)).collect();
 
     for (name, latest) in names.iter().zip(refusals) {
         let Some((refusal, logged_at)) = latest else { continue };
+        // The agent is only blocked while the very lock that it ran into is still held.
         let Some(lock) = refusal.lock.and_then(|number| locks.get(&number)) else {
             continue;
         };
 
         let refused_at = state.clock.wall_at(logged_at);
+        // An agent that has taken another lock since then is working on something else.
         let has_newer_lock = locks
             .values()
             .any(|lock| is_work_of(lock, name) && lock.since > refused_at);
@@ -152,19 +159,29 @@ fn has_moved_on(name: &str, events: &[Event]) -> bool {
     };
     let mut since_refusal = events.iter().rev().take_while(|event| !is_own_refusal(event));
 
-    since_refusal.any(|event| {
-        let now = Some(event.at);
-        // A hook asks for the lock before every edit, even if the agent already has it.
-        let is_asked_for = |lock: &LockRecord| {
-            event.verb == "lock/acquire" && matches!(&event.actor, Actor::Session(id) if *id == lock.session)
-        };
-        let took_lock = written_records::<LockRecord>(event)
-            .any(|lock| is_work_of(&lock, name) && (lock.since == event.at || is_asked_for(&lock)));
-        let changed_task = written_records::<TaskRecord>(event)
-            .any(|task| task.name.as_deref() == Some(name) && (task.claimed_at == now || task.completed_at == now));
-        let left = written_records::<SessionRecord>(event)
-            .any(|session| session.name == name && session.kind == SessionKind::Shell && session.ended_at.is_some());
+    since_refusal.any(|event| takes_lock(name, event) || claims_or_finishes_task(name, event) || leaves(name, event))
+}
 
-        took_lock || changed_task || left
+fn takes_lock(name: &str, event: &Event) -> bool {
+    written_records::<LockRecord>(event).any(|lock| {
+        let is_new = lock.since == event.at;
+        // A hook asks for the lock before every edit, even if the agent already has it.
+        let is_requested_again =
+            event.verb == "lock/acquire" && matches!(&event.actor, Actor::Session(id) if *id == lock.session);
+
+        is_work_of(&lock, name) && (is_new || is_requested_again)
     })
+}
+
+fn claims_or_finishes_task(name: &str, event: &Event) -> bool {
+    let now = Some(event.at);
+    written_records::<TaskRecord>(event)
+        .filter(|task| task.name.as_deref() == Some(name))
+        .any(|task| task.claimed_at == now || task.completed_at == now)
+}
+
+fn leaves(name: &str, event: &Event) -> bool {
+    written_records::<SessionRecord>(event)
+        .filter(|session| session.name == name && session.kind == SessionKind::Shell)
+        .any(|session| session.ended_at.is_some())
 }

@@ -50,6 +50,7 @@ pub(crate) async fn find_thread(context: &Context, typed: &str) -> Result<Thread
         Ok(prefix) => Board::find(&store, &prefix).await,
         Err(error) => Err(error),
     };
+    // A whole thread ID settles it. Anything shorter could also refer to a task.
     if by_id.is_ok() && typed.len() >= SHORT_ID {
         return Ok(by_id?);
     }
@@ -74,6 +75,7 @@ pub(crate) async fn find_thread(context: &Context, typed: &str) -> Result<Thread
     }))
 }
 
+/// Finds the open questions about a task, which is given by the start of its ID, or by its label, such as `T2`.
 async fn find_questions_about(store: &Store, typed_task: &str) -> Result<Vec<Thread>, CliError> {
     let label = TaskLabel::parse(typed_task);
     let mut threads = Vec::new();
@@ -83,15 +85,18 @@ async fn find_questions_about(store: &Store, typed_task: &str) -> Result<Vec<Thr
         let Some(id) = thread.link.as_deref().and_then(|link| IdPrefix::parse("id", link).ok()) else {
             continue;
         };
-        let is_meant = match store.tasks().find(&id).await {
-            Ok(task) => {
-                task.key.starts_with(typed_task) && !typed_task.is_empty()
-                    || label.as_ref().is_some_and(|label| label.starts(&task.title))
-            }
-            Err(Error::NotFound { .. } | Error::Ambiguous { .. }) => false,
+        let task = match store.tasks().find(&id).await {
+            Ok(task) => task,
+            // The task has been pruned, or the link only looked like a task's ID.
+            Err(Error::NotFound { .. } | Error::Ambiguous { .. }) => continue,
             Err(error) => return Err(error.into()),
         };
-        threads.extend(is_meant.then_some(thread));
+
+        let matches_id = !typed_task.is_empty() && task.key.starts_with(typed_task);
+        let matches_label = label.as_ref().is_some_and(|label| label.starts(&task.title));
+        if matches_id || matches_label {
+            threads.push(thread);
+        }
     }
     Ok(threads)
 }
@@ -109,7 +114,7 @@ pub(crate) async fn list_open_questions(context: &Context) -> Result<Vec<NeedVie
     Ok(questions.into_iter().map(view).collect())
 }
 
-/// Finds a thread that the caller is about to change. Whatever a team has started can't settle a team's question.
+/// Finds a thread that the caller is about to change. A team's agents aren't allowed to answer or close a question.
 ///
 /// # Errors
 /// The same as [`find_thread`], or `HUMANS_ONLY`.

@@ -42,9 +42,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
 
     let condition = local.condition().await?;
     let uses_redis = condition.is_some_and(|condition| condition.engine == EngineKind::Redis.word());
-    let Some((namespace, _)) = local.of_clones().await?.filter(|_| !uses_redis) else {
-        let message = "this host already uses the workspace; run the command without --owner-is-gone";
-        return Err(CliError::new(Exit::Refused, "REFUSED", message));
+    let namespace = match local.of_clones().await? {
+        Some((namespace, _founder)) if !uses_redis => namespace,
+        // Either this host is on Redis already, or there's no other clone to take the workspace over from.
+        _ => {
+            let message = "this host already uses the workspace; run the command without --owner-is-gone";
+            return Err(CliError::new(Exit::Refused, "REFUSED", message));
+        }
     };
 
     let shared_config = Config {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::Error;
-use agentcoord::core::task::ClaimTask;
+use agentcoord::core::task::{ClaimTask, Task};
 use agentcoord_caller::IfUnknown;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration;
@@ -73,12 +73,15 @@ fn explain_refusal(error: Error, typed_id: Option<&str>) -> CliError {
 /// a required capability.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliError> {
     context.allow_backend_wait(args.wait.unwrap_or_default());
+
+    // With --branch, make sure that the switch is possible before anything is claimed.
     let repository = args.branch.as_ref().map(|_| Repository::open(context)).transpose()?;
     let queue = repository.as_ref().map(|repository| repository.land_context(context));
-    let name = args.branch.as_deref().filter(|name| !name.is_empty());
+    // A bare --branch is parsed as an empty name, and the branch is then named after the task.
+    let branch_name = args.branch.as_deref().filter(|name| !name.is_empty());
     let from = args.from.as_deref();
     if let Some(queue) = queue {
-        queue.ensure_can_switch(name, from).await?;
+        queue.ensure_can_switch(branch_name, from).await?;
     }
 
     let caller = context.invocation().caller(IfUnknown::Register).await?;
@@ -95,26 +98,30 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<MaybeTask, CliE
         until_empty: args.until_empty,
     };
     let claim = claim_task(context, &caller, body, wait);
-    // An agent that claims a second task may have forgotten the first one.
     let (claimed, held) = tokio::join!(biased; claim, store.tasks().of_session(&caller.session));
     let outcome = claimed?.map_err(|error| explain_refusal(error, args.id.as_deref()))?;
 
     let claimed = match queue {
-        Some(queue) => MaybeTask::on_branch(outcome, queue, name, from).await?,
+        Some(queue) => MaybeTask::on_branch(outcome, queue, branch_name, from).await?,
         None => outcome.into(),
     };
 
-    let ids = claimed.ids();
-    let others = held?
-        .into_iter()
-        .filter(|task| !ids.is_empty() && !ids.contains(&task.key));
-    let others: Vec<String> = others.map(|task| task_label(&task.key, &task.title)).collect();
-    if !others.is_empty() {
-        context.note(&format!(
-            "{} has other claimed tasks: {}",
-            caller.name,
-            others.join(", ")
-        ));
-    }
+    mention_other_claims(context, &caller.name, &held?, &claimed.ids());
     Ok(claimed)
+}
+
+/// Reminds an agent that has just claimed a task of the other tasks that it holds, in case it has forgotten them.
+fn mention_other_claims(context: &Context, agent: &str, held: &[Task], just_claimed: &[String]) {
+    if just_claimed.is_empty() {
+        return;
+    }
+
+    let others: Vec<String> = held
+        .iter()
+        .filter(|task| !just_claimed.contains(&task.key))
+        .map(|task| task_label(&task.key, &task.title))
+        .collect();
+    if !others.is_empty() {
+        context.note(&format!("{agent} has other claimed tasks: {}", others.join(", ")));
+    }
 }

@@ -39,8 +39,9 @@ struct Follower<'a> {
     context: &'a Context,
     /// There's no log until an agent starts.
     reader: Option<StepReader>,
-    /// The last step and the last state that have been printed.
+    /// The number of the last step that was printed.
     last_number: u64,
+    /// The task's state at the previous poll, or `None` before the heading has been printed.
     last_state: Option<TaskState>,
 }
 
@@ -98,7 +99,8 @@ impl Follower<'_> {
         }
 
         let state = TaskState::of(task);
-        let is_news = self.last_state.replace(state) != Some(state) || is_over(detail);
+        let is_news = self.last_state != Some(state) || is_over(detail);
+        self.last_state = Some(state);
         if is_news && let Some(sentence) = self.describe_state(detail) {
             page.wrapped(Tone::Plain, "", &sentence);
         }
@@ -120,7 +122,7 @@ impl Follower<'_> {
     fn describe_state(&self, detail: &TaskDetail) -> Option<String> {
         let task = &detail.task;
         Some(match TaskState::of(task) {
-            // Its steps say that.
+            // The agent's steps already show that the task is active.
             TaskState::Active if self.reader.is_some() || agentcoord_team::is_part_of_run(task) => return None,
             TaskState::Active => "It's claimed. Only the agents that `team` starts have a transcript.".to_owned(),
             TaskState::Landing => "Its work is being checked.".to_owned(),
@@ -139,7 +141,7 @@ impl Follower<'_> {
     }
 }
 
-/// A task that has lost a dependency will never start on its own.
+/// Returns whether the task has ended, or will never start on its own because a dependency didn't complete.
 fn is_over(detail: &TaskDetail) -> bool {
     detail.task.status.is_final() || detail.task.lost.is_some_and(|lost| lost > 0)
 }

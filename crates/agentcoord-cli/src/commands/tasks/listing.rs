@@ -19,14 +19,27 @@ const MAX_PAGES: usize = 10;
 /// We stop counting matching tasks at this number.
 const MAX_COUNTED_TASKS: usize = 1_000;
 
-/// What people see first, each with the prefix of a cursor that points into it. The backend's order has blocked tasks
-/// before these.
-const LEADING_GROUPS: [(&str, &[TaskStatus]); 2] = [
-    ("active.", &[TaskStatus::Claimed, TaskStatus::InProgress]),
-    ("ready.", &[TaskStatus::Pending]),
+/// Tasks that a table lists together.
+#[derive(Clone, Copy)]
+struct Group<'a> {
+    /// What's put in front of the backend's cursor when a page ends in this group, as in `ready.CURSOR`.
+    cursor_prefix: &'static str,
+    statuses: &'a [TaskStatus],
+}
+
+/// The groups that a table starts with. The backend's own order would put blocked tasks before these.
+const LEADING_GROUPS: [Group<'static>; 2] = [
+    Group {
+        cursor_prefix: "active.",
+        statuses: &[TaskStatus::Claimed, TaskStatus::InProgress],
+    },
+    Group {
+        cursor_prefix: "ready.",
+        statuses: &[TaskStatus::Pending],
+    },
 ];
 
-/// A value of `--status`: the word that people see, or the one that JSON has.
+/// A value of `--status`: either a status as JSON spells it (`in_progress`), or a state as tables show it (`active`).
 #[derive(Clone, Copy, Debug)]
 pub(super) enum StateFilter {
     Status(TaskStatus),
@@ -35,11 +48,16 @@ pub(super) enum StateFilter {
 
 impl StateFilter {
     pub(super) fn parse(word: &str) -> Result<Self, String> {
-        let status = TaskStatus::parse(&word.replace([' ', '-'], "_")).ok();
-        let state = TaskState::ALL.into_iter().find(|state| state.word() == word);
-
-        let filter = status.map(Self::Status).or(state.map(Self::State));
-        filter.ok_or_else(|| format!("expected one of {}", TaskState::ALL.map(TaskState::word).join(", ")))
+        if let Ok(status) = TaskStatus::parse(&word.replace([' ', '-'], "_")) {
+            return Ok(Self::Status(status));
+        }
+        match TaskState::ALL.into_iter().find(|state| state.word() == word) {
+            Some(state) => Ok(Self::State(state)),
+            None => Err(format!(
+                "expected one of {}",
+                TaskState::ALL.map(TaskState::word).join(", ")
+            )),
+        }
     }
 
     fn statuses(self) -> Vec<TaskStatus> {
@@ -56,7 +74,7 @@ impl StateFilter {
         }
     }
 
-    /// Whether it matches every task with one of its statuses.
+    /// Whether a task's status alone determines if it matches. That isn't so for states that share a status.
     fn is_by_status(self) -> bool {
         !matches!(
             self,
@@ -120,6 +138,7 @@ impl TaskList {
             Format::Json | Format::Jsonl | Format::Id => reader.read_page(filter.clone()).await?,
         };
         let total = match (&filter.cursor, &cursor) {
+            // This is both the first page and the last, so it has every match.
             (None, None) => Total::exactly(items.len()),
             _ => reader.count_matches(filter).await?,
         };
@@ -143,7 +162,8 @@ impl Reader<'_> {
     async fn count_matches(&self, filter: TaskFilter) -> Result<Total, CliError> {
         // The backend keeps a count for each status. For any other filter, we have to read the tasks.
         let is_by_status = self.states.iter().all(|state| state.is_by_status());
-        if is_by_status && filter.tags.is_empty() && filter.claimed_by.is_none() && filter.text.is_none() {
+        let has_other_criteria = !filter.tags.is_empty() || filter.claimed_by.is_some() || filter.text.is_some();
+        if is_by_status && !has_other_criteria {
             let (mut counts, _) = self.store.now().await?;
             let number: i64 = list_statuses(&filter).map(|status| *status.counter(&mut counts)).sum();
             return Ok(Total::exactly(usize::try_from(number).unwrap_or(0)));
@@ -160,43 +180,57 @@ impl Reader<'_> {
         })
     }
 
-    /// Like [`Self::read_page`], but starts with the [`LEADING_GROUPS`].
+    /// Like [`Self::read_page`], but reads each of the [`LEADING_GROUPS`] in turn, and then all the other tasks.
     async fn read_by_urgency(&self, filter: TaskFilter) -> Result<TaskPage, CliError> {
-        let is_leading = |status: &TaskStatus| LEADING_GROUPS.iter().any(|(_, group)| group.contains(status));
-        let rest: Vec<_> = TaskStatus::ALL
-            .into_iter()
-            .filter(|status| !is_leading(status))
-            .collect();
-        let groups = LEADING_GROUPS.into_iter().chain([("", &rest[..])]);
+        let other_statuses = list_other_statuses();
+        let last_group = Group {
+            cursor_prefix: "",
+            statuses: &other_statuses,
+        };
 
-        let mut cursor = filter.cursor.as_deref();
+        // This is cleared once we reach the group that it points into. Later groups are read from their start.
+        let mut resume_at = filter.cursor.as_deref();
         let mut items = Vec::new();
-        for (prefix, group) in groups {
-            let statuses = Vec::from_iter(list_statuses(&filter).filter(|status| group.contains(status)));
-            if statuses.is_empty() || cursor.is_some_and(|cursor| !cursor.starts_with(prefix)) {
+
+        for group in LEADING_GROUPS.into_iter().chain([last_group]) {
+            let statuses: Vec<_> = list_statuses(&filter)
+                .filter(|status| group.statuses.contains(status))
+                .collect();
+            if statuses.is_empty() {
                 continue;
             }
 
-            let part = TaskFilter {
+            let cursor = match resume_at {
+                None => None,
+                Some(cursor) => match cursor.strip_prefix(group.cursor_prefix) {
+                    Some(within_group) => Some(within_group.to_owned()),
+                    // The cursor points into a later group, so an earlier page has listed this one.
+                    None => continue,
+                },
+            };
+            resume_at = None;
+
+            let group_filter = TaskFilter {
                 statuses,
-                cursor: cursor.take().map(|cursor| cursor[prefix.len()..].to_owned()),
+                cursor,
                 limit: filter.limit - items.len(),
                 ..filter.clone()
             };
-            let (found, next) = self.read_page(part).await?;
+            let (found, next) = self.read_page(group_filter).await?;
             items.extend(found);
             if let Some(next) = next {
-                return Ok((items, Some(format!("{prefix}{next}"))));
+                return Ok((items, Some(format!("{}{next}", group.cursor_prefix))));
             }
         }
 
-        // A cursor that belongs to no group is from machine-readable output.
-        match cursor {
-            Some(_) => self.read_page(filter).await,
-            None => Ok((items, None)),
+        // A cursor that no group has recognized comes from machine-readable output, which uses the backend's order.
+        if resume_at.is_some() {
+            return self.read_page(filter).await;
         }
+        Ok((items, None))
     }
 
+    /// Reads up to `filter.limit` matching tasks, in the backend's order.
     async fn read_page(&self, mut filter: TaskFilter) -> Result<TaskPage, CliError> {
         let is_wanted = |task: &Task| self.states.is_empty() || self.states.iter().any(|state| state.matches(task));
         let mut items = Vec::new();
@@ -217,6 +251,16 @@ impl Reader<'_> {
     }
 }
 
+/// Lists the statuses that are in none of the [`LEADING_GROUPS`].
+fn list_other_statuses() -> Vec<TaskStatus> {
+    let is_leading = |status: &TaskStatus| LEADING_GROUPS.iter().any(|group| group.statuses.contains(status));
+    TaskStatus::ALL
+        .into_iter()
+        .filter(|status| !is_leading(status))
+        .collect()
+}
+
+/// Lists the statuses that a filter allows. A filter that names none allows them all.
 fn list_statuses(filter: &TaskFilter) -> impl Iterator<Item = TaskStatus> {
     let is_wanted = |status: &TaskStatus| filter.statuses.is_empty() || filter.statuses.contains(status);
     TaskStatus::ALL.into_iter().filter(is_wanted)

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use agentcoord::Error;
+use agentcoord::core::op::Actor;
 use agentcoord::core::task::RedriveTask;
 use agentcoord_caller::IfUnknown;
 use agentcoord_team::is_part_of_run;
@@ -59,16 +60,27 @@ impl Render for View {
 /// `NOT_FOUND` for an unknown task, or `WRONG_STATE` if one is unfinished or completed.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-    if let [id] = args.ids.as_slice() {
-        let known = find_task(context, id).await?.task;
-        let retried = change_task(context, &actor, &known.key, |key| RedriveTask { key }).await;
-        let task = retried.map_err(|error| point_to_feedback(error, &known))?;
-        if is_part_of_run(&task.task) {
-            note_how_to_continue(context, &task.task).await;
-        }
-        return Ok(OneTask::brief(task).into_answer());
-    }
 
+    match args.ids.as_slice() {
+        [id] => Ok(retry_one(context, &actor, id).await?.into_answer()),
+        _ => Ok(retry_several(context, &actor, args).await?.into_answer()),
+    }
+}
+
+async fn retry_one(context: &Context, actor: &Actor, id: &str) -> Result<OneTask, CliError> {
+    let known = find_task(context, id).await?.task;
+    let retried = change_task(context, actor, &known.key, |key| RedriveTask { key })
+        .await
+        .map_err(|error| point_to_feedback(error, &known))?;
+
+    if is_part_of_run(&retried.task) {
+        note_how_to_continue(context, &retried.task).await;
+    }
+    Ok(OneTask::brief(retried))
+}
+
+/// Retries the dead tasks, or the ones that were named. A task that can't be retried doesn't stop the others.
+async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<View, CliError> {
     let mut keys = if args.dead {
         let dead = list_dead_tasks(context, args.tags).await?;
         dead.into_iter().map(|task| task.key).collect()
@@ -82,7 +94,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     let mut items = Vec::new();
     let mut errors = Vec::new();
     for key in keys {
-        match connection.run(&actor, RedriveTask { key: key.clone() }).await {
+        match connection.run(actor, RedriveTask { key: key.clone() }).await {
             Ok(_) => items.push(find_task(context, &key).await?.task.into()),
             // Someone else has retried or pruned the task since we listed it.
             Err(Error::WrongState { .. } | Error::NotFound { .. }) if args.dead => {}
@@ -91,15 +103,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
         }
     }
 
-    match errors.split_first() {
-        Some((first, others)) => {
-            let error = report_partial_retry(first, others, &items);
-            match first {
-                Error::WrongState { id, .. } => Err(point_to_feedback(error, &find_task(context, id).await?.task)),
-                _ => Err(error),
-            }
-        }
-        None => Ok(View { items }.into_answer()),
+    let Some((first, others)) = errors.split_first() else {
+        return Ok(View { items });
+    };
+    let error = report_partial_retry(first, others, &items);
+    match first {
+        Error::WrongState { id, .. } => Err(point_to_feedback(error, &find_task(context, id).await?.task)),
+        _ => Err(error),
     }
 }
 

@@ -13,7 +13,10 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::process::search::is_installed;
 
+/// An agent's *seats* are how many copies of it may run at once.
 const MAX_SEATS: u16 = 64;
+/// The seats of an agent that was named without a number, until [`Args::list_agents`] fills in `--jobs`.
+const UNSPECIFIED_SEATS: u16 = 0;
 
 /// What to work on, and with whom.
 #[derive(Debug, clap::Args)]
@@ -111,39 +114,43 @@ impl Args {
 
     /// Lists the agents that were asked for, or else those that are installed.
     pub(super) fn list_agents(&self, context: &Context, git: &Git) -> Result<Vec<Agent>, CliError> {
-        let agent = |product, words| Agent {
+        let new_agent = |product, words| Agent {
             product,
             words,
-            seats: 0,
+            seats: UNSPECIFIED_SEATS,
         };
         let mut agents = self.with.clone();
 
         if !self.command.is_empty() {
-            agents.push(agent(
-                None,
-                resolve_command(&self.command, &context.settings().cwd, git),
-            ));
+            let words = resolve_command(&self.command, &context.settings().cwd, git);
+            agents.push(new_agent(None, words));
         } else if agents.is_empty() {
             let installed = PRODUCTS.iter().filter(|product| is_installed(product.program));
-            agents.extend(installed.map(|product| agent(Some(product), Vec::new())));
+            agents.extend(installed.map(|product| new_agent(Some(product), Vec::new())));
         }
+        require_installed(&agents)?;
 
-        let is_missing = |program: &&str| !is_installed(program);
-        let problem = match agents.iter().map(Agent::program).find(is_missing) {
-            Some(path) if path.contains(std::path::is_separator) => format!("there's no program at {path}"),
-            Some(program) => format!("`{program}` isn't installed"),
-            None if agents.is_empty() => format!("none of these coding agents is installed: {}", list_names()),
-            None => {
-                agents
-                    .iter_mut()
-                    .filter(|agent| agent.seats == 0)
-                    .for_each(|agent| agent.seats = self.jobs);
-                return Ok(agents);
+        for agent in &mut agents {
+            if agent.seats == UNSPECIFIED_SEATS {
+                agent.seats = self.jobs;
             }
-        };
-        let error = CliError::new(Exit::NotFound, "NOT_FOUND", problem);
-        Err(error.next("install it, or name another command", "agentcoord team PLAN -- COMMAND"))
+        }
+        Ok(agents)
     }
+}
+
+/// Fails unless there's at least one agent, and every agent's program is installed.
+fn require_installed(agents: &[Agent]) -> Result<(), CliError> {
+    let missing = agents.iter().map(Agent::program).find(|program| !is_installed(program));
+    let problem = match missing {
+        Some(path) if path.contains(std::path::is_separator) => format!("there's no program at {path}"),
+        Some(program) => format!("`{program}` isn't installed"),
+        None if agents.is_empty() => format!("none of these coding agents is installed: {}", list_names()),
+        None => return Ok(()),
+    };
+
+    let error = CliError::new(Exit::NotFound, "NOT_FOUND", problem);
+    Err(error.next("install it, or name another command", "agentcoord team PLAN -- COMMAND"))
 }
 
 /// Returns this process's arguments, without the options that only make sense for one start.
@@ -151,44 +158,68 @@ pub(super) fn list_arguments_to_continue() -> Vec<String> {
     let words = std::env::args_os().skip(1);
     let mut words: Vec<String> = words.map(|word| word.to_string_lossy().into_owned()).collect();
 
-    let command = words.split_off(words.iter().position(|word| word == "--").unwrap_or(words.len()));
+    // Anything after `--` belongs to the agent's command, and is kept as it is.
+    let separator = words.iter().position(|word| word == "--").unwrap_or(words.len());
+    let command = words.split_off(separator);
     words.retain(|word| word != "--fresh" && word != "--retry");
     [words, command].concat()
 }
 
-/// Makes a command work in a task's worktree, which has neither the program nor a script that isn't committed.
+/// Makes a command work in a task's worktree, which only has the files that are committed.
+///
+/// Two paths are made absolute: the program's, as in `./agent`, and that of an uncommitted script in the first
+/// argument, as in `python agent.py`.
 fn resolve_command(words: &[String], cwd: &Path, git: &Git) -> Vec<String> {
-    let is_committed = |word: &str| matches!(git.find_object("HEAD", &RepoPath::new(word)), Ok(Some(_)));
-
-    let resolve = |(index, word): (usize, &String)| {
-        let path: PathBuf = cwd.join(word).components().collect();
-        match index {
-            0 if word.contains(std::path::is_separator) => path.display().to_string(),
-            1 if path.is_file() && !is_committed(word.trim_start_matches("./")) => path.display().to_string(),
-            _ => word.clone(),
-        }
+    // Collecting the components removes any `.` from the path.
+    let to_absolute = |word: &str| -> PathBuf { cwd.join(word).components().collect() };
+    // If git can't tell, the script counts as uncommitted, because its absolute path works either way.
+    let is_committed = |word: &str| {
+        let path = RepoPath::new(word.trim_start_matches("./"));
+        matches!(git.find_object("HEAD", &path), Ok(Some(_)))
     };
-    words.iter().enumerate().map(resolve).collect()
+
+    let mut resolved = words.to_vec();
+    if let Some(program) = words.first()
+        && program.contains(std::path::is_separator)
+    {
+        resolved[0] = to_absolute(program).display().to_string();
+    }
+    if let Some(script) = words.get(1)
+        && to_absolute(script).is_file()
+        && !is_committed(script)
+    {
+        resolved[1] = to_absolute(script).display().to_string();
+    }
+    resolved
 }
 
-/// An agent without a number gets no seats yet.
+/// Parses `NAME[:SEATS] [ARGUMENT]...`, as in `claude-code:2 --model opus`.
 fn parse_agent(text: &str) -> Result<Agent, String> {
     let mut words = shlex::split(text).ok_or("a quote isn't closed")?.into_iter();
     let first = words.next().unwrap_or_default();
-    let (name, seats) = match first.split_once(':') {
-        Some((name, number)) => (
-            name,
-            number.parse().ok().filter(|seats| (1..=MAX_SEATS).contains(seats)),
-        ),
-        None => (first.as_str(), Some(0)),
+    let (name, number) = match first.split_once(':') {
+        Some((name, number)) => (name, Some(number)),
+        None => (first.as_str(), None),
     };
 
-    let unknown = || format!("expected one of {}; put any other command after `--`", list_names());
+    let product = Product::find(name)
+        .ok_or_else(|| format!("expected one of {}; put any other command after `--`", list_names()))?;
+    let seats = match number {
+        Some(number) => parse_seats(number)?,
+        None => UNSPECIFIED_SEATS,
+    };
     Ok(Agent {
-        product: Some(Product::find(name).ok_or_else(unknown)?),
-        seats: seats.ok_or(format!("expected a number from 1 to {MAX_SEATS} after the colon"))?,
+        product: Some(product),
+        seats,
         words: words.collect(),
     })
+}
+
+fn parse_seats(text: &str) -> Result<u16, String> {
+    match text.parse::<u16>() {
+        Ok(seats @ 1..=MAX_SEATS) => Ok(seats),
+        _ => Err(format!("expected a number from 1 to {MAX_SEATS} after the colon")),
+    }
 }
 
 fn parse_cost(text: &str) -> Result<f64, &'static str> {

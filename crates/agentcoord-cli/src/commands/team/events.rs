@@ -34,6 +34,18 @@ struct TaskRow {
     action: Option<(LiveRow, StepReader)>,
 }
 
+impl TaskRow {
+    /// Shows the task's new state, and removes the action that belonged to the previous one.
+    fn show_state(&mut self, agent: &str, state: &str) {
+        self.row.set_state(&format!("{agent:>10} {state:9}"));
+        self.action = None;
+    }
+
+    fn show_without_agent(&mut self, state: &str) {
+        self.show_state("", state);
+    }
+}
+
 impl<'a> Printer<'a> {
     pub(super) fn new(context: &'a Context) -> Self {
         Self {
@@ -54,56 +66,61 @@ impl<'a> Printer<'a> {
         Some(LiveRow::new(activity, options.colour))
     }
 
-    /// With `--json`, stdout only has the summary.
+    /// Shows an event. Only `-o jsonl` prints events to stdout, which otherwise has nothing but the summary.
     pub(super) fn print(&mut self, event: &Event) {
         let options = self.context.options();
         if options.format == Format::Jsonl {
             output::print(&format!("{}\n", serde_json::json!(event)));
-        } else if !(options.quiet || live::is_supported() && self.update_rows(event)) {
-            output::say(&format!("{}\n", describe(event)));
+            return;
+        }
+        if options.quiet {
+            return;
+        }
+
+        if live::is_supported() {
+            // A task's progress only shows in its row. Any other event gets a line, which stays on the screen.
+            match event {
+                Event::Started { task, agent } => return self.show_started(task, agent),
+                Event::Queued { task } => return self.row_for(task).show_without_agent("landing"),
+                Event::SentBack { task, .. } => {
+                    let row = self.row_for(task);
+                    row.is_fix = true;
+                    return row.show_without_agent("sent back");
+                }
+                Event::PutBack { task, .. }
+                | Event::Landed { task, .. }
+                | Event::Unchanged { task, .. }
+                | Event::Asked { task, .. }
+                | Event::Failed { task, .. } => {
+                    self.rows.remove(&task.id);
+                }
+                _ => {}
+            }
+        }
+        output::say(&format!("{}\n", describe(event)));
+    }
+
+    /// Shows that an agent is working on a task, and starts following its log.
+    fn show_started(&mut self, task: &TaskName, agent: &str) {
+        let context = self.context;
+        let task_row = self.row_for(task);
+        let state = if task_row.is_fix { "fixing" } else { "working" };
+        task_row.show_state(agent, state);
+
+        if let Some(log) = LogFile::find_agent_log(context, &task.id) {
+            let reader = StepReader::new(log.path().to_owned(), MAX_READ_STEPS);
+            task_row.action = Some((task_row.row.add_detail(context.options().colour), reader));
         }
     }
 
-    /// Returns whether the rows say all there is to say about an event.
-    fn update_rows(&mut self, event: &Event) -> bool {
-        let task = match event {
-            Event::Started { task, .. } | Event::Queued { task } | Event::SentBack { task, .. } => task,
-            Event::PutBack { task, .. }
-            | Event::Landed { task, .. }
-            | Event::Unchanged { task, .. }
-            | Event::Asked { task, .. }
-            | Event::Failed { task, .. } => {
-                self.rows.remove(&task.id);
-                return false;
-            }
-            _ => return false,
-        };
-
-        let subject = format!("{} {}", task.id, shorten_title(&task.title));
+    /// Returns a task's row, adding one if it has none yet.
+    fn row_for(&mut self, task: &TaskName) -> &mut TaskRow {
         let colour = self.context.options().colour;
-        let new_row = || TaskRow {
-            row: LiveRow::new(&subject, colour),
+        self.rows.entry(task.id.clone()).or_insert_with(|| TaskRow {
+            row: LiveRow::new(&format!("{} {}", task.id, shorten_title(&task.title)), colour),
             is_fix: false,
             action: None,
-        };
-        let TaskRow { row, is_fix, action } = self.rows.entry(task.id.clone()).or_insert_with(new_row);
-        *is_fix |= matches!(event, Event::SentBack { .. });
-
-        let (agent, state) = match event {
-            Event::Started { agent, .. } => (agent.as_str(), if *is_fix { "fixing" } else { "working" }),
-            Event::Queued { .. } => ("", "landing"),
-            _ => ("", "sent back"),
-        };
-        row.set_state(&format!("{agent:>10} {state:9}"));
-
-        *action = None;
-        if matches!(event, Event::Started { .. })
-            && let Some(log) = LogFile::find_agent_log(self.context, &task.id)
-        {
-            let reader = StepReader::new(log.path().to_owned(), MAX_READ_STEPS);
-            *action = Some((row.add_detail(colour), reader));
-        }
-        true
+        })
     }
 
     /// Shows what each agent has done last.
@@ -135,7 +152,7 @@ fn describe(event: &Event) -> String {
             let asked = line('?', task, "its agent has a question");
             format!(
                 "{asked}\n{}\n  To answer: agentcoord tell {} ANSWER",
-                indent(question),
+                quote_question(question),
                 task.id
             )
         }
@@ -162,7 +179,7 @@ fn describe(event: &Event) -> String {
 }
 
 /// Shows the end of a question, which is where an agent asks it. The thread has the rest.
-fn indent(question: &str) -> String {
+fn quote_question(question: &str) -> String {
     let lines: Vec<&str> = question.lines().collect();
     let start = lines.len().saturating_sub(MAX_QUESTION_LINES);
     let ellipsis = (start > 0).then_some(&"…");

@@ -11,9 +11,10 @@ mod view;
 use std::pin::pin;
 use std::time::Duration;
 
-use agentcoord_land::LandError;
+use agentcoord_land::{LandContext, LandError};
+use agentcoord_plan::Preview;
 use agentcoord_system::signals::Signal;
-use agentcoord_team::{Options, StartedRun, Summary, Team, TeamError};
+use agentcoord_team::{Options, Outlook, StartedRun, Summary, Team, TeamError};
 use anyhow::Context as _;
 use tokio::sync::{mpsc, oneshot};
 
@@ -21,7 +22,7 @@ pub(crate) use self::args::Args;
 use self::args::{SplitChoice, list_arguments_to_continue};
 use self::consent::{Consent, print};
 use self::events::Printer;
-use self::plan::{import_tasks, preview_import, read_plan, read_start, read_work};
+use self::plan::{import_tasks, preview_import, read_plan, read_plan_excerpt, read_work};
 use self::proposal::{Proposal, describe_earlier_work, describe_split};
 use self::view::{Ended, View};
 use crate::commands::Dispatch;
@@ -44,23 +45,7 @@ const ACTION_INTERVAL: Duration = Duration::from_millis(250);
 pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Result<View, CliError> {
     let repository = Repository::open(context)?;
     let land = repository.land_context(context);
-    let options = Options {
-        arguments: list_arguments_to_continue(),
-        agents: args.list_agents(context, &land.checkout.git)?,
-        plan: args.plan.as_deref().map(|file| context.plan_path(file)),
-        plan_text: args
-            .plan
-            .as_deref()
-            .map(|file| read_start(context, file))
-            .unwrap_or_default(),
-        onto: args.onto.clone(),
-        allows_commands: args.allow_commands,
-        limits: args.limits(),
-        waits_for_answers: args.serve || output::stderr_is_terminal() && !context.options().no_input,
-        starts_over: args.fresh,
-        retries: args.retry,
-        repeats_missing: false,
-    };
+    let options = build_options(context, &args, land)?;
 
     let work = read_work(context, &args, &options.agents).await?;
     let mut team = Team::new(land, options, work).map_err(|error| match error {
@@ -71,14 +56,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
 
     let mut printer = Printer::new(context);
     if args.dry_run {
-        if args.split == Some(SplitChoice::Agent) {
-            if args.fresh {
-                team.forget_split()?;
-            }
-            let _row = printer.announce("preparing the tasks");
-            team.split(land, &mut |event| printer.print(&event)).await?;
-        }
-        let outlook = team.look_ahead(land).await?;
+        let outlook = look_ahead_for_dry_run(&args, land, &mut team, &mut printer).await?;
         return Ok(View::Preview(Box::new(Proposal::new(&team, land, outlook, import))));
     }
 
@@ -88,48 +66,130 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
         is_accepted: args.yes,
     };
     let outlook = consent.look_ahead(&mut team).await?;
-    let was_over = outlook.is_over;
-    let awaits_split = outlook.is_provisional;
-    let is_reviewed = !args.yes && !was_over;
-    if !was_over {
-        let proposal = Proposal::new(&team, land, outlook, import);
-        consent.confirm_start(&mut team, &proposal).await?;
+    let started = if outlook.is_over {
+        reopen_ended_run(consent, &args, team, &mut printer).await?
+    } else {
+        start_run(consent, &args, team, outlook, import, &mut printer).await?
+    };
+    follow_and_serve(context, &args, started, dispatch).await
+}
+
+fn build_options(context: &Context, args: &Args, land: LandContext<'_>) -> Result<Options, CliError> {
+    let plan = args.plan.as_deref();
+    let is_interactive = output::stderr_is_terminal() && !context.options().no_input;
+
+    Ok(Options {
+        arguments: list_arguments_to_continue(),
+        agents: args.list_agents(context, &land.checkout.git)?,
+        plan: plan.map(|file| context.plan_path(file)),
+        plan_text: plan.map(|file| read_plan_excerpt(context, file)).unwrap_or_default(),
+        onto: args.onto.clone(),
+        allows_commands: args.allow_commands,
+        limits: args.limits(),
+        waits_for_answers: args.serve || is_interactive,
+        starts_over: args.fresh,
+        retries: args.retry,
+        repeats_missing: false,
+    })
+}
+
+/// Works out what the run would do. An agent costs money, so it only splits the plan if `--split agent` asks for that.
+async fn look_ahead_for_dry_run(
+    args: &Args,
+    land: LandContext<'_>,
+    team: &mut Team,
+    printer: &mut Printer<'_>,
+) -> Result<Outlook, CliError> {
+    if args.split == Some(SplitChoice::Agent) {
+        if args.fresh {
+            team.forget_split()?;
+        }
+        let _row = printer.announce("preparing the tasks");
+        team.split(land, &mut |event| printer.print(&event)).await?;
     }
+    Ok(team.look_ahead(land).await?)
+}
+
+/// Gets the person's consent, runs the first check, and prepares the tasks.
+async fn start_run(
+    consent: Consent<'_>,
+    args: &Args,
+    mut team: Team,
+    outlook: Outlook,
+    import: Option<Preview>,
+    printer: &mut Printer<'_>,
+) -> Result<StartedRun, CliError> {
+    let Consent { context, land, .. } = consent;
+    let proposal = Proposal::new(&team, land, outlook, import);
+    consent.confirm_start(&mut team, &proposal).await?;
 
     let mut locked = team.lock_run()?;
-    if !was_over {
-        first_check::run_first_check(&printer, &mut locked, land).await?;
-    }
-    import_tasks(context, &args, &mut locked.team).await?;
-    if is_reviewed && awaits_split {
+    first_check::run_first_check(printer, &mut locked, land).await?;
+    import_tasks(context, args, &mut locked.team).await?;
+
+    // The person agreed before an agent had split the plan, so they also get to review the tasks.
+    if !args.yes && proposal.outlook.is_provisional {
         let row = printer.announce("preparing the tasks");
         locked.team.split(land, &mut |event| printer.print(&event)).await?;
         drop(row);
         consent.confirm_split(&mut locked.team).await?;
     }
 
-    let row = (!was_over && locked.team.splits_with_agent()).then(|| printer.announce("preparing the tasks"));
+    let row = if locked.team.splits_with_agent() {
+        printer.announce("preparing the tasks")
+    } else {
+        None
+    };
     let (started, outlook) = locked.start(land, &mut |event| printer.print(&event)).await?;
     drop(row);
-    // Nobody has consented to work that has only just turned up.
-    if was_over && !outlook.is_over {
-        return Err(TeamError::Overtaken.into());
-    }
-    if !is_reviewed && !context.options().quiet {
+
+    // With --yes there was no review, so the person hasn't seen these lists yet.
+    if args.yes && !context.options().quiet {
         if started.team().splits_with_agent() && !outlook.is_over {
             print(&describe_split(&outlook));
         }
         print(&describe_earlier_work(&outlook, false));
     }
+    Ok(started)
+}
 
+/// Starts a run that has nothing left to do, so that it can be reported on. This needs neither consent nor a check.
+async fn reopen_ended_run(
+    consent: Consent<'_>,
+    args: &Args,
+    team: Team,
+    printer: &mut Printer<'_>,
+) -> Result<StartedRun, CliError> {
+    let Consent { context, land, .. } = consent;
+    let mut locked = team.lock_run()?;
+    import_tasks(context, args, &mut locked.team).await?;
+    let (started, outlook) = locked.start(land, &mut |event| printer.print(&event)).await?;
+
+    // Nobody has consented to work that has only just turned up.
+    if !outlook.is_over {
+        return Err(TeamError::Overtaken.into());
+    }
+    if !context.options().quiet {
+        print(&describe_earlier_work(&outlook, false));
+    }
+    Ok(started)
+}
+
+/// Follows the run to its end. With `--serve`, the dashboard runs alongside it, and stays up if a person is watching.
+async fn follow_and_serve(
+    context: &Context,
+    args: &Args,
+    started: StartedRun,
+    dispatch: Dispatch,
+) -> Result<View, CliError> {
     let mut serve = pin!(async {
         if args.serve {
             dispatch(context, &["serve".to_owned()])?.await?;
         }
         Ok::<_, CliError>(())
     });
-    let mut ending = pin!(follow_to_end(context, &args, started));
-    // The server stops at the same signals as the run.
+    let mut ending = pin!(follow_to_end(context, args, started));
+    // The server stops at the same signals as the run. Without --serve, it finishes at once, and we wait for the run.
     let ended = tokio::select! {
         ended = &mut ending => ended?,
         stopped = &mut serve => {
@@ -138,8 +198,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
         }
     };
 
-    let is_watched = output::stderr_is_terminal() && context.options().format == Format::Table;
-    let keeps_serving = args.serve && is_watched && !context.options().no_input && ended.signal.is_none();
+    let keeps_serving = args.serve && is_watched_by_person(context) && ended.signal.is_none();
     let view = View::Ended(Box::new(ended));
     if !keeps_serving {
         return Ok(view);
@@ -150,6 +209,11 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
     page.line("The dashboard has this report too. Press Ctrl-C to stop it.");
     output::print(&page.finish());
     serve.await.map(|()| View::Shown(view.exit()))
+}
+
+fn is_watched_by_person(context: &Context) -> bool {
+    let options = context.options();
+    output::stderr_is_terminal() && options.format == Format::Table && !options.no_input
 }
 
 /// Runs the team, and saves the report.
@@ -175,16 +239,18 @@ async fn follow_to_end(context: &Context, args: &Args, started: StartedRun) -> R
         }
     })?;
     save_report(&summary);
-    // If the plan is gone, nothing has been added to it.
-    let latest = read_plan(context, args).ok();
+
+    let (has_boxes_to_tick, has_plan_changed) = match read_plan(context, args) {
+        Ok(plan) => (
+            is_split_by_agent && plan.items().iter().any(|item| plan.has_open_box(item)),
+            digest.is_some_and(|digest| digest != plan.digest),
+        ),
+        // If the plan is gone, there's nothing to tick, and nothing has been added to it.
+        Err(_) => (false, false),
+    };
     Ok(Ended {
-        has_boxes_to_tick: is_split_by_agent
-            && latest
-                .as_ref()
-                .is_some_and(|plan| plan.items().iter().any(|item| plan.has_open_box(item))),
-        has_plan_changed: digest
-            .zip(latest)
-            .is_some_and(|(digest, latest)| digest != latest.digest),
+        has_boxes_to_tick,
+        has_plan_changed,
         was_fresh: args.fresh,
         report: report.exists().then_some(report),
         summary,
@@ -210,6 +276,7 @@ async fn follow(context: &Context, started: StartedRun) -> Result<(Summary, Opti
         Ok::<_, CliError>(agentcoord_team::run(started, runtime.handle(), sender, interrupted)?)
     });
 
+    // The first signal drops this sender, which tells the run to stop.
     let mut interrupt = Some(interrupt);
     let mut signal = None;
     let mut clock = tokio::time::interval(ACTION_INTERVAL);
@@ -221,15 +288,18 @@ async fn follow(context: &Context, started: StartedRun) -> Result<(Summary, Opti
                 None => break,
             },
             caught = signals.wait() => {
-                // A terminal that closes can send this twice, once by itself and once through the shell.
-                if caught == Signal::HUP && interrupt.is_none() {
+                let exit = Exit::from(caught);
+                let is_stopping = interrupt.is_none();
+                // A terminal that closes can send SIGHUP twice, once by itself and once through the shell.
+                if is_stopping && caught == Signal::HUP {
                     continue;
                 }
-                let exit = Exit::from(caught);
                 // The agents die with this process, and the next run picks up their work.
-                if interrupt.take().is_none() {
+                if is_stopping {
                     return Err(CliError::new(exit, "INTERRUPTED", "interrupted; run the same command to continue"));
                 }
+
+                drop(interrupt.take());
                 output::say("stopping the agents and saving their work; press Ctrl-C again to exit at once\n");
                 signal = Some(exit);
             }

@@ -15,16 +15,20 @@ use crate::operations::tasks::import::ImportReporter;
 /// How much of the plan is read for the agents' prompts.
 const MAX_PLAN_BYTES: u64 = 16_000;
 
-/// What the importer makes of a plan, before anything has been written.
+/// What the literal rules of `tasks import` make of a plan, before anything has been written.
 enum Literal {
-    /// Items that the run keeps track of by itself.
+    /// Items that the run keeps track of by itself, without importing them.
     Items {
+        /// Whether they come from JSON or YAML, where each item has an ID.
         is_structured: bool,
     },
+    /// Issues or a task file, and what importing them would change.
     Diff(Diff),
+    /// JSON lines to import.
     Lines(ValidLines),
 }
 
+/// Determines what the team works on: the queue's open tasks, a plan's items, or tasks that have yet to be imported.
 pub(super) async fn read_work(context: &Context, args: &Args, agents: &[Agent]) -> Result<Work, CliError> {
     let Some(file) = &args.plan else {
         return Ok(Work::Tasks(list_open_tasks(&context.store().await?).await?));
@@ -35,26 +39,41 @@ pub(super) async fn read_work(context: &Context, args: &Args, agents: &[Agent]) 
         ));
     }
 
-    let split = match args.split {
-        Some(SplitChoice::Agent) => Split::Agent,
-        Some(SplitChoice::Literal) => Split::Literal,
-        None if args.no_phases || agents.iter().all(|agent| agent.product.is_none()) => Split::Literal,
-        None => match read_literally(context, args, &()).await {
-            Ok(Literal::Items { is_structured: false }) | Err(_) => Split::Agent,
-            Ok(_) => Split::Literal,
-        },
-    };
-    if split == Split::Literal
-        && !matches!(
-            read_literally(context, args, &ImportReporter(context)).await?,
-            Literal::Items { .. }
-        )
-    {
-        return Ok(Work::Tasks(Vec::new()));
+    let split = choose_split(context, args, agents).await;
+    if split == Split::Literal {
+        match read_literally(context, args, &ImportReporter(context)).await? {
+            Literal::Items { .. } => {}
+            // `import_tasks` fills in the list, once the person has agreed to the run.
+            Literal::Diff(_) | Literal::Lines(_) => return Ok(Work::Tasks(Vec::new())),
+        }
     }
 
     let file = Box::new(read_plan(context, args)?);
     Ok(Work::Plan { file, split })
+}
+
+/// Decides who divides the plan into tasks.
+async fn choose_split(context: &Context, args: &Args, agents: &[Agent]) -> Split {
+    match args.split {
+        Some(SplitChoice::Agent) => return Split::Agent,
+        Some(SplitChoice::Literal) => return Split::Literal,
+        None => {}
+    }
+
+    // Only a coding agent can split a plan, and --no-phases is an option of the literal rules.
+    let has_coding_agent = agents.iter().any(|agent| agent.product.is_some());
+    if args.no_phases || !has_coding_agent {
+        return Split::Literal;
+    }
+
+    // This is only a trial, so nothing is reported.
+    match read_literally(context, args, &()).await {
+        Ok(Literal::Items { is_structured: false }) => Split::Agent,
+        // These formats already say exactly what the tasks are.
+        Ok(Literal::Items { is_structured: true } | Literal::Diff(_) | Literal::Lines(_)) => Split::Literal,
+        // An agent may understand a text that the importer doesn't. If the file is unreadable, `read_plan` will say so.
+        Err(_) => Split::Agent,
+    }
 }
 
 pub(super) fn read_plan(context: &Context, args: &Args) -> Result<PlanFile, PlanError> {
@@ -62,7 +81,7 @@ pub(super) fn read_plan(context: &Context, args: &Args) -> Result<PlanFile, Plan
     PlanFile::read(&context.settings().cwd, file, &context.plan_path(file), args.phases())
 }
 
-/// Describes the tasks that would be imported, if the plan has to be.
+/// Describes the tasks that [`import_tasks`] would import. Returns `None` if there's no plan, or it needs no import.
 pub(super) async fn preview_import(context: &Context, args: &Args, team: &Team) -> Result<Option<Preview>, CliError> {
     let (Some(plan), Work::Tasks(_)) = (&team.options.plan, &team.work) else {
         return Ok(None);
@@ -79,7 +98,7 @@ pub(super) async fn preview_import(context: &Context, args: &Args, team: &Team) 
     }
 }
 
-/// Imports the plan if it has to be, and hands its tasks to the team.
+/// Imports a plan whose entries have IDs of their own, and hands the tasks to the team. Other plans need no import.
 pub(super) async fn import_tasks(context: &Context, args: &Args, team: &mut Team) -> Result<(), CliError> {
     let (Some(_), Work::Tasks(tasks)) = (&team.options.plan, &mut team.work) else {
         return Ok(());
@@ -87,7 +106,7 @@ pub(super) async fn import_tasks(context: &Context, args: &Args, team: &mut Team
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let connection = context.connection().await?;
 
-    // The queue may have changed during the check.
+    // Read the plan again, because the queue may have changed while the check was running.
     let reporter = ImportReporter(context);
     let ids = match read_literally(context, args, &reporter).await? {
         Literal::Diff(diff) => diff.apply(connection, &actor).await?.task_ids,
@@ -103,7 +122,7 @@ pub(super) async fn import_tasks(context: &Context, args: &Args, team: &mut Team
     let store = context.store().await?;
     for id in ids {
         match store.tasks().find(&IdPrefix::parse("task", &id)?).await {
-            // A line's key outlives its task.
+            // The import remembers a line's key even after its task has been pruned.
             Err(agentcoord::Error::NotFound { .. }) => {}
             task => tasks.push(task?),
         }
@@ -115,8 +134,10 @@ pub(super) async fn import_tasks(context: &Context, args: &Args, team: &mut Team
     Ok(())
 }
 
-/// The import reports a file that can't be read.
-pub(super) fn read_start(context: &Context, file: &str) -> String {
+/// Reads the start of the plan, for the agents' prompts.
+///
+/// Errors are ignored, because [`read_work`] reads the same file and reports them.
+pub(super) fn read_plan_excerpt(context: &Context, file: &str) -> String {
     let mut bytes = Vec::new();
     let file = std::fs::File::open(context.settings().cwd.join(file));
     drop(file.and_then(|file| file.take(MAX_PLAN_BYTES).read_to_end(&mut bytes)));
@@ -128,17 +149,16 @@ async fn read_literally(context: &Context, args: &Args, reporter: &dyn Reporter)
     let source = Source::open(&context.settings().cwd, file)?;
     let store = context.store().await?;
 
-    Ok(
-        match Import::read(source, Some(&context.plan_path(file)), args.phases(), reporter)? {
-            Import::Plan(plan) if plan.is_task_file() => Literal::Diff(plan.diff(&store, reporter).await?),
-            Import::Plan(plan) => Literal::Items {
-                is_structured: plan.is_structured(),
-            },
-            Import::Issues(issues) => Literal::Diff(issues.diff(&store, reporter).await?),
-            Import::JsonLines(lines) => {
-                let open_store = async || context.store().await;
-                Literal::Lines(lines.validate(&context.settings().root, open_store, reporter).await?)
-            }
+    let import = Import::read(source, Some(&context.plan_path(file)), args.phases(), reporter)?;
+    Ok(match import {
+        Import::Plan(plan) if plan.is_task_file() => Literal::Diff(plan.diff(&store, reporter).await?),
+        Import::Plan(plan) => Literal::Items {
+            is_structured: plan.is_structured(),
         },
-    )
+        Import::Issues(issues) => Literal::Diff(issues.diff(&store, reporter).await?),
+        Import::JsonLines(lines) => {
+            let open_store = async || context.store().await;
+            Literal::Lines(lines.validate(&context.settings().root, open_store, reporter).await?)
+        }
+    })
 }

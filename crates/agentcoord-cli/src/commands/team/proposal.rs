@@ -12,7 +12,7 @@ use crate::output::Page;
 use crate::output::text::count;
 use crate::run_report::describe_left_out;
 
-/// How many headings are named for the text that no task has.
+/// The most headings to list when parts of the plan's text belong to no task.
 const MAX_HEADINGS: usize = 20;
 
 /// A run that hasn't started.
@@ -43,8 +43,31 @@ struct ProposedAgent {
     api_key: Option<&'static str>,
 }
 
+impl ProposedAgent {
+    /// Says what the agent may do, and warns about costs that the person may not expect.
+    fn describe(&self) -> Vec<String> {
+        let who = match self.count {
+            1 => format!("The {} agent", self.name),
+            number => format!("Each of the {number} {} agents", self.name),
+        };
+        let cap_warning = if self.escapes_cap {
+            " The cost cap can't see that spending."
+        } else {
+            ""
+        };
+
+        let mut lines = vec![format!("  {who} may {}.{cap_warning}", self.permissions)];
+        if let Some(key) = self.api_key {
+            lines.push(format!(
+                "    {key} is set, so expect that API key to be billed. To use a subscription, unset it."
+            ));
+        }
+        lines
+    }
+}
+
 impl Proposal {
-    /// `import` has the tasks of a plan that's imported.
+    /// If the plan has to be imported, `import` previews its tasks, which then replace the ones in `outlook`.
     pub(super) fn new(team: &Team, land: LandContext<'_>, mut outlook: Outlook, import: Option<Preview>) -> Self {
         let mut task_count = outlook.tasks.len();
         if let Some(Preview { report, changes }) = import {
@@ -86,41 +109,9 @@ impl Proposal {
 
     /// Says what a person agrees to by starting the run.
     pub(super) fn describe(&self) -> Vec<String> {
-        let seats: u64 = self.agents.iter().map(|agent| u64::from(agent.count)).sum();
-        let tasks = if self.outlook.is_provisional {
-            "A plan that an agent will split into tasks".to_owned()
-        } else {
-            count(self.task_count as u64, "task")
-        };
-        let base = self.outlook.base.as_ref().map(|base| match &self.remote {
-            Some(remote) => format!("starting from {remote}/{base}, "),
-            None => format!("starting from {base}, "),
-        });
-        let mut lines = vec![format!(
-            "{tasks}, {}, {}landing on {}. Check: {}",
-            count(seats, "agent"),
-            base.unwrap_or_default(),
-            self.target,
-            self.check
-        )];
+        let mut lines = vec![self.write_headline()];
+        lines.extend(self.agents.iter().flat_map(ProposedAgent::describe));
 
-        for agent in &self.agents {
-            let unseen = if agent.escapes_cap {
-                " The cost cap can't see that spending."
-            } else {
-                ""
-            };
-            let who = match agent.count {
-                1 => format!("The {} agent", agent.name),
-                number => format!("Each of the {number} {} agents", agent.name),
-            };
-            lines.push(format!("  {who} may {}.{unseen}", agent.permissions));
-            if let Some(key) = agent.api_key {
-                lines.push(format!(
-                    "    {key} is set, so expect that API key to be billed. To use a subscription, unset it."
-                ));
-            }
-        }
         if self.is_restricted {
             lines.push("  Ordinary work needs more than that, so --allow-commands is recommended.".to_owned());
         }
@@ -131,6 +122,27 @@ impl Proposal {
         }
         lines.extend(self.outlook.notes.iter().map(|note| format!("note: {note}")));
         lines.iter().map(|line| escape_line(line)).collect()
+    }
+
+    fn write_headline(&self) -> String {
+        let seats: u64 = self.agents.iter().map(|agent| u64::from(agent.count)).sum();
+        let tasks = if self.outlook.is_provisional {
+            "A plan that an agent will split into tasks".to_owned()
+        } else {
+            count(self.task_count as u64, "task")
+        };
+        let base = self.outlook.base.as_ref().map(|base| match &self.remote {
+            Some(remote) => format!("starting from {remote}/{base}, "),
+            None => format!("starting from {base}, "),
+        });
+
+        format!(
+            "{tasks}, {}, {}landing on {}. Check: {}",
+            count(seats, "agent"),
+            base.unwrap_or_default(),
+            self.target,
+            self.check
+        )
     }
 
     pub(super) fn render(&self, page: &mut Page) {
@@ -181,7 +193,9 @@ pub(super) fn describe_split(outlook: &Outlook) -> Vec<String> {
     lines.iter().map(|line| escape_line(line)).collect()
 }
 
-/// Lists the open items that were finished before, by what becomes of them. Their numbers don't depend on that.
+/// Lists the plan's open items that an earlier run has finished, grouped by what this run will do with them.
+///
+/// An item's number is its position in `outlook.earlier`, so it stays the same when the item moves to another group.
 pub(super) fn describe_earlier_work(outlook: &Outlook, is_numbered: bool) -> Vec<String> {
     let lists = [
         (Treatment::DoneEarlier, "Done earlier:"),

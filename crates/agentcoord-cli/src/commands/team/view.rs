@@ -70,18 +70,27 @@ impl Ended {
     }
 
     fn exit(&self) -> Exit {
-        let has = |is_wanted: fn(&TaskState) -> bool| self.summary.tasks.iter().any(|task| is_wanted(&task.state));
+        let any_task = |test: fn(&TaskState) -> bool| self.summary.tasks.iter().any(|task| test(&task.state));
 
+        // Even if every task is finished, the plan may still have work that no task covers.
+        if !any_task(is_open) {
+            let has_work_left = self.needs_person() || self.has_plan_changed;
+            return if has_work_left { Exit::Nothing } else { Exit::Done };
+        }
+
+        // The reason that the run stopped takes precedence over the state of its tasks.
         match self.summary.stopped {
-            _ if !has(is_open) && (self.needs_person() || self.has_plan_changed) => Exit::Nothing,
-            _ if !has(is_open) => Exit::Done,
-            Some(Stop::Interrupted) => self.signal.unwrap_or(Exit::Nothing),
-            Some(Stop::NoAgents | Stop::Outage(_)) => Exit::Failed,
-            _ if has(|state| matches!(state, TaskState::Lost)) => Exit::Failed,
-            _ if has(|state| matches!(state, TaskState::Failed { .. } | TaskState::Missing { .. })) => {
-                Exit::CheckFailed
-            }
-            _ => Exit::Nothing,
+            Some(Stop::Interrupted) => return self.signal.unwrap_or(Exit::Nothing),
+            Some(Stop::NoAgents | Stop::Outage(_)) => return Exit::Failed,
+            _ => {}
+        }
+
+        if any_task(|state| matches!(state, TaskState::Lost)) {
+            Exit::Failed
+        } else if any_task(|state| matches!(state, TaskState::Failed { .. } | TaskState::Missing { .. })) {
+            Exit::CheckFailed
+        } else {
+            Exit::Nothing
         }
     }
 }

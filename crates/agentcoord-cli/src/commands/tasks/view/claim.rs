@@ -3,7 +3,8 @@
 use agentcoord_land::{LandContext, Switched, Work};
 use serde::Serialize;
 
-use super::{OneTask, TaskView, print_details};
+use super::details::{Audience, print_details};
+use super::{OneTask, TaskView};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::landings::describe_switch;
@@ -83,7 +84,7 @@ impl From<ClaimOutcome> for MaybeTask {
 impl Render for MaybeTask {
     fn table(&self, page: &mut Page) {
         match &self.task {
-            Some(task) => print_details(task, true, page),
+            Some(task) => print_details(task, Audience::Claimant, page),
             None if !self.left.as_ref().is_some_and(RemainingTasks::may_become_available) => {
                 page.line("no task to claim");
             }

@@ -1,24 +1,21 @@
 //! How tasks appear in command output.
 
 pub(crate) mod claim;
+mod details;
 
 use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
 use agentcoord::core::json::JsonText;
 use agentcoord::core::task::{Dependency, FailedAttemptRecord, Task, TaskDetail, TaskStatus};
 use agentcoord::task_state::TaskState;
-use agentcoord_util::escape::escape_line;
 use agentcoord_util::text::shorten_title;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
-use super::outcome_view::{OutcomeView, print_outcomes};
+use self::details::{Audience, print_details};
+use super::outcome_view::OutcomeView;
 use crate::operations::tags::join_tags;
-use crate::output::text::join_nonempty;
 use crate::output::{Grid, Label, Page, Render, Stamp, Tone, ago};
 use crate::story::{LatestSteps, StoryView};
-
-/// The maximum number of dependencies or failed attempts to print.
-const MAX_LISTED_ROWS: usize = 20;
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct TaskView {
@@ -35,7 +32,9 @@ pub(crate) struct TaskView {
     touches: Vec<String>,
     /// The number of the issue that the task was imported from.
     issue: Option<u32>,
+    /// How many of its dependencies haven't completed.
     waits_for: u32,
+    /// How many of those have finished without completing.
     lost: u32,
     not_before: Option<Stamp>,
     retry_at: Option<Stamp>,
@@ -206,6 +205,14 @@ impl TaskView {
             n => format!("{}, {n} lost", self.state.word()),
         }
     }
+
+    /// Returns when a scheduled task can be claimed: at its next retry, or else at the time it was delayed until.
+    fn scheduled_start(&self) -> Option<Stamp> {
+        if self.state != TaskState::Scheduled {
+            return None;
+        }
+        self.retry_at.or(self.not_before)
+    }
 }
 
 pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
@@ -222,7 +229,7 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
     ]);
 
     for task in items {
-        let percent = task.percent.filter(|_| !task.status.is_final());
+        let percent = if task.status.is_final() { None } else { task.percent };
         // While an agent has the task, what matters is how long it's been working on it.
         let since = task.claimed_at.unwrap_or(task.created_at);
         let title = shorten_title(&task.title);
@@ -248,202 +255,9 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
         let row = grid.row(tone, cells);
         row.about("tasks show", &task.id, task.status.word());
         row.group.state = task.state.word();
-        row.group.starts_at = task
-            .retry_at
-            .or(task.not_before)
-            .filter(|_| task.state == TaskState::Scheduled);
+        row.group.starts_at = task.scheduled_start();
     }
     grid
-}
-
-/// Prints a task. An agent that has just claimed it only sees the fields it needs for the work.
-fn print_details(task: &TaskView, is_claimed: bool, page: &mut Page) {
-    let unless_claimed = |text: String| (!is_claimed).then_some(text);
-    let progress = match (&task.note, task.percent) {
-        (Some(note), Some(percent)) => Some(format!("{percent}%  {note}")),
-        (None, Some(percent)) => Some(format!("{percent}%")),
-        (note, None) => note.clone(),
-    };
-    let attempt = match task.crashes {
-        0 => format!("{} of {}", task.attempt, task.max_attempts),
-        n => format!(
-            "{} of {} (not counting {n} lost with a worker)",
-            task.attempt, task.max_attempts
-        ),
-    };
-
-    let waits_for = match (task.waits_for, task.lost) {
-        (0, _) => None,
-        (1, 0) => Some("1 task".to_owned()),
-        (1, _) => Some("1 task, which finished without completing".to_owned()),
-        (n, 0) => Some(format!("{n} tasks")),
-        (n, lost) => Some(format!("{n} tasks, {lost} of which finished without completing")),
-    };
-    let closes = if is_claimed {
-        "   (`commit --done --closes` closes it)"
-    } else {
-        ""
-    };
-
-    // Start times don't apply once the task has ended, or while it's waiting for a person.
-    let is_current = !task.status.is_final() && task.state != TaskState::Waiting;
-    let start = task.not_before.filter(|_| is_current);
-
-    page.set_state(task.status.word());
-    page.fields([
-        (Label::Id("id"), Some(task.id.clone())),
-        (
-            Label::Plain("issue"),
-            task.issue.map(|number| format!("#{number}{closes}")),
-        ),
-        (Label::Title("title"), Some(task.title.clone())),
-        (Label::Status("status"), unless_claimed(task.state.word().to_owned())),
-        (Label::Plain("priority"), unless_claimed(task.priority.to_string())),
-        (Label::Plain("tags"), join_nonempty(&task.tags)),
-        (Label::Plain("requires"), join_nonempty(&task.requires)),
-        (Label::Plain("touches"), join_nonempty(&task.touches)),
-        (Label::Plain("waits for"), waits_for),
-        (
-            Label::Plain("not before"),
-            start.map(|at| format!("{} ({})", at.rfc3339(), at.ahead())),
-        ),
-        (
-            Label::Plain("next try"),
-            task.retry_at.filter(|_| is_current).map(Stamp::ahead),
-        ),
-        (
-            Label::Plain("stranded"),
-            task.stranded
-                .then(|| "no live agent has all required capabilities".to_owned()),
-        ),
-        (
-            Label::Agent("claimed by"),
-            task.claimed_by.clone().and_then(unless_claimed),
-        ),
-        (
-            Label::Plain("claimed"),
-            task.claimed_at.map(ago).and_then(unless_claimed),
-        ),
-        (Label::Plain("deadline"), task.deadline.map(Stamp::ahead)),
-        (
-            Label::Argument("token"),
-            task.token.map(|t| t.to_string()).and_then(unless_claimed),
-        ),
-        (
-            Label::Plain("attempt"),
-            if task.attempt + task.crashes > 1 {
-                Some(attempt)
-            } else {
-                unless_claimed(attempt)
-            },
-        ),
-        (Label::Plain("progress"), progress.filter(|_| !task.status.is_final())),
-        (Label::Plain("error"), task.error.clone()),
-        (
-            Label::Plain("created"),
-            unless_claimed(format!("{} by {}", ago(task.created_at), task.created_by)),
-        ),
-        (Label::Plain("ended"), task.completed_at.map(ago)),
-    ]);
-
-    let Some(details) = &task.details else { return };
-    print_dependencies(&details.dependencies, page);
-    print_failed_attempts(&details.failed_attempts, page);
-
-    let outcome = details.result.as_ref().and_then(describe_outcome);
-    let result = details.result.as_ref().filter(|_| outcome.is_none());
-    let texts = [
-        ("description", details.description.clone()),
-        (page.payload_heading(), details.payload.as_ref().map(JsonText::pretty)),
-        ("result", result.map(JsonText::pretty)),
-    ];
-    for (name, text) in texts {
-        if let Some(text) = text {
-            page.gap();
-            page.line(name);
-            page.block(&text, 2);
-        }
-    }
-    if let Some(outcome) = outcome {
-        page.gap();
-        page.line("outcome");
-        page.prose(outcome, 2);
-    }
-
-    let outcomes = task.dependency_results.iter().flatten();
-    let with_results: Vec<_> = outcomes.filter(|outcome| outcome.result.is_some()).collect();
-    if !with_results.is_empty() {
-        page.gap();
-        page.line("dependency results");
-        print_outcomes(&with_results, 2, page);
-    }
-}
-
-/// The result that the merge queue or `team` gives a task.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct LandingResult {
-    commit: Option<String>,
-    summary: Option<String>,
-    #[serde(default)]
-    unchanged: bool,
-    #[serde(rename = "onto")]
-    _onto: Option<String>,
-}
-
-/// Puts a result into words, if it's a [`LandingResult`].
-fn describe_outcome(result: &JsonText) -> Option<String> {
-    let result: LandingResult = serde_json::from_str(result.get()).ok()?;
-    let outcome = match result.commit {
-        Some(commit) => format!("Landed as {commit:.8}."),
-        None if result.unchanged => "No change was needed.".to_owned(),
-        None => return None,
-    };
-    let text = format!("{outcome} {}", result.summary.unwrap_or_default());
-    Some(text.trim_end().to_owned())
-}
-
-/// Prints a task's dependencies, starting with the ones that aren't completed.
-fn print_dependencies(all: &[DependencyView], page: &mut Page) {
-    if all.is_empty() {
-        return;
-    }
-
-    page.gap();
-    page.line("depends on");
-    let is_done = |dependency: &DependencyView| dependency.status == Some(TaskStatus::Completed);
-    let (done, open): (Vec<_>, Vec<_>) = all.iter().partition(|dependency| is_done(dependency));
-    let mut grid = Grid::new([Label::Id("ID"), Label::Plain("STATUS"), Label::Title("TITLE")]);
-
-    // The list may be truncated, and the open dependencies are the ones that hold up the task.
-    for DependencyView { id, title, status } in open.into_iter().chain(done) {
-        let state = status.map_or("missing", |status| TaskState::from(status).word());
-        let title = shorten_title(title.as_deref().unwrap_or_default());
-        let row = grid.row(Tone::Plain, [id, state, title].map(str::to_owned));
-        if let Some(status) = status {
-            row.about("tasks show", id, status.word());
-        }
-    }
-    page.excerpt(grid, MAX_LISTED_ROWS);
-}
-
-/// Prints the most recent attempts that failed or were lost.
-fn print_failed_attempts(all: &[FailedAttemptView], page: &mut Page) {
-    if all.is_empty() {
-        return;
-    }
-
-    page.gap();
-    page.line("unsuccessful attempts");
-    for failed in &all[all.len().saturating_sub(MAX_LISTED_ROWS)..] {
-        let by = failed.by.as_deref().unwrap_or("unknown");
-        let end = if failed.crashed { "lost" } else { "failed" };
-        let reason = escape_line(&failed.reason);
-        page.block(
-            format!("{}  {end} {} by {by}: {reason}", failed.attempt, ago(failed.at)),
-            2,
-        );
-    }
 }
 
 /// A single task, shown either in full or as one line with its state.
@@ -487,7 +301,7 @@ impl Render for OneTask {
     fn table(&self, page: &mut Page) {
         let task = &self.task;
         if self.full {
-            print_details(task, false, page);
+            print_details(task, Audience::Anyone, page);
             if let Some(placement) = &self.placement {
                 page.gap();
                 page.wrapped(Tone::Plain, "", placement);

@@ -9,7 +9,7 @@ mod report;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use agentcoord::{ReopeningClient, WorkerSummary};
+use agentcoord::{Connection, ReopeningClient, WorkerSummary};
 use agentcoord_caller::workspace_variables;
 use agentcoord_system::supervisor::Supervisor;
 use agentcoord_util::duration;
@@ -109,13 +109,26 @@ pub(crate) struct Args {
     command: Vec<String>,
 }
 
+impl Args {
+    /// Returns how CMD's stdout is stored as the task's result, or `None` if it isn't.
+    fn result_format(&self) -> Option<ResultFormat> {
+        if self.result_text {
+            Some(ResultFormat::Text)
+        } else if self.result {
+            Some(ResultFormat::Json)
+        } else {
+            None
+        }
+    }
+}
+
 /// Task counts by outcome. Stdout is left to the commands, unless their output is captured as results.
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
     #[serde(flatten)]
     worked: WorkerSummary,
     #[serde(skip)]
-    exit: Option<Exit>,
+    exit: Exit,
     #[serde(skip)]
     silent: bool,
 }
@@ -126,11 +139,7 @@ impl Render for View {
     }
 
     fn exit(&self) -> Exit {
-        self.exit.unwrap_or(if self.worked.failed > 0 {
-            Exit::CheckFailed
-        } else {
-            Exit::Done
-        })
+        self.exit
     }
 
     fn silent(&self) -> bool {
@@ -143,34 +152,18 @@ impl Render for View {
 /// # Errors
 /// `STALE` if the session has ended permanently, or `INVALID` for an invalid tag.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    // Checked before anything registers an agent.
+    let result_format = args.result_format();
+    // Validate the arguments before anything registers an agent.
     let exit_codes = ExitCodes::new(args.fatal, args.snoozes).map_err(|error| CliError::invalid(error.to_string()))?;
-    if let Some(name) = context.settings().agent().filter(|_| !args.capabilities.is_empty()) {
-        let message = format!("--capability can't be used with an agent name; {name} uses its registered capabilities");
-        let command = "agentcoord agents register --capability WORD";
-        return Err(CliError::invalid(message).next("add a capability", command));
-    }
+    reject_capabilities_for_named_agent(context, &args.capabilities)?;
+
     // Catch signals before opening the session. Otherwise one could kill this process in between, and nothing would
     // close the session.
     let signals = Signals::catch_termination()?;
     let started = SystemTime::now();
     let connection = context.long_lived_connection().await?;
-    let name = process::program_name(&args.command);
-    let mut session = context
-        .invocation()
-        .prepare_child_session("worker", &name)
-        .await?
-        .builder;
-    for capability in args.capabilities {
-        session = session.capability(capability);
-    }
-    let sessions = ReopeningClient::new(session.on(connection.clone()).await?);
+    let sessions = open_session(context, connection, &args.command, args.capabilities).await?;
 
-    let result = match (args.result_text, args.result) {
-        (true, _) => Some(ResultFormat::Text),
-        (false, true) => Some(ResultFormat::Json),
-        (false, false) => None,
-    };
     let (landings, submitted) = tokio::sync::mpsc::unbounded_channel();
     let is_quiet = context.options().quiet;
     let job = Arc::new(Job {
@@ -180,7 +173,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         merge_queue: open_queue(context)?,
         landings,
         environment: workspace_variables(context.settings(), connection.namespace()),
-        result,
+        result: result_format,
         is_parallel: args.concurrency > 1,
         exit_codes,
         shutdown: Shutdown::default(),
@@ -209,8 +202,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     if args.until_done {
         worker = worker.until_done();
     }
-
     let worker = worker.on_fate(move |task, fate| report_fate(task, fate, is_quiet));
+
+    // Only the job itself ever finishes. The other branches run alongside it.
     let outcome = tokio::select! {
         outcome = job.run(worker) => outcome,
         never = job.shutdown.listen(signals.0, announce_shutdown) => match never {},
@@ -224,7 +218,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     )
     .await;
     let worked = outcome?;
-    if (args.until_empty || args.until_done)
+
+    let stops_when_idle = args.until_empty || args.until_done;
+    // This report is only a hint, so it's skipped if the backend is unavailable.
+    if stops_when_idle
         && !is_quiet
         && let Ok(store) = context.store().await
     {
@@ -232,16 +229,50 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     let has_crashed_task = report_crashed_tasks(context, args.tags, started).await;
 
-    if result.is_none() && !is_quiet {
+    // If stdout belongs to the commands, the summary goes to stderr instead.
+    let commands_own_stdout = result_format.is_none();
+    if commands_own_stdout && !is_quiet {
         output::write_stderr(&format!("{}\n", summarize(&worked)));
     }
+
+    let exit = match job.shutdown.cause() {
+        Some(cause) => Exit::from(cause),
+        None if has_crashed_task || worked.failed > 0 => Exit::CheckFailed,
+        None => Exit::Done,
+    };
     Ok(View {
         worked,
-        exit: job
-            .shutdown
-            .cause()
-            .map(Exit::from)
-            .or(has_crashed_task.then_some(Exit::CheckFailed)),
-        silent: result.is_none(),
+        exit,
+        silent: commands_own_stdout,
     })
+}
+
+fn reject_capabilities_for_named_agent(context: &Context, capabilities: &[String]) -> Result<(), CliError> {
+    if let Some(name) = context.settings().agent()
+        && !capabilities.is_empty()
+    {
+        let message = format!("--capability can't be used with an agent name; {name} uses its registered capabilities");
+        let command = "agentcoord agents register --capability WORD";
+        return Err(CliError::invalid(message).next("add a capability", command));
+    }
+    Ok(())
+}
+
+/// Opens the session that holds the worker's claims. Without a calling agent, it's named after the command.
+async fn open_session(
+    context: &Context,
+    connection: &Connection,
+    command: &[String],
+    capabilities: Vec<String>,
+) -> Result<ReopeningClient, CliError> {
+    let name = process::program_name(command);
+    let mut session = context
+        .invocation()
+        .prepare_child_session("worker", &name)
+        .await?
+        .builder;
+    for capability in capabilities {
+        session = session.capability(capability);
+    }
+    Ok(ReopeningClient::new(session.on(connection.clone()).await?))
 }

@@ -1,0 +1,225 @@
+//! Prints a task in full, as `tasks show` and `tasks claim` do.
+
+use agentcoord::core::json::JsonText;
+use agentcoord::core::task::TaskStatus;
+use agentcoord::task_state::TaskState;
+use agentcoord_util::escape::escape_line;
+use agentcoord_util::text::shorten_title;
+use serde::Deserialize;
+
+use super::{DependencyView, FailedAttemptView, TaskView};
+use crate::commands::tasks::outcome_view::print_outcomes;
+use crate::output::text::join_nonempty;
+use crate::output::{Grid, Label, Page, Stamp, Tone, ago};
+
+/// The maximum number of dependencies or failed attempts to print.
+const MAX_LISTED_ROWS: usize = 20;
+
+/// Who a task is printed for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Audience {
+    Anyone,
+    /// The agent that has just claimed the task. It only sees the fields that it needs for the work.
+    Claimant,
+}
+
+pub(super) fn print_details(task: &TaskView, audience: Audience, page: &mut Page) {
+    page.set_state(task.status.word());
+    print_fields(task, audience, page);
+
+    let Some(details) = &task.details else { return };
+    print_dependencies(&details.dependencies, page);
+    print_failed_attempts(&details.failed_attempts, page);
+
+    if let Some(description) = &details.description {
+        print_section("description", description, page);
+    }
+    if let Some(payload) = &details.payload {
+        print_section(page.payload_heading(), &payload.pretty(), page);
+    }
+    if let Some(result) = &details.result {
+        print_result(result, page);
+    }
+    print_dependency_results(task, page);
+}
+
+/// Prints the fields that fit on a line each. Those without a value are left out.
+fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
+    let unless_claimant = |text: String| (audience != Audience::Claimant).then_some(text);
+
+    let issue = task.issue.map(|number| match audience {
+        Audience::Anyone => format!("#{number}"),
+        Audience::Claimant => format!("#{number}   (`commit --done --closes` closes it)"),
+    });
+
+    // Start times don't apply once the task has ended, or while it's waiting for a person.
+    let (not_before, retry_at) = if task.status.is_final() || task.state == TaskState::Waiting {
+        (None, None)
+    } else {
+        (task.not_before, task.retry_at)
+    };
+    let not_before = not_before.map(|at| format!("{} ({})", at.rfc3339(), at.ahead()));
+
+    // The claimant only needs to know about attempts if there has been an earlier one.
+    let attempt = if task.attempt + task.crashes > 1 {
+        Some(describe_attempt(task))
+    } else {
+        unless_claimant(describe_attempt(task))
+    };
+
+    let stranded = task
+        .stranded
+        .then(|| "no live agent has all required capabilities".to_owned());
+    let claimed_by = task.claimed_by.clone();
+    let claimed_at = task.claimed_at.map(ago);
+    let token = task.token.map(|token| token.to_string());
+    let created = format!("{} by {}", ago(task.created_at), task.created_by);
+
+    page.fields([
+        (Label::Id("id"), Some(task.id.clone())),
+        (Label::Plain("issue"), issue),
+        (Label::Title("title"), Some(task.title.clone())),
+        (Label::Status("status"), unless_claimant(task.state.word().to_owned())),
+        (Label::Plain("priority"), unless_claimant(task.priority.to_string())),
+        (Label::Plain("tags"), join_nonempty(&task.tags)),
+        (Label::Plain("requires"), join_nonempty(&task.requires)),
+        (Label::Plain("touches"), join_nonempty(&task.touches)),
+        (Label::Plain("waits for"), describe_wait(task)),
+        (Label::Plain("not before"), not_before),
+        (Label::Plain("next try"), retry_at.map(Stamp::ahead)),
+        (Label::Plain("stranded"), stranded),
+        (Label::Agent("claimed by"), claimed_by.and_then(unless_claimant)),
+        (Label::Plain("claimed"), claimed_at.and_then(unless_claimant)),
+        (Label::Plain("deadline"), task.deadline.map(Stamp::ahead)),
+        (Label::Argument("token"), token.and_then(unless_claimant)),
+        (Label::Plain("attempt"), attempt),
+        (Label::Plain("progress"), describe_progress(task)),
+        (Label::Plain("error"), task.error.clone()),
+        (Label::Plain("created"), unless_claimant(created)),
+        (Label::Plain("ended"), task.completed_at.map(ago)),
+    ]);
+}
+
+fn describe_wait(task: &TaskView) -> Option<String> {
+    match (task.waits_for, task.lost) {
+        (0, _) => None,
+        (1, 0) => Some("1 task".to_owned()),
+        (1, _) => Some("1 task, which finished without completing".to_owned()),
+        (n, 0) => Some(format!("{n} tasks")),
+        (n, lost) => Some(format!("{n} tasks, {lost} of which finished without completing")),
+    }
+}
+
+fn describe_attempt(task: &TaskView) -> String {
+    let attempt = format!("{} of {}", task.attempt, task.max_attempts);
+    match task.crashes {
+        0 => attempt,
+        n => format!("{attempt} (not counting {n} lost with a worker)"),
+    }
+}
+
+fn describe_progress(task: &TaskView) -> Option<String> {
+    if task.status.is_final() {
+        return None;
+    }
+    match (&task.note, task.percent) {
+        (Some(note), Some(percent)) => Some(format!("{percent}%  {note}")),
+        (None, Some(percent)) => Some(format!("{percent}%")),
+        (note, None) => note.clone(),
+    }
+}
+
+fn print_section(heading: &str, text: &str, page: &mut Page) {
+    page.gap();
+    page.line(heading);
+    page.block(text, 2);
+}
+
+/// Prints the result of a landing as a sentence, and any other result as it is.
+fn print_result(result: &JsonText, page: &mut Page) {
+    match describe_outcome(result) {
+        Some(outcome) => {
+            page.gap();
+            page.line("outcome");
+            page.prose(outcome, 2);
+        }
+        None => print_section("result", &result.pretty(), page),
+    }
+}
+
+fn print_dependency_results(task: &TaskView, page: &mut Page) {
+    let outcomes = task.dependency_results.iter().flatten();
+    let with_results: Vec<_> = outcomes.filter(|outcome| outcome.result.is_some()).collect();
+    if !with_results.is_empty() {
+        page.gap();
+        page.line("dependency results");
+        print_outcomes(&with_results, 2, page);
+    }
+}
+
+/// The result that the merge queue or `team` gives a task.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct LandingResult {
+    commit: Option<String>,
+    summary: Option<String>,
+    #[serde(default)]
+    unchanged: bool,
+    #[serde(rename = "onto")]
+    _onto: Option<String>,
+}
+
+/// Puts a result into words, if it's a [`LandingResult`].
+fn describe_outcome(result: &JsonText) -> Option<String> {
+    let result: LandingResult = serde_json::from_str(result.get()).ok()?;
+    let outcome = match result.commit {
+        Some(commit) => format!("Landed as {commit:.8}."),
+        None if result.unchanged => "No change was needed.".to_owned(),
+        None => return None,
+    };
+    let text = format!("{outcome} {}", result.summary.unwrap_or_default());
+    Some(text.trim_end().to_owned())
+}
+
+/// Prints a task's dependencies, starting with the ones that aren't completed.
+fn print_dependencies(all: &[DependencyView], page: &mut Page) {
+    if all.is_empty() {
+        return;
+    }
+
+    page.gap();
+    page.line("depends on");
+    let is_done = |dependency: &DependencyView| dependency.status == Some(TaskStatus::Completed);
+    let (done, open): (Vec<_>, Vec<_>) = all.iter().partition(|dependency| is_done(dependency));
+    let mut grid = Grid::new([Label::Id("ID"), Label::Plain("STATUS"), Label::Title("TITLE")]);
+
+    // The list may be truncated, and the open dependencies are the ones that hold up the task.
+    for DependencyView { id, title, status } in open.into_iter().chain(done) {
+        let state = status.map_or("missing", |status| TaskState::from(status).word());
+        let title = shorten_title(title.as_deref().unwrap_or_default());
+        let row = grid.row(Tone::Plain, [id, state, title].map(str::to_owned));
+        if let Some(status) = status {
+            row.about("tasks show", id, status.word());
+        }
+    }
+    page.excerpt(grid, MAX_LISTED_ROWS);
+}
+
+/// Prints the most recent attempts that failed or were lost.
+fn print_failed_attempts(all: &[FailedAttemptView], page: &mut Page) {
+    if all.is_empty() {
+        return;
+    }
+
+    page.gap();
+    page.line("unsuccessful attempts");
+    for failed in &all[all.len().saturating_sub(MAX_LISTED_ROWS)..] {
+        let by = failed.by.as_deref().unwrap_or("unknown");
+        let end = if failed.crashed { "lost" } else { "failed" };
+        let reason = escape_line(&failed.reason);
+        page.block(
+            format!("{}  {end} {} by {by}: {reason}", failed.attempt, ago(failed.at)),
+            2,
+        );
+    }
+}
