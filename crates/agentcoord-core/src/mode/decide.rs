@@ -5,6 +5,9 @@
 //! killed along the way, the next one continues from the row that it left. Both the client (in `mode/`) and the
 //! testkit's failover model run this function.
 
+mod bind;
+
+use self::bind::bind_to_redis;
 use super::{Finding, Found, FoundMeta, Loss, ModeEngine, ModeRow, ModeWord, Phase, epoch_at, next_epoch};
 use crate::ids::{Epoch, Id};
 
@@ -200,30 +203,39 @@ fn next_step(goal: &Goal, known: &Known) -> Next {
 
 /// Chooses the first backend, or the next one after the database was lost or restored from a backup.
 fn choose_initial_backend(is_fresh_start: bool, known: &Known) -> Next {
-    // A backup resumes where it left off. A fresh start uses whatever Redis has.
-    let last = known.last.map(|word| word.engine);
-    let is_backup = known.last.is_some() && !is_fresh_start;
     let use_sqlite = |reason| {
         let row = ModeRow::serving(known.new_epoch_after(None), ModeEngine::Files);
         Next::Write(ModeRow { reason, ..row })
     };
 
-    match (known.last, &known.redis) {
+    // A backup resumes where it left off. A fresh start uses whatever Redis has.
+    let resume_from = if is_fresh_start { None } else { known.last };
+    if let Some(word) = resume_from {
         // An empty database would grant locks to new holders while the old ones are still working, so only a person may
         // start one.
-        (Some(word), _) if is_backup && !known.has_database => Next::Refuse(Refusal::DatabaseLost(word)),
-        _ if known.engines == Engines::Files || is_backup && last == Some(ModeEngine::Files) => use_sqlite(None),
-        (_, None) => Next::Ask(Question::Probe),
+        if !known.has_database {
+            return Next::Refuse(Refusal::DatabaseLost(word));
+        }
+        if word.engine == ModeEngine::Files {
+            return use_sqlite(None);
+        }
+    }
+    if known.engines == Engines::Files {
+        return use_sqlite(None);
+    }
+
+    let was_on_redis = known.last.is_some_and(|word| word.engine == ModeEngine::Redis);
+    let can_use_backup = resume_from.is_some() && known.engines == Engines::Both;
+    match &known.redis {
+        None => Next::Ask(Question::Probe),
         // If Redis was the last active backend, its data must not be abandoned.
-        (_, Some(Probed::Gone(reason))) if known.engines == Engines::Redis || last == Some(ModeEngine::Redis) => {
+        Some(Probed::Gone(reason)) if known.engines == Engines::Redis || was_on_redis => {
             Next::Refuse(Refusal::Away(reason.clone()))
         }
-        (_, Some(Probed::Gone(reason))) => use_sqlite(Some(reason.clone())),
+        Some(Probed::Gone(reason)) => use_sqlite(Some(reason.clone())),
         // Redis was last active but has lost the workspace, so the backup is all that's left.
-        (_, Some(Probed::There(found))) if is_backup && found.meta.is_none() && known.engines == Engines::Both => {
-            use_sqlite(None)
-        }
-        (_, Some(Probed::There(found))) => bind_to_redis(known, found),
+        Some(Probed::There(found)) if found.meta.is_none() && can_use_backup => use_sqlite(None),
+        Some(Probed::There(found)) => bind_to_redis(known, found),
     }
 }
 
@@ -298,9 +310,12 @@ fn check_redis(known: &Known, row: &ModeRow) -> Next {
         Some(Probed::There(found)) => found,
     };
 
+    // This host can't take over, so it continues with whatever Redis has.
+    if !row.is_journaled() {
+        return bind_to_redis(known, found);
+    }
+
     match row.compare(found) {
-        // This host can't take over, so it continues with whatever Redis has.
-        _ if !row.is_journaled() => bind_to_redis(known, found),
         Finding::Same if !known.has_lost && !known.is_behind => Next::Serve,
         // A proxy can hide a restart. The server then looks the same, but has less than this host has seen.
         Finding::Same if known.has_lost => fail_over("Redis has lost changes that it had acknowledged"),
@@ -320,82 +335,6 @@ fn check_redis(known: &Known, row: &ModeRow) -> Next {
         Finding::Newer => Next::Refuse(Refusal::Newer),
         Finding::Foreign => Next::Refuse(Refusal::Foreign),
     }
-}
-
-/// Binds this host to the state in Redis.
-///
-/// A Redis restart ends the epoch even if the data comes back, because the last acknowledged writes may be missing and
-/// tokens must never repeat. The same goes if the data is gone. The first host to notice starts a new epoch, and the
-/// others join it.
-fn bind_to_redis(known: &Known, found: &Found) -> Next {
-    let row = known.row.as_ref();
-
-    // Clones on several hosts would otherwise write to different namespaces, and lock the same file twice.
-    if row.is_none() && !known.has_asked(&Question::Join) {
-        return Next::Ask(Question::Join);
-    }
-    let Some(meta) = &found.meta else {
-        return Next::Ask(Question::Found(known.new_epoch_after(None)));
-    };
-
-    let is_shared = meta.owner.is_none();
-    if !is_shared && meta.owner.as_ref() != Some(&known.host) {
-        return Next::Refuse(Refusal::OwnedElsewhere);
-    }
-
-    // After losing all data, a process recreates the namespace and may exit before writing the row. That process can
-    // only have been on another host if the namespace is shared.
-    let is_recreated = |row: &ModeRow| row.owner.is_none() || !is_shared && meta.epoch > row.epoch;
-    let is_ours = row.is_none_or(|row| row.instance.as_ref() == Some(&meta.instance) || is_recreated(row));
-    if !is_ours && !known.has_founded {
-        return Next::Refuse(Refusal::Foreign);
-    }
-
-    // An earlier process on this host may have created the namespace and exited before writing the row. In that case
-    // SQLite is complete, unlike on a host that has lost its database.
-    let may_be_unused = !is_shared && !known.has_founded;
-    // The first bind to a shared namespace skips this round trip. If the format is old, the first request will notice
-    // and come back here. An interrupted conversion leaves the namespace closed.
-    if (row.is_some() || meta.closed || may_be_unused) && !known.has_asked(&Question::Convert) {
-        return Next::Ask(Question::Convert);
-    }
-
-    if meta.closed {
-        return Next::Refuse(if is_shared { Refusal::MovedAway } else { Refusal::Closed });
-    }
-    if !known.has_lost && row.is_some_and(|row| row.compare(found) == Finding::Same) {
-        return Next::Serve;
-    }
-
-    let bound_to = row.map(|row| (row.epoch, row.run_id.as_deref().unwrap_or_default()));
-    // A host that has lost its database starts a new epoch if it owns the namespace.
-    let may_join = (is_shared || row.is_some()) && known.last_epoch().is_none_or(|last| meta.epoch >= last);
-    let is_current = known.has_founded || may_join && found.is_current(bound_to, known.has_lost);
-    // Another host may get there first, in which case this host joins its epoch.
-    if !is_current && !known.has_raised() {
-        return Next::Ask(Question::Raise(
-            known.new_epoch_after(Some(meta.epoch)),
-            meta.owner.clone(),
-        ));
-    }
-
-    // Another server has taken over since.
-    if known.last_epoch().is_some_and(|last| meta.epoch < last) {
-        return Next::Refuse(Refusal::Changed);
-    }
-
-    // No process writes in this epoch until the row names it, so a namespace that's found unused stays unused until
-    // then.
-    if may_be_unused && !known.has_asked(&Question::Clear) {
-        return Next::Ask(Question::Clear);
-    }
-
-    // The leader will copy any existing data. If the namespace has never been changed, SQLite is already complete.
-    let is_empty = known.has_founded || known.is_unused;
-    Next::Write(ModeRow {
-        replica_complete: is_empty && !is_shared,
-        ..meta.served()
-    })
 }
 
 /// Shares the Redis namespace with other hosts, which disables failover to SQLite.
@@ -463,13 +402,19 @@ fn enable_failover(known: &Known, row: &ModeRow, since: Epoch) -> Next {
 
 /// Continues a switch to SQLite.
 fn continue_failover(goal: &Goal, known: &Known, row: &ModeRow) -> Next {
+    // A failover starts from a complete replica. Otherwise, a person is moving the workspace without one.
     let is_failover = row.epoch_taken_over().is_some();
+
+    // Try the journals first. They don't need Redis, and they have every acknowledged change unless the disk lost some.
+    if is_failover && !known.has_gap {
+        return Next::Ask(Question::Install);
+    }
+    // Report the gap first. A person may then ask again.
+    if is_failover && !known.was_interrupted {
+        return Next::Refuse(Refusal::Failed);
+    }
+
     match goal {
-        // Try the journals first. They don't need Redis, and they have every acknowledged change unless the disk lost
-        // some.
-        _ if is_failover && !known.has_gap => Next::Ask(Question::Install),
-        // Report the gap first. A person may then ask again.
-        _ if is_failover && !known.was_interrupted => Next::Refuse(Refusal::Failed),
         // Redis may still have what the journals are missing.
         Goal::UseFiles(_) if !known.has_asked(&Question::Fetch) => Next::Ask(Question::Fetch),
         Goal::UseFiles(_) if known.was_fetched => Next::Write(ModeRow {

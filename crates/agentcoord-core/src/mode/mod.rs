@@ -331,8 +331,18 @@ impl Found {
     #[must_use]
     pub fn is_current(&self, known: Option<(Epoch, &str)>, has_lost: bool) -> bool {
         let Some(meta) = &self.meta else { return false };
-        let is_known = |(epoch, run): (Epoch, &str)| epoch == meta.epoch && run == meta.run && !has_lost;
-        meta.run == self.run_id && known.is_none_or(|known| known.0 < meta.epoch || is_known(known))
+        // The server has restarted since the epoch began.
+        if meta.run != self.run_id {
+            return false;
+        }
+        let Some((epoch, run)) = known else { return true };
+
+        match meta.epoch.cmp(&epoch) {
+            // Another host has already started a new epoch.
+            Ordering::Greater => true,
+            Ordering::Equal => run == meta.run && !has_lost,
+            Ordering::Less => false,
+        }
     }
 }
 

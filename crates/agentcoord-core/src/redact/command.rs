@@ -54,6 +54,7 @@ const WRAPPERS: [&str; 12] = [
 /// What the next word of a simple command is.
 #[derive(Clone, Copy)]
 enum Position {
+    /// The program, or something in front of it, such as `sudo` or `NAME=value`.
     Program,
     /// An argument of an everyday tool.
     Argument,
@@ -61,6 +62,7 @@ enum Position {
     Secret,
     /// One of this many remaining subcommands.
     Subcommand(usize),
+    /// Something that could be a secret, like everything else up to the next operator.
     Hidden,
 }
 
@@ -78,7 +80,10 @@ pub fn command(text: &str) -> Redacted {
 
         let (shown, next) = summarize_word(word, position);
         position = next;
-        if shown != MASK || kept.last().is_none_or(|last| last != MASK) {
+
+        // One mask stands for any number of hidden words in a row.
+        let repeats_mask = shown == MASK && kept.last().is_some_and(|last| last == MASK);
+        if !repeats_mask {
             kept.push(shown);
         }
     }
@@ -121,6 +126,7 @@ fn find_word_end(text: &str) -> Option<usize> {
 
     while let Some((at, c)) = chars.next() {
         match (quote, c) {
+            // A backslash escapes the next character.
             (None | Some('"'), '\\') => drop(chars.next()),
             (Some(open), _) if c == open => quote = None,
             (Some(_), _) => {}
@@ -155,6 +161,7 @@ fn summarize_word(word: &str, position: Position) -> (String, Position) {
         Position::Secret if is_label(word) => (MASK.to_owned(), Position::Secret),
         Position::Secret => (MASK.to_owned(), Position::Argument),
         Position::Subcommand(left @ 1..) if is_subcommand(word) => {
+            // A credential is likely to follow, as in `vault login hunter`, so no more subcommands are shown.
             let left = if is_label(word) || word == "login" { 0 } else { left - 1 };
             (scrub(word), Position::Subcommand(left))
         }
@@ -167,11 +174,16 @@ fn position_after_program(word: &str) -> Position {
     let name = name.trim_end_matches(".exe");
     let is_duration = word.trim_end_matches(['s', 'm', 'h']).parse::<u32>().is_ok();
 
-    if word.contains('=') || is_duration || WRAPPERS.contains(&name) {
+    // In `CI=1 timeout 5m make`, the program is still to come after each of the first three words.
+    let precedes_program = word.contains('=') || is_duration || WRAPPERS.contains(&name);
+    // An option here belongs to a wrapper, as in `sudo -u ann`, so there's no telling which word is the program.
+    let may_precede_secret = word.starts_with('-') || PRINTERS.contains(&name) || is_label(name);
+
+    if precedes_program {
         Position::Program
     } else if EVERYDAY_TOOLS.contains(&name) {
         Position::Argument
-    } else if word.starts_with('-') || PRINTERS.contains(&name) || is_label(name) {
+    } else if may_precede_secret {
         Position::Hidden
     } else {
         Position::Subcommand(MAX_SUBCOMMANDS)

@@ -7,6 +7,15 @@ use super::{MASK, Redacted};
 const MIN_LABELLED_LEN: usize = 6;
 /// Without a known prefix or a label, it takes this many random letters and digits.
 const MIN_RANDOM_LEN: usize = 20;
+/// A random-looking word of this length is a token, even if it could be read as a name in camel case.
+const MIN_CERTAIN_TOKEN_LEN: usize = 32;
+/// The words in a camel-case name have at least this many characters on average.
+const MIN_CAMEL_WORD_LEN: usize = 5;
+
+/// Labels that have other meanings too. For example, Go prints `PASS:` before the name of a test.
+const VAGUE_LABELS: [&str; 3] = ["key", "auth", "pass"];
+/// Words that describe a password without revealing it, as in "the password is invalid".
+const VERDICTS: [&str; 6] = ["invalid", "incorrect", "correct", "missing", "optional", "unknown"];
 
 /// Masks what's clearly a secret, and leaves everything else as it is, including commit IDs, URLs and line breaks.
 ///
@@ -18,63 +27,145 @@ pub fn secrets(text: &str) -> Redacted {
     let mut is_in_key = false;
 
     for line in text.split_inclusive('\n') {
-        let has_key_marker = |marker: &str| line.contains(marker) && line.contains("PRIVATE KEY");
-        if has_key_marker("-----BEGIN") {
+        // A single mask replaces all the lines of a private key.
+        if has_key_marker(line, "-----BEGIN") {
             is_in_key = true;
             masked.extend([MASK, "\n"]);
         }
         if !is_in_key {
             mask_line(line, &mut masked);
         }
-        is_in_key &= !has_key_marker("-----END") && !line.trim().is_empty();
+
+        // A blank line ends the key too, so that a missing end marker doesn't hide the rest of the text.
+        if has_key_marker(line, "-----END") || line.trim().is_empty() {
+            is_in_key = false;
+        }
     }
     Redacted(masked)
 }
 
+fn has_key_marker(line: &str, marker: &str) -> bool {
+    line.contains(marker) && line.contains("PRIVATE KEY")
+}
+
+/// Appends a line to `masked` word by word, replacing each secret with the mask.
 fn mask_line(line: &str, masked: &mut String) {
-    let is_in_word = |c: char| c.is_ascii_alphanumeric() || "_-+/".contains(c);
-    let mut earlier = "";
+    let mut second_previous = "";
     let mut previous = "";
     let mut rest = line;
 
-    while let Some(start) = rest.find(is_in_word) {
-        let (gap, from_word) = rest.split_at(start);
-        let word = &from_word[..from_word.find(|c| !is_in_word(c)).unwrap_or(from_word.len())];
-        // A password can have any characters. Only looking for one where it can be keeps this linear.
-        let (label, gap_after_label) = match previous {
-            // "the password is …", "set API_KEY to …"
-            "is" | "to" if gap.trim_matches([' ', '"', '\'', '`']).is_empty() => (earlier, ":"),
-            _ => (previous, gap),
+    while let Some(start) = rest.find(is_word_char) {
+        let (gap, tail) = rest.split_at(start);
+        let end = tail.find(|c| !is_word_char(c)).unwrap_or(tail.len());
+        let word = Word {
+            text: &tail[..end],
+            head: &line[..line.len() - tail.len()],
+            tail,
+            gap,
+            previous,
+            second_previous,
         };
-        let may_be_value = gap.starts_with(':') || is_label(label);
-        let mut values = from_word.split(|c: char| c.is_whitespace() || "\"'`,;\\".contains(c));
-        let value = if may_be_value {
-            values.next().unwrap_or_default()
-        } else {
-            word
-        };
-        let before = || {
-            line[..line.len() - from_word.len()]
-                .rsplit(' ')
-                .next()
-                .unwrap_or_default()
-        };
-        let login = value
-            .rsplit_once('@')
-            .filter(|_| gap.starts_with(':') && is_user_of_url(before()));
 
-        let secret = match login {
-            Some((password, _)) if !password.contains(['/', '?']) => Some(password),
-            _ if is_login(earlier, gap, value) => Some(value),
-            _ if previous == "is" && is_stated_password(label, word) => Some(word),
-            _ if is_labelled(label, gap_after_label, value) => Some(value),
-            _ => is_token(word).then_some(word),
+        let (shown, consumed) = match word.find_secret() {
+            Some(secret) => (MASK, secret),
+            None => (word.text, word.text),
         };
-        masked.extend([gap, secret.map_or(word, |_| MASK)]);
-        rest = &from_word[secret.unwrap_or(word).len()..];
-        earlier = std::mem::replace(&mut previous, word);
+        masked.extend([gap, shown]);
+
+        rest = &tail[consumed.len()..];
+        second_previous = previous;
+        previous = word.text;
     }
     masked.push_str(rest);
+}
+
+fn is_word_char(c: char) -> bool {
+    c.is_ascii_alphanumeric() || "_-+/".contains(c)
+}
+
+/// A word and its surroundings. The examples are for `abc` in the line `export TOKEN="abc!123" && make`.
+struct Word<'a> {
+    /// The word itself: `abc`.
+    text: &'a str,
+    /// The line up to the word: `export TOKEN="`.
+    head: &'a str,
+    /// The line from the word onward: `abc!123" && make`.
+    tail: &'a str,
+    /// The spaces and punctuation in front of the word: `="`.
+    gap: &'a str,
+    /// The word before the gap: `TOKEN`.
+    previous: &'a str,
+    /// The word before that one: `export`.
+    second_previous: &'a str,
+}
+
+impl<'a> Word<'a> {
+    /// Returns the secret that starts at this word, if any. A secret may contain punctuation, so it can be longer than
+    /// the word.
+    fn find_secret(&self) -> Option<&'a str> {
+        let (label, gap_after_label) = self.label_and_gap();
+
+        // Only look past the word where a password could start. Doing so for every word would take quadratic time.
+        let value = if self.gap.starts_with(':') || is_label(label) {
+            self.value()
+        } else {
+            self.text
+        };
+
+        if let Some(password) = self.find_url_password(value) {
+            return Some(password);
+        }
+        if is_login(self.second_previous, self.gap, value) {
+            return Some(value);
+        }
+        if self.previous == "is" && is_stated_password(label, self.text) {
+            return Some(self.text);
+        }
+        if is_labelled_secret(label, gap_after_label, value) {
+            return Some(value);
+        }
+        is_token(self.text).then_some(self.text)
+    }
+
+    /// Returns the word that may be this one's label, and the gap that follows it. In "the password is …" and "set
+    /// API_KEY to …", the connecting word counts as a colon.
+    fn label_and_gap(&self) -> (&'a str, &'a str) {
+        let follows_connector =
+            matches!(self.previous, "is" | "to") && self.gap.trim_matches([' ', '"', '\'', '`']).is_empty();
+
+        if follows_connector {
+            (self.second_previous, ":")
+        } else {
+            (self.previous, self.gap)
+        }
+    }
+
+    /// Extends the word to the next space, quote or separator, such as from `abc` to `abc!123`.
+    fn value(&self) -> &'a str {
+        let ends_value = |c: char| c.is_whitespace() || "\"'`,;\\".contains(c);
+        self.tail.split(ends_value).next().unwrap_or_default()
+    }
+
+    /// Returns the password if `value` is the `password@host` in `scheme://user:password@host`.
+    fn find_url_password(&self, value: &'a str) -> Option<&'a str> {
+        let (password, _host) = value.rsplit_once('@')?;
+        if !self.gap.starts_with(':') || !ends_with_url_user(self.head) {
+            return None;
+        }
+
+        // In `https://example.org:8080/a@b`, the colon introduces a port, and the `@` is part of the path.
+        if password.contains(['/', '?']) {
+            return None;
+        }
+        Some(password)
+    }
+}
+
+/// Whether the text ends in the login of a URL, as `connect to postgres://ann:` does.
+fn ends_with_url_user(text: &str) -> bool {
+    let url = text.rsplit(' ').next().unwrap_or_default();
+    url.split_once("://")
+        .is_some_and(|(_, user)| !user.is_empty() && !user.contains(['/', '@']))
 }
 
 /// Whether an option is followed by `user:password`, as in `curl -u`. A number after the colon is a group ID.
@@ -84,48 +175,93 @@ fn is_login(option: &str, gap: &str, value: &str) -> bool {
 
 /// Whether "the `label` is `word`" gives a password away. Unlike other secrets, it may be an ordinary word.
 fn is_stated_password(label: &str, word: &str) -> bool {
-    let is_verdict = ["invalid", "incorrect", "correct", "missing", "optional", "unknown"].contains(&word);
-    matches!(label, "password" | "passphrase") && word.len() >= MIN_LABELLED_LEN && !is_verdict && !word.ends_with("ed")
+    if !matches!(label, "password" | "passphrase") {
+        return false;
+    }
+
+    // A participle such as "required" or "expired" describes the password too.
+    let is_description = VERDICTS.contains(&word) || word.ends_with("ed");
+    word.len() >= MIN_LABELLED_LEN && !is_description
 }
 
-fn is_user_of_url(text: &str) -> bool {
-    text.split_once("://")
-        .is_some_and(|(_, user)| !user.is_empty() && !user.contains(['/', '@']))
+/// Whether `value` is a secret that's being assigned to a label such as `password`. `gap` is the text between them.
+fn is_labelled_secret(label: &str, gap: &str, value: &str) -> bool {
+    if !is_label(label) || !is_assignment(label, gap) {
+        return false;
+    }
+    if is_harmless_value(label, gap, value) {
+        return false;
+    }
+
+    // After a vague label, only a long hex string counts.
+    if VAGUE_LABELS.iter().any(|vague| label.eq_ignore_ascii_case(vague)) {
+        return value.len() >= MIN_RANDOM_LEN && value.bytes().all(|digit| digit.is_ascii_hexdigit());
+    }
+
+    // Code has labels too, as in `token = user.name`, but its values rarely have digits, and aren't exported.
+    value.len() >= MIN_LABELLED_LEN && (is_environment_variable(label, gap) || has_digit(value))
 }
 
-/// Code has such labels too, as in `key = user.name`, but its values rarely have digits, and aren't exported.
-fn is_labelled(label: &str, gap: &str, value: &str) -> bool {
-    let connector = gap.trim_matches([' ', '"', '\'', '`', '\\', '*']);
-    let is_variable = gap.starts_with('=') && !label.contains(char::is_lowercase);
-    let is_prefix = label.starts_with("--") || ["Bearer", "Basic"].contains(&label);
-    let is_assigned = is_variable || matches!(connector, "=" | ":" | "|") || connector.is_empty() && is_prefix;
+/// Whether the gap gives the label a value, as in `TOKEN=…`, `"token": "…"`, `| token | … |` or `--token …`.
+fn is_assignment(label: &str, gap: &str) -> bool {
+    if is_environment_variable(label, gap) {
+        return true;
+    }
 
-    // These words have other meanings, and Go prints `PASS:` before the name of a test.
-    let is_vague = ["key", "auth", "pass"]
-        .iter()
-        .any(|word| label.eq_ignore_ascii_case(word));
-    let is_opaque = match is_vague {
-        true => value.len() >= MIN_RANDOM_LEN && value.bytes().all(|digit| digit.is_ascii_hexdigit()),
-        false => value.len() >= MIN_LABELLED_LEN && (is_variable || has_digit(value)),
-    };
-    // Neither `src/auth:120034` nor `CACHE_KEY=user_profile` is a secret.
-    let is_location = label.contains('/') && gap == ":" && value.starts_with(|c: char| c.is_ascii_digit());
-    let is_name = label.ends_with("_KEY")
-        && value.contains('_')
-        && !value.contains(|c: char| c.is_ascii_digit() || c.is_uppercase());
-
-    is_assigned && is_label(label) && is_opaque && !(is_location || is_name || value.contains(['(', '[']))
+    // Ignore quotes, which may be escaped, and Markdown's emphasis.
+    match gap.trim_matches([' ', '"', '\'', '`', '\\', '*']) {
+        "=" | ":" | "|" => true,
+        // Options and HTTP authentication schemes take their value after a space.
+        "" => label.starts_with("--") || matches!(label, "Bearer" | "Basic"),
+        _ => false,
+    }
 }
 
+fn is_environment_variable(label: &str, gap: &str) -> bool {
+    gap.starts_with('=') && !label.contains(char::is_lowercase)
+}
+
+/// Recognizes the values that often follow a label without being secret.
+fn is_harmless_value(label: &str, gap: &str, value: &str) -> bool {
+    // `src/auth:120034`
+    let is_line_number = label.contains('/') && gap == ":" && value.starts_with(|c: char| c.is_ascii_digit());
+    // `CACHE_KEY=user_profile`
+    let is_key_name = label.ends_with("_KEY") && is_snake_case(value);
+    // `SECRET_KEY=os.environ["KEY"]`
+    let is_expression = value.contains(['(', '[']);
+
+    is_line_number || is_key_name || is_expression
+}
+
+fn is_snake_case(value: &str) -> bool {
+    value.contains('_') && !value.contains(|c: char| c.is_ascii_digit() || c.is_uppercase())
+}
+
+/// Whether a word is recognizable as a token without any label.
 fn is_token(word: &str) -> bool {
-    let is_prefixed = |part: &str| has_token_prefix(part) && (has_digit(part) || part.contains(char::is_uppercase));
-    let is_random = word.len() >= MIN_RANDOM_LEN && has_digit(word) && has_random_case(word);
-    // A name such as `testParseISO8601DateWithTZ` consists of words, which have few of these changes.
-    let changes = word
-        .as_bytes()
-        .windows(2)
-        .filter(|pair| !pair[0].is_ascii_uppercase() && pair[1].is_ascii_uppercase());
-    word.split('/').any(is_prefixed) || is_random && (word.len() >= 32 || changes.count() * 5 > word.len())
+    word.split('/').any(is_prefixed_token) || is_random_token(word)
+}
+
+/// A known prefix isn't enough, because names such as `hf_hub_download` have one too.
+fn is_prefixed_token(word: &str) -> bool {
+    has_token_prefix(word) && (has_digit(word) || word.contains(char::is_uppercase))
+}
+
+fn is_random_token(word: &str) -> bool {
+    let looks_random = has_digit(word) && has_random_case(word);
+    if word.len() < MIN_RANDOM_LEN || !looks_random {
+        return false;
+    }
+
+    word.len() >= MIN_CERTAIN_TOKEN_LEN || !could_be_camel_case(word)
+}
+
+/// A name such as `testParseISO8601DateWithTZ` consists of words, so it switches to uppercase less often than random
+/// text does.
+fn could_be_camel_case(word: &str) -> bool {
+    let starts_word = |pair: &&[u8]| !pair[0].is_ascii_uppercase() && pair[1].is_ascii_uppercase();
+    let word_starts = word.as_bytes().windows(2).filter(starts_word).count();
+    word_starts * MIN_CAMEL_WORD_LEN <= word.len()
 }
 
 fn has_digit(text: &str) -> bool {

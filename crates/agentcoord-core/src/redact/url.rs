@@ -22,7 +22,10 @@ pub fn url(text: &str) -> Redacted {
     };
 
     let (address, query) = rest.split_at(rest.find(['?', '#', '&', ';', ' ']).unwrap_or(rest.len()));
-    if address.contains('=') || !(is_socket || has_valid_ports(address)) {
+
+    // If a separator is missing, a parameter or a password can end up in the address.
+    let is_well_formed = is_socket || has_valid_ports(address);
+    if address.contains('=') || !is_well_formed {
         return Redacted(format!("{scheme}{MASK}"));
     }
     Redacted(format!("{scheme}{login}{address}{}", mask_query(query)))
@@ -47,12 +50,14 @@ fn split_scheme(text: &str) -> (&str, &str) {
     }
 }
 
+/// Whether the text contains something like `?name=value`.
 fn has_parameter(text: &str) -> bool {
     text.split_once(['?', ',', ';', '&'])
         .is_some_and(|(_, rest)| rest.contains('='))
 }
 
-/// A login with only one part may be a password or a token.
+/// Turns `user:password` into `user:***@`. A login with only one part is masked entirely, because it
+/// may be a password or a token.
 fn mask_login(login: &str) -> String {
     match login.split_once(':') {
         Some((user, password)) if !password.is_empty() && !user.contains('@') => format!("{user}:{MASK}@"),
@@ -60,7 +65,8 @@ fn mask_login(login: &str) -> String {
     }
 }
 
-/// In `user:password` without a host, the password is where the port should be.
+/// Whether every port in an address such as `a:6379,[::1]:6380/0` is a number. In `user:password` without a host, the
+/// password is where the port should be.
 fn has_valid_ports(address: &str) -> bool {
     let hosts = address.split('/').next().unwrap_or_default();
 
@@ -73,14 +79,14 @@ fn has_valid_ports(address: &str) -> bool {
     })
 }
 
-/// Stops at the first secret, because an unencoded password may contain the separator.
+/// Masks the first parameter that may be secret and drops the rest, because an unencoded password may contain the
+/// separator. `query` includes the character that ended the address.
 fn mask_query(query: &str) -> String {
-    let Some(parameters) = query.strip_prefix('?') else {
-        return if query.is_empty() {
-            String::new()
-        } else {
-            format!("{}{MASK}", &query[..1])
-        };
+    let parameters = match query.split_at_checked(1) {
+        None => return String::new(),
+        Some(("?", parameters)) => parameters,
+        // This isn't a query, so there's no telling which parts of it are safe.
+        Some((separator, _)) => return format!("{separator}{MASK}"),
     };
 
     let mut kept = Vec::new();
@@ -89,8 +95,12 @@ fn mask_query(query: &str) -> String {
             Some((name, value)) if PUBLIC_PARAMETERS.contains(&name) && !value.contains('=') => {
                 kept.push(parameter.to_owned());
             }
-            secret => {
-                kept.push(secret.map_or_else(|| MASK.to_owned(), |(name, _)| format!("{name}={MASK}")));
+            Some((name, _)) => {
+                kept.push(format!("{name}={MASK}"));
+                break;
+            }
+            None => {
+                kept.push(MASK.to_owned());
                 break;
             }
         }

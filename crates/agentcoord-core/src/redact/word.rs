@@ -99,7 +99,12 @@ fn split_labelled_value(word: &str) -> Option<(&str, &str)> {
     let (label, value) = word.split_at(at + 1);
     // `==`, `!=` and `=>` assign nothing.
     let is_operator = !word.contains(char::is_alphanumeric);
-    (!value.is_empty() && !value.starts_with(':') && !is_operator).then_some((label, value))
+    // Neither does a path such as `auth::login`.
+    let is_path = value.starts_with(':');
+    if value.is_empty() || is_operator || is_path {
+        return None;
+    }
+    Some((label, value))
 }
 
 /// Whether this word announces that a secret follows.
@@ -112,10 +117,16 @@ pub(super) fn is_label(word: &str) -> bool {
     })
 }
 
+/// Whether any part of the word looks like a token. Each kind of token allows different punctuation.
 fn has_token(word: &str) -> bool {
-    let runs = |extra: &'static str| word.split(move |c: char| !c.is_ascii_alphanumeric() && !extra.contains(c));
+    split_runs(word, "_-").any(has_token_prefix)
+        || split_runs(word, "").any(is_unbroken_token)
+        || split_runs(word, "_-+/").any(is_encoded_token)
+}
 
-    runs("_-").any(has_token_prefix) || runs("").any(is_unbroken_token) || runs("_-+/").any(is_encoded_token)
+/// Splits a word into runs that consist of letters, digits and the given punctuation.
+fn split_runs<'a>(word: &'a str, punctuation: &'static str) -> impl Iterator<Item = &'a str> {
+    word.split(move |c: char| !c.is_ascii_alphanumeric() && !punctuation.contains(c))
 }
 
 pub(super) fn has_token_prefix(run: &str) -> bool {

@@ -1,4 +1,8 @@
 //! The audit log, for any backend.
+//!
+//! Entries are numbered from 1, and sealed in runs of [`SEAL_RUN`]. A run's seal has a hash and a short label for
+//! each entry, and the index has a summary of each complete run's labels. A search uses the summaries to skip whole
+//! runs, and the labels to skip single entries.
 
 use async_trait::async_trait;
 use futures_util::future::try_join3;
@@ -61,16 +65,14 @@ impl AuditLog for Store {
                 Some(Err(_)) => Stored::Unreadable,
             };
 
-            let mut label = seals.label(seq).map(str::to_owned);
-            if let Stored::Entry(record) = &stored {
-                let filter = Sought::from_label(&label.clone().unwrap_or_else(|| label::for_entry(&record.entry)));
-                let is_hidden_by_summary = summaries
-                    .iter()
-                    .any(|(run, summary)| *run == run_number(seq) && !filter.may_match_run(*summary));
-                if is_hidden_by_summary {
-                    label = Some(String::new());
+            let sealed_label = seals.label(seq);
+            let label = match &stored {
+                // No entry has an empty label, so verification will report this one as edited.
+                Stored::Entry(record) if is_hidden_by_summary(seq, record, sealed_label, &summaries) => {
+                    Some(String::new())
                 }
-            }
+                _ => sealed_label.map(str::to_owned),
+            };
 
             places.push(Place {
                 seq,
@@ -113,13 +115,18 @@ impl Store {
                 .scan(&index::summaries(1, run_number(last)), SCAN_PAGE_SIZE)
                 .await?;
             for entry in &entries {
-                // A run without a summary also stops the backward search.
-                match index::parse_summary(entry) {
-                    Some((run, summary)) if last > 0 && run == run_number(last) && !filter.may_match_run(summary) => {
-                        last = (run - 1) * SEAL_RUN;
-                    }
-                    _ => return Ok(last),
+                // The summaries are sorted newest first, so each should be for the run that `last` is in. If that run
+                // has no summary, it can't be skipped.
+                let Some((run, summary)) = index::parse_summary(entry) else {
+                    return Ok(last);
+                };
+                let is_current_run = last > 0 && run == run_number(last);
+                if !is_current_run || filter.may_match_run(summary) {
+                    return Ok(last);
                 }
+
+                // Continue from the end of the previous run.
+                last = (run - 1) * SEAL_RUN;
             }
 
             if entries.len() < SCAN_PAGE_SIZE {
@@ -159,6 +166,22 @@ impl Store {
     }
 }
 
+/// Returns whether a search for this very entry would skip it because of its run's summary. `summaries` pairs run
+/// numbers with their summaries.
+fn is_hidden_by_summary(
+    seq: u64,
+    record: &AuditRecord,
+    sealed_label: Option<&str>,
+    summaries: &[(u64, [&str; 3])],
+) -> bool {
+    let label = sealed_label.map_or_else(|| label::for_entry(&record.entry), str::to_owned);
+    let filter = Sought::from_label(&label);
+
+    summaries
+        .iter()
+        .any(|(run, summary)| *run == run_number(seq) && !filter.may_match_run(*summary))
+}
+
 /// The seals of consecutive runs.
 struct Seals {
     first_run: u64,
@@ -172,6 +195,7 @@ impl Seals {
 
     fn label(&self, seq: u64) -> Option<&str> {
         let SealRecord { hashes, labels } = self.run(seq)?;
+        // If an older release sealed part of the run, some labels are missing and the rest can't be matched to entries.
         let labels = labels
             .as_ref()
             .filter(|labels| labels.len() / LABEL_DIGITS == hashes.len() / HASH_DIGITS)?;
@@ -184,6 +208,7 @@ impl Seals {
     }
 }
 
+/// Returns the run that an entry is in. Both are numbered from 1.
 fn run_number(seq: u64) -> u64 {
     (seq - 1) / SEAL_RUN + 1
 }

@@ -13,6 +13,7 @@ use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::{Blocker, DependencyState, Dependent, TaskStatus};
 use crate::time::WallMs;
 
+/// Once this many tasks have been listed behind blockers, a task is no longer repeated for each of its blockers.
 const MAX_REPEATED_TASKS: usize = 20_000;
 
 impl Store {
@@ -26,17 +27,10 @@ impl Store {
         .await?;
         let mut keys = [failed, dead].concat();
 
-        // These are in queue order. If there are too many to read, get the newest from the index of finished tasks.
+        // These are in queue order. If there are too many to read them all, pick out the newest first.
         let mut unread = 0;
         if keys.len() > FETCH_PAGE_SIZE {
-            let failures: HashSet<String> = keys.into_iter().collect();
-            let recent = Range {
-                from: index::finished(Table::Task, since + 1, "").0,
-                ..index::finals(Table::Task)
-            };
-
-            keys = record_keys(self.scan_all(recent).await?.iter().rev());
-            keys.retain(|key| failures.contains(key));
+            keys = self.filter_finished_since(keys, since).await?;
             unread = keys.len().saturating_sub(limit);
             keys.truncate(limit);
         }
@@ -50,13 +44,26 @@ impl Store {
         Ok((tasks, omitted))
     }
 
-    /// Finds every task that can never start as things stand, grouped by the lost dependency that's to blame.
+    /// Returns the keys of the tasks that finished after `since`, newest first, without reading their records.
+    async fn filter_finished_since(&self, keys: Vec<String>, since: WallMs) -> Result<Vec<String>> {
+        let candidates: HashSet<String> = keys.into_iter().collect();
+        let recent = Range {
+            from: index::finished(Table::Task, since + 1, "").0,
+            ..index::finals(Table::Task)
+        };
+        let oldest_first = self.scan_all(recent).await?;
+
+        let mut newest_first = record_keys(oldest_first.iter().rev());
+        newest_first.retain(|key| candidates.contains(key));
+        Ok(newest_first)
+    }
+
+    /// Finds every task that can never start as things stand, grouped by the lost dependency that's to blame. A
+    /// dependency is lost if it finished without completing, such as by failing or being cancelled.
     #[boxed]
     pub async fn blockers(&self) -> Result<Vec<Blocker>> {
-        let blocked = self
-            .get_keyed::<TaskRecord>(self.task_keys_with_status(TaskStatus::Blocked).await?)
-            .await?;
-        if blocked.iter().all(|task| task.lost.is_none()) {
+        let blocked = self.read_blocked_tasks().await?;
+        if !has_lost_dependencies(&blocked) {
             return Ok(Vec::new());
         }
 
@@ -64,28 +71,19 @@ impl Store {
         let entries = self.scan_all(Range::under(&["dep"])).await?;
         let graph = WaitGraph::new(&blocked, &entries);
 
-        let keys: Vec<String> = graph.lost.iter().map(|&key| key.to_owned()).collect();
-        let records = self.get_all::<TaskRecord>(&keys).await?;
+        let lost_keys: Vec<String> = graph.lost.iter().map(|&key| key.to_owned()).collect();
+        let lost_tasks = self.get_all::<TaskRecord>(&lost_keys).await?;
 
-        let mut listed = HashSet::new();
-        let mut listed_before = 0;
+        let mut listed = ListedTasks::default();
         let mut blockers = Vec::new();
-        for (key, task) in keys.into_iter().zip(records) {
-            // It was retried a moment ago, and its dependents don't know yet.
+        for (key, task) in lost_keys.into_iter().zip(lost_tasks) {
+            // It was retried a moment ago, and its dependents haven't been updated yet.
             if task.as_ref().is_some_and(|task| !task.status.is_final()) {
                 continue;
             }
 
-            // Each blocker gets all the tasks behind it, unless repeating them would take too much memory.
-            if listed_before < MAX_REPEATED_TASKS {
-                listed_before += std::mem::take(&mut listed).len();
-            }
-
-            let dependent = |task: &BlockedTask| Dependent {
-                task: task.clone(),
-                behind: graph.tasks_behind(&task.key, &mut listed),
-            };
-            let dependents = graph.waiting_for(&key).map(dependent).collect();
+            listed.start_next_blocker();
+            let dependents = graph.list_dependents(&key, &mut listed);
             blockers.push(Blocker { key, task, dependents });
         }
         Ok(blockers)
@@ -95,9 +93,8 @@ impl Store {
     #[doc(hidden)]
     #[boxed]
     pub async fn viable_blocked_tasks(&self) -> Result<Vec<Keyed<TaskRecord>>> {
-        let keys = self.task_keys_with_status(TaskStatus::Blocked).await?;
-        let mut blocked = self.get_keyed::<TaskRecord>(keys).await?;
-        if blocked.iter().all(|task| task.lost.is_none()) {
+        let mut blocked = self.read_blocked_tasks().await?;
+        if !has_lost_dependencies(&blocked) {
             return Ok(blocked);
         }
 
@@ -116,31 +113,88 @@ impl Store {
     #[boxed]
     pub async fn has_overdue_work(&self) -> Result<bool> {
         let state = self.state().await?;
-        let clocks = [
-            ("due", state.next_due, state.clock.now),
-            ("cal", state.next_calendar, state.clock.wall),
-        ];
+        let clock = &state.clock;
 
-        for (name, hint, now) in clocks {
-            if hint <= now && !self.engine.scan(&index::until(name, now), 1).await?.is_empty() {
-                return Ok(true);
-            }
+        // Deadlines in lease time and in wall-clock time have separate indexes.
+        Ok(self.has_passed_deadline("due", state.next_due, clock.now).await?
+            || self.has_passed_deadline("cal", state.next_calendar, clock.wall).await?)
+    }
+
+    /// Returns whether an index has a deadline at or before `now`. None of its deadlines is before `earliest`, which
+    /// usually makes the scan unnecessary.
+    async fn has_passed_deadline(&self, index_name: &str, earliest: u64, now: u64) -> Result<bool> {
+        if earliest > now {
+            return Ok(false);
         }
-        Ok(false)
+
+        let passed = self.engine.scan(&index::until(index_name, now), 1).await?;
+        Ok(!passed.is_empty())
+    }
+
+    async fn read_blocked_tasks(&self) -> Result<Vec<BlockedTask>> {
+        let keys = self.task_keys_with_status(TaskStatus::Blocked).await?;
+        self.get_keyed::<TaskRecord>(keys).await
     }
 
     async fn task_keys_with_status(&self, status: TaskStatus) -> Result<Vec<String>> {
-        Ok(record_keys(
-            &self.scan_all(Range::under(&["status", status.word()])).await?,
-        ))
+        let entries = self.scan_all(Range::under(&["status", status.word()])).await?;
+        Ok(record_keys(&entries))
     }
 }
 
 type BlockedTask = Keyed<TaskRecord>;
 
+fn has_lost_dependencies(blocked: &[BlockedTask]) -> bool {
+    blocked.iter().any(|task| task.lost.is_some())
+}
+
+/// Tracks which tasks have been listed behind blockers.
+///
+/// Each blocker normally lists all the tasks behind it, so a task that's behind two blockers appears under both. In a
+/// large graph that would take too much memory, so the repetition stops after [`MAX_REPEATED_TASKS`].
+#[derive(Default)]
+struct ListedTasks<'a> {
+    /// The tasks that must not be listed again.
+    keys: HashSet<&'a str>,
+    /// How many keys have been cleared so that their tasks could be repeated.
+    cleared: usize,
+}
+
+impl ListedTasks<'_> {
+    fn start_next_blocker(&mut self) {
+        if self.cleared < MAX_REPEATED_TASKS {
+            self.cleared += self.keys.len();
+            self.keys = HashSet::new();
+        }
+    }
+}
+
+/// One task's dependency on another, as the index describes it.
+struct Edge<'a> {
+    dependency: &'a str,
+    dependent: &'a str,
+    /// The name of a [`DependencyState`].
+    state: &'a str,
+}
+
+impl<'a> Edge<'a> {
+    /// Parses an [`index::dependent`] entry, whose last part is `DEPENDENCY/DEPENDENT`.
+    fn parse(entry: &'a Entry) -> Option<Self> {
+        let [_, dependency, state, key] = entry.parts()[..] else {
+            return None;
+        };
+        let (_, dependent) = key.split_once('/')?;
+        Some(Self {
+            dependency,
+            dependent,
+            state,
+        })
+    }
+}
+
 /// Which blocked tasks wait for which other tasks.
 struct WaitGraph<'a> {
-    /// The blocked dependents of each task that isn't completed, oldest first.
+    /// The blocked dependents of each task that isn't completed, by sequence number, and so oldest first.
     dependents: HashMap<&'a str, BTreeMap<u64, &'a BlockedTask>>,
     /// The dependencies that finished without completing.
     lost: BTreeSet<&'a str>,
@@ -152,32 +206,52 @@ impl<'a> WaitGraph<'a> {
         let mut dependents: HashMap<_, BTreeMap<_, _>> = HashMap::new();
         let mut lost = BTreeSet::new();
 
-        for entry in entries {
-            if let [_, dependency, state, edge] = entry.parts()[..]
-                && state != DependencyState::Done.word()
-                && let Some(&task) = edge.split_once('/').and_then(|(_, key)| blocked.get(key))
-            {
-                dependents.entry(dependency).or_default().insert(task.seq, task);
-                if state == DependencyState::Lost.word() {
-                    lost.insert(dependency);
-                }
+        for edge in entries.iter().filter_map(Edge::parse) {
+            if edge.state == DependencyState::Done.word() {
+                continue;
+            }
+            // A dependent that's no longer blocked, such as a cancelled one, isn't waiting for anything.
+            let Some(&task) = blocked.get(edge.dependent) else {
+                continue;
+            };
+
+            dependents.entry(edge.dependency).or_default().insert(task.seq, task);
+            if edge.state == DependencyState::Lost.word() {
+                lost.insert(edge.dependency);
             }
         }
         Self { dependents, lost }
+    }
+
+    /// Lists the tasks that wait directly for `key`, each with the tasks that wait for it in turn.
+    fn list_dependents(&self, key: &str, listed: &mut ListedTasks<'a>) -> Vec<Dependent> {
+        let mut dependents = Vec::new();
+        for task in self.waiting_for(key) {
+            dependents.push(Dependent {
+                task: task.clone(),
+                behind: self.collect_tasks_behind(&task.key, listed),
+            });
+        }
+        dependents
     }
 
     fn waiting_for(&self, key: &str) -> impl Iterator<Item = &'a BlockedTask> {
         self.dependents.get(key).into_iter().flat_map(BTreeMap::values).copied()
     }
 
-    /// Collects the tasks that wait for `key` at any depth, unless they're already `listed`.
-    fn tasks_behind(&self, key: &str, listed: &mut HashSet<&'a str>) -> Vec<BlockedTask> {
+    /// Collects the tasks that wait for `key` at any depth, skipping those in `listed` and adding the others to it.
+    fn collect_tasks_behind(&self, key: &str, listed: &mut ListedTasks<'a>) -> Vec<BlockedTask> {
         let mut found = Vec::new();
         let mut stack: Vec<_> = self.waiting_for(key).collect();
 
         while let Some(task) = stack.pop() {
             // A task with a lost dependency of its own is listed under that one.
-            if task.lost.is_none() && listed.insert(&task.key) {
+            if task.lost.is_some() {
+                continue;
+            }
+
+            let is_new = listed.keys.insert(&task.key);
+            if is_new {
                 found.push(task.clone());
                 stack.extend(self.waiting_for(&task.key));
             }

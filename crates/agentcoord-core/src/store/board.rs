@@ -9,10 +9,35 @@ use crate::ids::IdPrefix;
 use crate::op::Blob;
 use crate::page::{Page, decode_cursor, encode_cursor};
 use crate::record::{MessageRecord, ThreadRecord};
-use crate::table::Range;
+use crate::table::{Entry, Range};
 use crate::{boxed, limits};
 
+/// The states that are listed unless the filter names others.
+const DEFAULT_STATUSES: &[ThreadStatus] = &[ThreadStatus::Active, ThreadStatus::Waiting];
+
 impl ThreadFilter {
+    /// Returns the states that are left to list, starting with the one in which the previous page ended.
+    fn remaining_statuses(&self, resume: Option<&Entry>) -> Result<&[ThreadStatus]> {
+        let statuses = if self.statuses.is_empty() {
+            DEFAULT_STATUSES
+        } else {
+            &self.statuses[..]
+        };
+        let Some(entry) = resume else {
+            return Ok(statuses);
+        };
+
+        let Some(start) = statuses.iter().position(|status| self.range(*status).contains(entry)) else {
+            let given = self.cursor.as_deref().unwrap_or_default();
+            return Err(Error::invalid(
+                "cursor",
+                given,
+                "a cursor from a listing with the same filter",
+            ));
+        };
+        Ok(&statuses[start..])
+    }
+
     /// Returns the ordered range of threads in one state that could match the filter.
     fn range(&self, status: ThreadStatus) -> Range {
         match &self.tag {
@@ -33,6 +58,58 @@ impl ThreadFilter {
     }
 }
 
+/// A page of threads that's being filled, one state at a time.
+struct Listing<'a> {
+    filter: &'a ThreadFilter,
+    items: Vec<Thread>,
+    /// How many threads have been examined, whether or not they matched.
+    scanned: usize,
+}
+
+impl Listing<'_> {
+    /// Adds the matching threads in a range. If the page ends there, returns the cursor for the next one.
+    async fn add_threads(&mut self, store: &Store, mut range: Range) -> Result<Option<String>> {
+        loop {
+            let batch_size = self.next_batch_size();
+            let entries = store.engine.scan(&range, batch_size).await?;
+            let keys = record_keys(&entries);
+            let records = store.get_all::<ThreadRecord>(&keys).await?;
+
+            for ((entry, key), record) in entries.iter().zip(keys).zip(records) {
+                let thread = record.map(|record| Thread { key, record });
+                if let Some(thread) = thread
+                    && self.filter.matches(&thread)
+                {
+                    self.items.push(thread);
+                }
+
+                self.scanned += 1;
+                if self.is_finished() {
+                    return Ok(Some(encode_cursor(entry)));
+                }
+            }
+
+            match entries.last() {
+                Some(last) if entries.len() == batch_size => range = range.after(last),
+                _ => return Ok(None),
+            }
+        }
+    }
+
+    fn next_batch_size(&self) -> usize {
+        if self.filter.needs_record_check() {
+            return FETCH_PAGE_SIZE;
+        }
+        // Every thread matches, so only read as many as fit on the page.
+        (self.filter.limit - self.items.len()).min(FETCH_PAGE_SIZE)
+    }
+
+    fn is_finished(&self) -> bool {
+        // Without the second limit, a filter that rarely matches would make one call read the whole board.
+        self.items.len() >= self.filter.limit || self.scanned >= limits::THREADS_PER_LOOK
+    }
+}
+
 impl Store {
     /// Returns whether a message that was read from this thread is still there.
     #[doc(hidden)]
@@ -42,7 +119,8 @@ impl Store {
         Ok(records.into_iter().flatten().any(|record| record.id == message.id))
     }
 
-    /// Reads messages by key, in the order given, skipping any that are missing.
+    /// Reads messages by thread key and number, in the order given, skipping any that are missing. Each is returned
+    /// with its thread's key.
     #[boxed]
     pub(super) async fn read_messages(&self, keys: &[(String, u64)]) -> Result<Vec<(String, Message)>> {
         let message_keys: Vec<String> = keys
@@ -87,27 +165,14 @@ impl Store {
 impl Board for Store {
     async fn list(&self, filter: &ThreadFilter) -> Result<Page<Thread>> {
         let resume = filter.cursor.as_deref().map(decode_cursor).transpose()?;
-        let default = [ThreadStatus::Active, ThreadStatus::Waiting];
-        let mut statuses = if filter.statuses.is_empty() {
-            &default[..]
-        } else {
-            &filter.statuses[..]
+        let statuses = filter.remaining_statuses(resume.as_ref())?;
+
+        let mut listing = Listing {
+            filter,
+            items: Vec::new(),
+            scanned: 0,
         };
-
-        if let Some(entry) = &resume {
-            let Some(start) = statuses.iter().position(|status| filter.range(*status).contains(entry)) else {
-                let given = filter.cursor.as_deref().unwrap_or_default();
-                return Err(Error::invalid(
-                    "cursor",
-                    given,
-                    "a cursor from a listing with the same filter",
-                ));
-            };
-            statuses = &statuses[start..];
-        }
-
-        let mut items = Vec::new();
-        let mut scanned = 0;
+        let mut cursor = None;
         for status in statuses {
             let mut range = filter.range(*status);
             if let Some(entry) = &resume
@@ -116,38 +181,15 @@ impl Board for Store {
                 range = range.after(entry);
             }
 
-            loop {
-                // If every thread matches, only read as many as fit on the page.
-                let page_size = if filter.needs_record_check() {
-                    FETCH_PAGE_SIZE
-                } else {
-                    (filter.limit - items.len()).min(FETCH_PAGE_SIZE)
-                };
-                let entries = self.engine.scan(&range, page_size).await?;
-                let keys = record_keys(&entries);
-                let records = self.get_all::<ThreadRecord>(&keys).await?;
-
-                for ((entry, key), record) in entries.iter().zip(keys).zip(records) {
-                    let thread = record.map(|record| Thread { key, record });
-                    items.extend(thread.filter(|thread| filter.matches(thread)));
-                    scanned += 1;
-
-                    // Otherwise, a filter that rarely matches would make one call read the whole board.
-                    if items.len() >= filter.limit || scanned >= limits::THREADS_PER_LOOK {
-                        return Ok(Page {
-                            items,
-                            cursor: Some(encode_cursor(entry)),
-                        });
-                    }
-                }
-
-                match entries.last() {
-                    Some(last) if entries.len() == page_size => range = range.after(last),
-                    _ => break,
-                }
+            cursor = listing.add_threads(self, range).await?;
+            if cursor.is_some() {
+                break;
             }
         }
-        Ok(Page { items, cursor: None })
+        Ok(Page {
+            items: listing.items,
+            cursor,
+        })
     }
 
     async fn find(&self, id: &IdPrefix) -> Result<Thread> {

@@ -12,6 +12,9 @@ use crate::principal::Principal;
 use crate::record::{AgentRecord, InboxRecord, MessageRecord, ThreadRecord};
 use crate::table::{Range, index};
 
+/// The largest page that's requested from a backend.
+const MAX_PAGE_SIZE: usize = 1 << 30;
+
 /// Maps each message's sequence number to its thread and its number in that thread, as given by the index.
 type MessageKeys = BTreeMap<u64, (String, u64)>;
 
@@ -74,8 +77,10 @@ impl Store {
         self.read_mail(&threads, &questions).await
     }
 
-    /// Finds each thread's last message to people that isn't from a person, oldest first.
+    /// Finds each thread's last message to people that isn't from a person, oldest first. Returns the thread's key and
+    /// the message's number in it.
     async fn last_messages_to_people(&self) -> Result<Vec<(String, u64)>> {
+        // The values are a message's sequence number and its number in the thread, so the greatest is the newest.
         let mut last_by_thread: BTreeMap<String, (u64, u64)> = BTreeMap::new();
         for entry in self.scan_all(index::inbox_of_people()).await? {
             if let [_, _, seq, author, key] = entry.parts()[..]
@@ -156,7 +161,7 @@ impl Store {
         limit: usize,
     ) -> Result<IndexPage> {
         // A caller may pass `usize::MAX` to mean "all", which the backends don't accept.
-        let limit = limit.min(1 << 30);
+        let limit = limit.min(MAX_PAGE_SIZE);
 
         let mut messages = MessageKeys::new();
         let mut scanned = BTreeSet::new();
@@ -228,7 +233,9 @@ impl Store {
 /// A page of an inbox, before the messages are read.
 struct IndexPage {
     messages: MessageKeys,
+    /// The sequence number at which the page ends. That message may have been skipped.
     up_to: u64,
+    /// Whether any messages follow the page.
     more: bool,
 }
 

@@ -27,6 +27,7 @@ impl Liveness {
     }
 
     fn active_lock(&self, record: LockRecord) -> Option<Lock> {
+        // A lock that has only been offered to a waiter lasts until the offer expires.
         if !self.is_in_effect(&record.session, record.offer.or(record.deadline)) {
             return None;
         }
@@ -36,6 +37,8 @@ impl Liveness {
     }
 }
 
+/// Returns whether an [`index::path()`] entry is for a holder. Holders have the kind `h`, or `hs` if the lock is
+/// shared, and waiters have `w` or `ws`.
 fn is_holder_entry(entry: &Entry) -> bool {
     entry.parts().get(2).is_some_and(|kind| kind.starts_with('h'))
 }
@@ -70,21 +73,9 @@ impl Store {
     /// Reads the holders and waiters for the paths in these entries, sorted by path.
     #[boxed]
     async fn read_path_states(&self, entries: &[Entry]) -> Result<Vec<(LockPath, PathState)>> {
-        let (holders, waiting): (Vec<&Entry>, Vec<&Entry>) = entries.iter().partition(|entry| is_holder_entry(entry));
-        let tokens = record_keys(holders);
-        let tickets = record_keys(waiting);
-        let (locks, waiters) = try_join(
-            self.get_all::<LockRecord>(&tokens),
-            self.get_all::<LockTicketRecord>(&tickets),
-        )
-        .await?;
-        let locks: BTreeMap<_, _> = tokens.iter().zip(locks).collect();
-        let waiters: BTreeMap<_, _> = tickets.iter().zip(waiters).collect();
+        let records = self.read_path_records(entries).await?;
 
-        let holder_sessions = locks.values().flatten().map(|record| &record.session);
-        let waiter_sessions = waiters.values().flatten().map(|record| &record.session);
-        let liveness = self.read_liveness(holder_sessions.chain(waiter_sessions)).await?;
-
+        // A path's entries are next to each other.
         let mut paths: Vec<(LockPath, PathState)> = Vec::new();
         for entry in entries {
             let [_, path, kind, ..] = entry.parts()[..] else {
@@ -95,16 +86,10 @@ impl Store {
             }
             let Some((_, state)) = paths.last_mut() else { continue };
 
-            let key = entry.key().to_owned();
             if matches!(kind, "h" | "hs") {
-                let record = locks.get(&key).cloned().flatten();
-                state
-                    .holders
-                    .extend(record.and_then(|record| liveness.active_lock(record)));
-            } else if let Some(record) = waiters.get(&key).cloned().flatten()
-                && liveness.is_in_effect(&record.session, record.deadline)
-            {
-                state.waiters.push(Waiter { key, record });
+                state.holders.extend(records.active_lock(entry.key()));
+            } else {
+                state.waiters.extend(records.active_waiter(entry.key()));
             }
         }
 
@@ -114,6 +99,53 @@ impl Store {
         }
         paths.retain(|(_, state)| !state.holders.is_empty() || !state.waiters.is_empty());
         Ok(paths)
+    }
+
+    async fn read_path_records(&self, entries: &[Entry]) -> Result<PathRecords> {
+        let (holders, waiting): (Vec<&Entry>, Vec<&Entry>) = entries.iter().partition(|entry| is_holder_entry(entry));
+        let tokens = record_keys(holders);
+        let tickets = record_keys(waiting);
+        let (locks, waiters) = try_join(
+            self.get_all::<LockRecord>(&tokens),
+            self.get_all::<LockTicketRecord>(&tickets),
+        )
+        .await?;
+        let locks: BTreeMap<_, _> = tokens.into_iter().zip(locks).collect();
+        let waiters: BTreeMap<_, _> = tickets.into_iter().zip(waiters).collect();
+
+        let holder_sessions = locks.values().flatten().map(|record| &record.session);
+        let waiter_sessions = waiters.values().flatten().map(|record| &record.session);
+        let liveness = self.read_liveness(holder_sessions.chain(waiter_sessions)).await?;
+        Ok(PathRecords {
+            locks,
+            waiters,
+            liveness,
+        })
+    }
+}
+
+/// The records that some paths' index entries refer to, by key. A record is `None` if it was deleted after the scan.
+struct PathRecords {
+    locks: BTreeMap<String, Option<LockRecord>>,
+    waiters: BTreeMap<String, Option<LockTicketRecord>>,
+    liveness: Liveness,
+}
+
+impl PathRecords {
+    fn active_lock(&self, key: &str) -> Option<Lock> {
+        let record = self.locks.get(key)?.clone()?;
+        self.liveness.active_lock(record)
+    }
+
+    fn active_waiter(&self, key: &str) -> Option<Waiter> {
+        let record = self.waiters.get(key)?.clone()?;
+        if !self.liveness.is_in_effect(&record.session, record.deadline) {
+            return None;
+        }
+        Some(Waiter {
+            key: key.to_owned(),
+            record,
+        })
     }
 }
 

@@ -21,6 +21,7 @@ struct Cursor {
 }
 
 impl Cursor {
+    /// Parses `THREAD` or `THREAD.MESSAGE`, where `THREAD` is an encoded index entry and `MESSAGE` is a number.
     fn parse(text: &str) -> Result<Self> {
         let (entry, last_message) = match text.split_once('.') {
             Some((entry, number)) => (entry, Some(number.parse().map_err(|_| invalid_cursor(text))?)),
@@ -37,6 +38,18 @@ impl Cursor {
     fn encode(&self) -> String {
         let number = self.last_message.map(|number| format!(".{number}")).unwrap_or_default();
         encode_cursor(&self.entry) + &number
+    }
+
+    /// Narrows `threads` to the ones that are left to search, including this one if it was only partly searched.
+    fn remaining_threads(self, threads: table::Range) -> table::Range {
+        if self.last_message.is_some() {
+            table::Range {
+                from: self.entry.0,
+                to: threads.to,
+            }
+        } else {
+            threads.after(&self.entry)
+        }
     }
 }
 
@@ -108,66 +121,22 @@ impl Store {
         if let Some(text) = &search.cursor {
             let cursor = Cursor::parse(text)?;
             resume_after = cursor.last_message;
-            if resume_after.is_some() {
-                range.from = cursor.entry.0;
-            } else {
-                range = range.after(&cursor.entry);
-            }
+            range = cursor.remaining_threads(range);
         }
 
         let mut items = Vec::new();
         let mut budget = Budget::default();
         loop {
             let entries = self.engine.scan(&range, FETCH_PAGE_SIZE).await?;
-            let keys = record_keys(&entries);
-            let records = self.get_all::<ThreadRecord>(&keys).await?;
-
-            let mut scans = Vec::new();
-            for ((entry, key), record) in entries.iter().zip(keys).zip(records) {
-                // Only the first thread can have been partly searched by the previous page.
-                let resume_after = resume_after.take();
-                let Some(record) = record else { continue };
-
-                let thread = Thread { key, record };
-                scans.push(ThreadScan::new(
-                    entry.clone(),
-                    thread,
-                    resume_after,
-                    &query,
-                    &mut budget,
-                ));
-                if budget.is_exhausted() {
-                    break;
-                }
-            }
+            let scans = self
+                .plan_scans(&entries, resume_after.take(), &query, &mut budget)
+                .await?;
 
             // Read all of these threads' messages together, because each read is a round trip on Redis.
             let message_keys: Vec<_> = scans.iter().flat_map(ThreadScan::message_keys).collect();
-            let mut message_matches = self.search_messages(&message_keys, &query).await?;
+            let message_matches = self.search_messages(&message_keys, &query).await?;
 
-            let mut last_cursor = None;
-            for scan in scans {
-                let thread = scan.thread;
-                let place = scan.heading_match.or_else(|| message_matches.remove(&thread.key));
-                let is_unfinished = place.is_none() && scan.messages.end < thread.count;
-                items.extend(place.map(|place| Hit { thread, place }));
-
-                let cursor = Cursor {
-                    entry: scan.entry,
-                    last_message: is_unfinished.then_some(scan.messages.end),
-                };
-                if is_unfinished || items.len() >= search.limit {
-                    return Ok(Page {
-                        items,
-                        cursor: Some(cursor.encode()),
-                    });
-                }
-                last_cursor = Some(cursor);
-            }
-
-            if budget.is_exhausted()
-                && let Some(cursor) = last_cursor
-            {
+            if let Some(cursor) = collect_hits(scans, message_matches, &budget, search.limit, &mut items) {
                 return Ok(Page {
                     items,
                     cursor: Some(cursor.encode()),
@@ -178,6 +147,33 @@ impl Store {
                 _ => return Ok(Page { items, cursor: None }),
             }
         }
+    }
+
+    /// Reads these threads and chooses what to search in each, until the budget runs out. `resume_after` is the last
+    /// message that the previous page searched in the first thread.
+    async fn plan_scans(
+        &self,
+        entries: &[Entry],
+        mut resume_after: Option<u64>,
+        query: &str,
+        budget: &mut Budget,
+    ) -> Result<Vec<ThreadScan>> {
+        let keys = record_keys(entries);
+        let records = self.get_all::<ThreadRecord>(&keys).await?;
+
+        let mut scans = Vec::new();
+        for ((entry, key), record) in entries.iter().zip(keys).zip(records) {
+            // Only the first thread can have been partly searched by the previous page.
+            let last_searched = resume_after.take();
+            let Some(record) = record else { continue };
+
+            let thread = Thread { key, record };
+            scans.push(ThreadScan::new(entry.clone(), thread, last_searched, query, budget));
+            if budget.is_exhausted() {
+                break;
+            }
+        }
+        Ok(scans)
     }
 
     /// Finds, in each thread, the first of these messages that contains `query`.
@@ -198,6 +194,39 @@ impl Store {
         }
         Ok(found)
     }
+}
+
+/// Adds a hit for each thread that matched. Returns a cursor if the page has to end, because it's full or the budget
+/// has run out.
+fn collect_hits(
+    scans: Vec<ThreadScan>,
+    mut message_matches: BTreeMap<String, Place>,
+    budget: &Budget,
+    limit: usize,
+    hits: &mut Vec<Hit>,
+) -> Option<Cursor> {
+    let mut last_cursor = None;
+    for scan in scans {
+        let thread = scan.thread;
+        let place = scan.heading_match.or_else(|| message_matches.remove(&thread.key));
+
+        // The budget didn't cover all of this thread's messages, and one of the others may still match.
+        let is_unfinished = place.is_none() && scan.messages.end < thread.count;
+        if let Some(place) = place {
+            hits.push(Hit { thread, place });
+        }
+
+        let cursor = Cursor {
+            entry: scan.entry,
+            last_message: is_unfinished.then_some(scan.messages.end),
+        };
+        if is_unfinished || hits.len() >= limit {
+            return Some(cursor);
+        }
+        last_cursor = Some(cursor);
+    }
+
+    if budget.is_exhausted() { last_cursor } else { None }
 }
 
 fn match_title_or_tag(thread: &Thread, query: &str) -> Option<Place> {

@@ -67,7 +67,9 @@ impl Store {
 
 /// Tasks of one state, in claim order.
 enum TaskCursor {
+    /// Pending tasks, which are spread over the ready queues.
     Queues(PendingTasks),
+    /// The unread part of any other state's list, or `None` once all of it has been read.
     List(Option<Range>),
 }
 
@@ -151,6 +153,68 @@ impl TaskFilter {
     }
 }
 
+/// A page of tasks that's being filled, one state at a time.
+struct Listing<'a> {
+    filter: &'a TaskFilter,
+    clock: LeaseClock,
+    items: Vec<Task>,
+    /// How many more tasks may be examined for this page.
+    budget: usize,
+}
+
+impl Listing<'_> {
+    /// Adds the matching tasks in one state, starting just past `after`. If the page fills up or the budget runs out,
+    /// returns the cursor for the next page.
+    async fn add_tasks(
+        &mut self,
+        store: &Store,
+        status: TaskStatus,
+        after: Option<Position>,
+    ) -> Result<Option<String>> {
+        let mut tasks = TaskCursor::open(store, status, &self.filter.tags, after).await?;
+        loop {
+            let positions = tasks.next_page(store).await?;
+            let Some(last) = positions.last() else {
+                return Ok(None);
+            };
+
+            let keys: Vec<String> = positions.iter().map(|(_, key)| key.clone()).collect();
+            let records = store.get_all::<TaskRecord>(&keys).await?;
+            self.budget = self.budget.saturating_sub(positions.len());
+
+            for ((order, key), record) in positions.iter().zip(records) {
+                let Some(record) = record.filter(|record| self.filter.matches(record)) else {
+                    continue;
+                };
+                self.items.push(build_task(key.clone(), record, &self.clock));
+                if self.items.len() == self.filter.limit {
+                    return Ok(Some(encode_task_cursor(status, order, key)));
+                }
+            }
+
+            // A page may end on a task that doesn't match. The next one then resumes after the last task examined.
+            if self.budget == 0 {
+                let (order, key) = last;
+                return Ok(Some(encode_task_cursor(status, order, key)));
+            }
+        }
+    }
+}
+
+/// Encodes a task's position as an entry in its state's list. Pending tasks have no such list, but use the same format.
+fn encode_task_cursor(status: TaskStatus, order: &str, key: &str) -> String {
+    encode_cursor(&index::status(status.word(), order, key))
+}
+
+/// The inverse of [`encode_task_cursor`]. The state is returned as an index into `statuses`.
+fn decode_task_cursor(cursor: &str, statuses: &[TaskStatus]) -> Result<(usize, Position)> {
+    let entry = decode_cursor(cursor)?;
+    let status_name = entry.parts().get(1).copied().unwrap_or_default();
+    let start = statuses.iter().position(|status| status.word() == status_name);
+
+    start.zip(parse_position(&entry)).ok_or_else(|| invalid_cursor(cursor))
+}
+
 impl Store {
     /// Reads why a task's attempts failed, oldest first.
     async fn read_failed_attempts(&self, key: &str, number: u32) -> Result<Vec<FailedAttemptRecord>> {
@@ -188,9 +252,14 @@ impl Store {
 
         let mut tasks = Vec::with_capacity(ids.len());
         for id in ids {
-            tasks.push(match (stored.next(), stored.next()) {
+            let under_short_key = stored.next();
+            let under_longer_key = stored.next();
+
+            tasks.push(match (under_short_key, under_longer_key) {
                 (Some((key, Some(record))), _) if record.id == *id => Some(Keyed { key, record }),
+                // Neither key is in use.
                 (Some((_, None)), Some((_, None))) => None,
+                // Several tasks have had this short ID, so it takes a full lookup.
                 _ => match self.resolve_task(&id.into()).await {
                     Err(Error::NotFound { .. }) => None,
                     found => Some(found?),
@@ -329,60 +398,34 @@ impl TaskQueue for Store {
 
     async fn list(&self, filter: &TaskFilter) -> Result<Page<Task>> {
         let (_, clock) = self.now().await?;
-        let resume = filter.cursor.as_deref().map(decode_cursor).transpose()?;
         let mut statuses: Vec<TaskStatus> = TaskStatus::ALL
             .into_iter()
             .filter(|status| filter.may_match_status(*status))
             .collect();
 
         let mut after = None;
-        if let Some(entry) = &resume {
-            let resumed_status = entry.parts().get(1).copied().unwrap_or_default();
-            let start = statuses.iter().position(|status| status.word() == resumed_status);
-            let (Some(start), Some(position)) = (start, parse_position(entry)) else {
-                return Err(invalid_cursor(filter.cursor.as_deref().unwrap_or_default()));
-            };
+        if let Some(cursor) = &filter.cursor {
+            let (start, position) = decode_task_cursor(cursor, &statuses)?;
             statuses.drain(..start);
             after = Some(position);
         }
 
-        let mut items = Vec::new();
+        let mut listing = Listing {
+            filter,
+            clock,
+            items: Vec::new(),
+            budget: limits::TASKS_PER_LOOK,
+        };
         let mut cursor = None;
-        let mut budget = limits::TASKS_PER_LOOK;
-        'statuses: for status in statuses {
-            let mut tasks = TaskCursor::open(self, status, &filter.tags, after.take()).await?;
-            loop {
-                let positions = tasks.next_page(self).await?;
-                if positions.is_empty() {
-                    break;
-                }
-
-                let keys: Vec<String> = positions.iter().map(|(_, key)| key.clone()).collect();
-                let records = self.get_all::<TaskRecord>(&keys).await?;
-                budget = budget.saturating_sub(positions.len());
-
-                // A page may end on a task that doesn't match. The next one then resumes after the last task examined.
-                let end = positions
-                    .last()
-                    .map(|(order, key)| index::status(status.word(), order, key));
-                for ((order, key), record) in positions.into_iter().zip(records) {
-                    let Some(record) = record.filter(|record| filter.matches(record)) else {
-                        continue;
-                    };
-                    items.push(build_task(key.clone(), record, &clock));
-                    if items.len() == filter.limit {
-                        cursor = Some(encode_cursor(&index::status(status.word(), &order, &key)));
-                        break 'statuses;
-                    }
-                }
-
-                if budget == 0 {
-                    cursor = end.as_ref().map(encode_cursor);
-                    break 'statuses;
-                }
+        for status in statuses {
+            // Only the first state resumes partway through.
+            cursor = listing.add_tasks(self, status, after.take()).await?;
+            if cursor.is_some() {
+                break;
             }
         }
 
+        let mut items = listing.items;
         self.mark_stranded(&mut items).await?;
         Ok(Page { items, cursor })
     }

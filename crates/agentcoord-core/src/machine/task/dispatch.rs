@@ -165,6 +165,7 @@ fn store_claim(
     lease: Option<u64>,
     fallback: Option<u64>,
 ) -> StepResult<ClaimRef> {
+    // The claim's lease overrides the task's own. With no lease at all, the claim lasts as long as its session.
     task.deadline = lease.or(task.lease).or(fallback).map(|lease| step.now + lease);
     step.put(&key, &task)?;
     step.claimed_tasks.push(key.clone());
@@ -187,8 +188,11 @@ pub(super) fn make_ready(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -
 /// A partition of a wait queue, with the claims of agents that have the same capabilities. Its first claim represents
 /// it.
 struct Partition {
+    /// The first claim's sequence number, which is padded so that older claims sort first.
     seq: String,
+    /// The first claim's ticket.
     ticket: String,
+    /// The index entries of all the claims.
     range: Range,
 }
 
@@ -259,54 +263,77 @@ fn find_matching_partitions(
     from: &str,
 ) -> StepResult<(Vec<Partition>, Option<String>)> {
     let mut partitions = Vec::new();
+    // The empty tag stands for the queue of claims that accept any task.
     for tag in std::iter::once("").chain(task.tags.iter().map(String::as_str)) {
-        // One request can create a hundred tasks with the same tags. Checking every empty queue for every task would
-        // use up the step's seeks.
-        if step.work.empty_queues.contains(tag) {
-            continue;
-        }
-
-        // Every claim in a wait queue is also in the partition without capabilities.
-        let all_claims = Range::under(&["want", tag, ""]);
-        let mut range = all_claims.clone();
-        if !task.requires.is_empty() {
-            range = Range {
-                from: range.to,
-                to: Range::under(&["want", tag]).to,
-            };
-        }
-        range.from = range.from.max(from.as_bytes().to_vec());
-
-        while range.from < range.to {
-            if step.work.seeks_left == 0 {
-                return Ok((partitions, Some(String::from_utf8_lossy(&range.from).into_owned())));
-            }
-            step.work.seeks_left -= 1;
-            let Some(first) = step.scan(&range, 1)?.pop() else {
-                if range == all_claims {
-                    step.work.empty_queues.insert(tag.to_owned());
-                }
-                break;
-            };
-
-            let [_, _, capabilities, seq, ticket] = first.parts()[..] else {
-                break;
-            };
-            let partition = Range::under(&["want", tag, capabilities]);
-            // A partition's first claim has waited longest and has the same capabilities as the rest, so skip those.
-            range.from.clone_from(&partition.to);
-
-            let words = split_words(capabilities);
-            if task.requires.iter().all(|required| words.contains(&required.as_str())) {
-                partitions.push(Partition {
-                    seq: seq.to_owned(),
-                    ticket: ticket.to_owned(),
-                    range: partition,
-                });
-            }
+        if let Some(resume_at) = scan_queue(step, task, tag, from, &mut partitions)? {
+            return Ok((partitions, Some(resume_at)));
         }
     }
     Ok((partitions, None))
+}
+
+/// Adds the matching partitions of one tag's wait queue to `partitions`, skipping those before `from`. Returns where to
+/// resume if the step runs out of seeks.
+fn scan_queue(
+    step: &mut Step<'_>,
+    task: &TaskRecord,
+    tag: &str,
+    from: &str,
+    partitions: &mut Vec<Partition>,
+) -> StepResult<Option<String>> {
+    // One request can create a hundred tasks with the same tags. Checking every empty queue for every task would use up
+    // the step's seeks.
+    if step.work.empty_queues.contains(tag) {
+        return Ok(None);
+    }
+
+    // The partition without capabilities comes first, and lists every claim in the queue. A task without requirements
+    // only needs that one, and any other task only needs the ones after it.
+    let all_claims = Range::under(&["want", tag, ""]);
+    let mut unread = if task.requires.is_empty() {
+        all_claims.clone()
+    } else {
+        Range {
+            from: all_claims.to.clone(),
+            to: Range::under(&["want", tag]).to,
+        }
+    };
+    unread.from = unread.from.max(from.as_bytes().to_vec());
+
+    while unread.from < unread.to {
+        if step.work.seeks_left == 0 {
+            return Ok(Some(String::from_utf8_lossy(&unread.from).into_owned()));
+        }
+        step.work.seeks_left -= 1;
+
+        let Some(first) = step.scan(&unread, 1)?.pop() else {
+            if unread == all_claims {
+                step.work.empty_queues.insert(tag.to_owned());
+            }
+            break;
+        };
+        let [_, _, capabilities, seq, ticket] = first.parts()[..] else {
+            break;
+        };
+
+        // A partition's first claim has waited longest and has the same capabilities as the rest, so skip those.
+        let range = Range::under(&["want", tag, capabilities]);
+        unread.from.clone_from(&range.to);
+
+        let offered = split_words(capabilities);
+        if task
+            .requires
+            .iter()
+            .all(|required| offered.contains(&required.as_str()))
+        {
+            partitions.push(Partition {
+                seq: seq.to_owned(),
+                ticket: ticket.to_owned(),
+                range,
+            });
+        }
+    }
+    Ok(None)
 }
 
 fn offer_task(
@@ -457,7 +484,11 @@ pub(super) fn notify_claim(step: &mut Step<'_>, ticket: Option<Ticket>, is_offer
 /// backoff, and otherwise as ready.
 pub(super) fn enqueue(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<TaskStatus> {
     let start_at = task.not_before.filter(|at| *at > step.wall);
-    task.retry_at = task.retry_at.filter(|at| *at > step.now && start_at.is_none());
+
+    // A backoff is dropped once it has ended, or if the task has to wait for its start time anyway.
+    if start_at.is_some() || task.retry_at.is_some_and(|at| at <= step.now) {
+        task.retry_at = None;
+    }
 
     if task.waits_for.is_some() {
         task.status = TaskStatus::Blocked;

@@ -16,12 +16,21 @@ impl Store {
     #[doc(hidden)]
     #[boxed]
     pub async fn has_namesakes(&self, reader: &str) -> Result<bool> {
-        let Some(agent) = self.find_reader(reader).await?.filter(|agent| agent.key.is_empty()) else {
+        let Some(agent) = self.find_reader(reader).await? else {
             return Ok(false);
         };
+        // An agent with a key belongs to a coding agent's session, and those don't inherit inboxes.
+        if !agent.key.is_empty() {
+            return Ok(false);
+        }
+        // It goes by another name because its configured one was taken.
+        if agent.name != agent.base {
+            return Ok(true);
+        }
 
+        // The reader is one of these entries itself, so look for a second.
         let namesakes = Range::under(&["configured", &agent.base, ""]);
-        Ok(agent.name != agent.base || self.engine.scan(&namesakes, 2).await?.len() > 1)
+        Ok(self.engine.scan(&namesakes, 2).await?.len() > 1)
     }
 
     /// Returns the oldest unread messages in the reader's own inbox and the `inherited` ones.
@@ -41,10 +50,12 @@ impl Store {
             }
 
             let page = merge_pages(try_join_all(scans).await?, limit);
-            if !page.messages.is_empty() || !page.more {
-                return self.read_inbox_page(page).await;
+            // Every message on this page was skipped, so try the next one.
+            if page.messages.is_empty() && page.more {
+                after = page.up_to;
+                continue;
             }
-            after = page.up_to;
+            return self.read_inbox_page(page).await;
         }
     }
 
@@ -76,6 +87,8 @@ impl Store {
     }
 }
 
+/// Returns whether the agent wrote the message or received it in its own inbox. It only received messages to its role
+/// that were posted after it was created.
 fn is_known_to(agent: &AgentRecord, message: &MessageRecord) -> bool {
     let address = Principal::Agent(&agent.name).to_string();
     let to = message.to.as_deref().unwrap_or_default();
@@ -87,6 +100,8 @@ fn is_known_to(agent: &AgentRecord, message: &MessageRecord) -> bool {
 /// Merges pages into one that ends before the first message that any of them left out.
 fn merge_pages(pages: Vec<IndexPage>, limit: usize) -> IndexPage {
     let end = pages.iter().map(|page| page.up_to).max().unwrap_or(0);
+
+    // The merged page is cut off at the earliest point where one of the pages was, or where it reaches the limit.
     let mut cuts: Vec<u64> = pages.iter().filter(|page| page.more).map(|page| page.up_to).collect();
 
     let mut messages: MessageKeys = pages.into_iter().flat_map(|page| page.messages).collect();
