@@ -49,19 +49,12 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     let program = std::env::current_exe().context("could not find the agentcoord executable")?;
 
-    let mut words = std::env::args_os().skip(1);
-    let mut options: Vec<_> = words.by_ref().take_while(|word| word != "mcp").collect();
-    // Global options can also come after `mcp`, mixed in with its own.
-    options.extend(words.by_ref().take_while(|word| word != "--http"));
-    options.extend(words.skip(1));
-    options.retain(|word| !word.as_encoded_bytes().starts_with(b"--http="));
-
     let context = Context::silent(context.settings().clone(), context.options().clone());
     let server = Server {
         context,
         client: McpClient::detect(),
         program,
-        options,
+        options: collect_global_options(),
     };
 
     let to_error = |cause| CliError::internal("could not talk to the MCP client", cause);
@@ -76,8 +69,31 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     Ok(Exit::Done)
 }
 
+/// Returns this process's arguments, without `mcp` and its `--http` option.
+///
+/// Global options can go anywhere, so `agentcoord -C shop mcp --http ADDR -v` gives `-C shop -v`.
+fn collect_global_options() -> Vec<OsString> {
+    let mut words: Vec<OsString> = std::env::args_os().skip(1).collect();
+
+    if let Some(command) = words.iter().position(|word| word == "mcp") {
+        let mut rest = words.split_off(command).into_iter().skip(1);
+        while let Some(word) = rest.next() {
+            if word == "--http" {
+                // Skip the address too.
+                rest.next();
+            } else {
+                words.push(word);
+            }
+        }
+    }
+
+    words.retain(|word| !word.as_encoded_bytes().starts_with(b"--http="));
+    words
+}
+
 /// Serves clients over HTTP, until a signal arrives.
 async fn serve_http(server: Server, address: &str) -> Result<(), CliError> {
+    // A token that the user has chosen is never printed, only the name of its variable.
     let (token, shown) = match server.context.environment().variable(TOKEN_VARIABLE) {
         Some(token) => (token, format!("${TOKEN_VARIABLE}")),
         None => {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::attention::{Backlog, Omitted};
+use agentcoord::core::agent::Agent;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::outage::name_server;
 use agentcoord::settings::keys::STUCK_AFTER;
@@ -27,13 +28,17 @@ use crate::error::CliError;
 use crate::events::{self};
 use crate::exit::Exit;
 use crate::operations::agents::is_merge_queue;
-use crate::operations::blocked::{find_blocks, view_needs};
+use crate::operations::blocked::{Blocks, find_blocks, view_needs};
 use crate::operations::runs::{list_unfinished_runs, settle_reviews};
 use crate::output::needs::{self, NeedView};
 use crate::output::text::{brief_list, count, join_nonempty};
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, render, stdout_is_terminal, write};
 use crate::process::{Signals, StopConditions};
 
+/// The rows to reserve for the totals and the spacing around them.
+const RESERVED_ROWS: usize = 6;
+/// This many agents are always shown, even if that overflows a small screen.
+const MIN_AGENT_ROWS: usize = 3;
 const MAX_LISTED_BRANCHES: usize = 6;
 const MAX_LISTED_FILES: usize = 3;
 /// The shortest time between two updates.
@@ -105,12 +110,35 @@ struct Locks {
     blocked: u64,
 }
 
+impl Locks {
+    /// Counts the agents' locks. `waiting` is the backend's count of the requests that are queued for one.
+    fn count(agents: &[Agent], blocks: &Blocks, waiting: u64) -> Self {
+        let held_paths = || agents.iter().flat_map(|agent| &agent.locks);
+        let queued_landings = agents
+            .iter()
+            .filter(|agent| is_merge_queue(agent) && agent.waiting_for.is_some());
+
+        Self {
+            held: held_paths().count(),
+            internal: held_paths().filter(|path| is_internal_lock(path.as_str())).count(),
+            queued_landings: queued_landings.count() as u64,
+            waiting,
+            blocked: blocks.values().filter(|block| !block.is_queued).count() as u64,
+        }
+    }
+
+    /// Sums up the locks for a person, leaving out those that AgentCoord holds or waits for itself.
+    fn summarize(&self) -> String {
+        let held = self.held - self.internal;
+        let waiting = self.waiting.saturating_sub(self.queued_landings) + self.blocked;
+        format!("{held} held, {waiting} waiting")
+    }
+}
+
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        // The totals take six rows. Items that need a person get at most half of what's left, and agents get the rest.
-        let extra_rows =
-            usize::from(!self.unprotected.is_empty()) + self.branches.len() + self.machine.len() + 2 * self.runs.len();
-        let mut rows = page.screen().saturating_sub(6 + extra_rows);
+        // Items that need a person get at most half of the rows that the totals leave, and agents get the rest.
+        let mut rows = page.screen().saturating_sub(self.count_reserved_rows());
         if !self.needs.is_empty() {
             let max_rows = (rows / 2).max(1);
             let before = page.len();
@@ -120,15 +148,33 @@ impl Render for View {
         }
 
         page.line(format!("agents  {}", view::summarize_states(&self.agents)));
-        // Always show a few agents, even if that overflows a small screen.
-        page.grid(view::build_grid(&self.agents), rows.max(3), "agentcoord agents");
+        page.grid(
+            view::build_grid(&self.agents),
+            rows.max(MIN_AGENT_ROWS),
+            "agentcoord agents",
+        );
         page.gap();
 
-        page.line(format!(
-            "locks   {} held, {} waiting",
-            self.locks.held - self.locks.internal,
-            self.locks.waiting.saturating_sub(self.locks.queued_landings) + self.locks.blocked
-        ));
+        self.render_totals(page);
+    }
+
+    fn ids(&self) -> Vec<String> {
+        self.agents.iter().map(|agent| agent.id.clone()).collect()
+    }
+}
+
+impl View {
+    /// Returns how many rows of the screen to keep free for [`Self::render_totals`].
+    fn count_reserved_rows(&self) -> usize {
+        let guard_rows = usize::from(!self.unprotected.is_empty());
+        // A run that has stopped takes a second row, for the command that continues it.
+        let run_rows = 2 * self.runs.len();
+        RESERVED_ROWS + run_rows + self.branches.len() + self.machine.len() + guard_rows
+    }
+
+    /// Adds the labelled lines at the bottom: locks, tasks, teams, landings, build slots, the backend and any warning.
+    fn render_totals(&self, page: &mut Page) {
+        page.line(format!("locks   {}", self.locks.summarize()));
         let parts = self.progress.parts().into_iter();
         let tasks: Vec<String> = parts.map(|(word, number, _)| format!("{number} {word}")).collect();
         page.line(format!(
@@ -163,10 +209,6 @@ impl Render for View {
                 ),
             );
         }
-    }
-
-    fn ids(&self) -> Vec<String> {
-        self.agents.iter().map(|agent| agent.id.clone()).collect()
     }
 }
 
@@ -225,10 +267,12 @@ async fn watch_status(context: &Context) -> Result<Exit, CliError> {
         if let Some(exit) = write(&text).break_value() {
             return Ok(exit);
         }
+        // A pipe can't be redrawn, so text output continues with one line per event.
         if !stdout_is_terminal() && context.options().format == Format::Table {
             return events::print_events(context, stream, Vec::new(), Detail::Normal).await;
         }
 
+        // `ready` takes an event that has already arrived, without waiting for one.
         let change = async {
             tokio::time::sleep(MIN_REDRAW_INTERVAL).await;
             if stream.ready().is_none() {
@@ -283,14 +327,15 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
 
     let serving = &connection.opened().await?.serving;
     context.invocation().report_redis_risks(connection).await?;
-    if agents.is_empty()
+    let is_empty = agents.is_empty() && progress.parts().is_empty();
+    if is_empty
         && serving.engine == EngineKind::Redis
-        && progress.parts().is_empty()
         && let Some(advisory) = connection.explain_empty_workspace().await
     {
         context.note(&advisory.to_string());
     }
 
+    // The text also lists the failures that their agents have already seen, but the JSON doesn't.
     let mut landing = list_landings(context).await?;
     let branches = describe_branches(context, &landing);
     landing.retain(|landing| !landing.is_reported);
@@ -300,17 +345,8 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
     let (needs, reviews) = settle_reviews(context, backlog.into_needs(&store, &agents, stuck_after).await?).await?;
     let blocks = find_blocks(&store, &agents).await?;
 
-    let held_paths = || agents.iter().flat_map(|agent| &agent.locks);
-    let queued_landings = agents
-        .iter()
-        .filter(|agent| is_merge_queue(agent) && agent.waiting_for.is_some());
-    let locks = Locks {
-        held: held_paths().count(),
-        internal: held_paths().filter(|path| is_internal_lock(path.as_str())).count(),
-        queued_landings: queued_landings.count() as u64,
-        waiting: u64::try_from(state.counts.lock_waiters).unwrap_or(0),
-        blocked: blocks.values().filter(|block| !block.is_queued).count() as u64,
-    };
+    let lock_waiters = u64::try_from(state.counts.lock_waiters).unwrap_or(0);
+    let locks = Locks::count(&agents, &blocks, lock_waiters);
 
     // The merge queue has a line of its own.
     let agents = agents

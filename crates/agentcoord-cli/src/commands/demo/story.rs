@@ -182,17 +182,17 @@ impl<'a> Story<'a> {
     async fn work(&mut self) -> Result<(Vec<(usize, String)>, f64), CliError> {
         let started = Instant::now();
         let start = |name: &String| self.agent_command(name)?.spawn().map_err(failed);
-        let agents: Vec<Child> = self.names[1..].iter().map(start).collect::<Result<_, _>>()?;
+        let survivors = self.names.iter().skip(1);
+        let agents: Vec<Child> = survivors.map(start).collect::<Result<_, _>>()?;
 
         let progress = Progress::new(self.context, "edits", self.edits.len() as u64);
         for mut agent in agents {
             let exited = loop {
-                match tokio::time::timeout(PROGRESS_INTERVAL, agent.wait()).await {
-                    Ok(exited) => break exited,
-                    Err(_) => {
-                        progress.set_position(self.planner.store().await?.now().await?.0.completed.unsigned_abs());
-                    }
+                if let Ok(exited) = tokio::time::timeout(PROGRESS_INTERVAL, agent.wait()).await {
+                    break exited;
                 }
+                let (counts, _) = self.planner.store().await?.now().await?;
+                progress.set_position(counts.completed.unsigned_abs());
             };
             exited.map_err(failed)?;
         }
@@ -206,8 +206,10 @@ impl<'a> Story<'a> {
             .map(read)
             .collect::<Result<_, _>>()
             .map_err(failed)?;
+        // A garbled file counts as having no edits, which fails the check at the end.
         let edits = parse_edits(&text).unwrap_or_default();
 
+        // Edit 1 is the one that the crashed agent left unfinished.
         if let Some((1, rescuer)) = edits.first() {
             self.tell("recover", format!("{rescuer} picks up that task and finishes it"));
         }
@@ -323,7 +325,9 @@ impl<'a> Story<'a> {
     fn agent_command(&self, name: &str) -> Result<Command, CliError> {
         let mut command = Command::new(std::env::current_exe().map_err(failed)?);
         command.arg("demo-agent").arg(&self.sandbox.root).arg(name);
-        command.args((!self.script.is_fast).then_some("--pause=4000"));
+        if !self.script.is_fast {
+            command.arg("--pause=4000");
+        }
         // After an error the directory is deleted, so no agent may keep working in it.
         command.stdin(Stdio::null()).stdout(Stdio::null()).kill_on_drop(true);
         Ok(command)

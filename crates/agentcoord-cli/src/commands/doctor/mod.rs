@@ -5,7 +5,7 @@ mod view;
 use std::time::{Duration, Instant};
 
 use agentcoord::settings::Settings;
-use agentcoord::{Condition, RedisNow, Workspace};
+use agentcoord::{Condition, Connection, RedisNow, Workspace};
 use agentcoord_caller::BackendStatus;
 use agentcoord_hooks::install::{self, Consumer, Gap, Protection, Report, probe};
 use agentcoord_hooks::integrations::{HookCall, Integration};
@@ -83,39 +83,7 @@ async fn check_backend(context: &Context) -> Vec<Check> {
         }
     };
 
-    let backend = condition.engine;
-    let name = if is_sqlite(backend) { "SQLite" } else { "Redis" };
-    let warn = |reason: &str| {
-        Check::warning("store", format!("{backend}: {reason}"))
-            .with_text(format!("{name}: {reason}"))
-            .with_next_step("agentcoord store".to_owned())
-    };
-    let health = if !connection.has_space() {
-        warn(BackendStatus::DISK_FULL)
-    } else if let RedisNow::Away(reason) = &condition.redis
-        && !condition.by_hand
-    {
-        if connection.is_redis_full().await {
-            report_full_redis(&condition)
-        } else if condition.degraded || condition.protected {
-            warn(condition.reason.as_ref().unwrap_or(reason))
-        } else {
-            Check::problem("store", reason).with_next_step("agentcoord store".to_owned())
-        }
-    } else if condition.degraded {
-        warn(
-            condition
-                .reason
-                .as_deref()
-                .unwrap_or("Redis is configured, but the workspace hasn't moved there"),
-        )
-    } else if let RedisNow::Other(problem) = &condition.redis {
-        warn(problem)
-    } else {
-        Check::good("store", backend).with_text(name)
-    };
-
-    let mut checks = vec![health];
+    let mut checks = vec![check_health(&connection, &condition).await];
     for risk in &condition.risks {
         checks.push(
             Check::warning("store", risk.to_string())
@@ -125,8 +93,47 @@ async fn check_backend(context: &Context) -> Vec<Check> {
     checks
 }
 
+/// Reports the backend's most serious problem, or that it has none.
+async fn check_health(connection: &Connection, condition: &Condition) -> Check {
+    let backend = condition.engine;
+    let name = if is_sqlite(backend) { "SQLite" } else { "Redis" };
+    let warn = |reason: &str| {
+        Check::warning("store", format!("{backend}: {reason}"))
+            .with_text(format!("{name}: {reason}"))
+            .with_next_step("agentcoord store".to_owned())
+    };
+
+    if !connection.has_space() {
+        return warn(BackendStatus::DISK_FULL);
+    }
+
+    match &condition.redis {
+        // An outage makes no difference if a person has moved the workspace to SQLite.
+        RedisNow::Away(outage) if !condition.by_hand => {
+            if connection.is_redis_full().await {
+                report_full_redis(condition)
+            } else if has_fallback(condition) {
+                warn(condition.reason.as_ref().unwrap_or(outage))
+            } else {
+                Check::problem("store", outage).with_next_step("agentcoord store".to_owned())
+            }
+        }
+        _ if condition.degraded => {
+            let default_reason = "Redis is configured, but the workspace hasn't moved there";
+            warn(condition.reason.as_deref().unwrap_or(default_reason))
+        }
+        RedisNow::Other(problem) => warn(problem),
+        _ => Check::good("store", backend).with_text(name),
+    }
+}
+
+/// Returns whether SQLite has taken over from Redis, or is ready to.
+fn has_fallback(condition: &Condition) -> bool {
+    condition.degraded || condition.protected
+}
+
 fn report_full_redis(condition: &Condition) -> Check {
-    let (effect, next_step) = if condition.degraded || condition.protected {
+    let (effect, next_step) = if has_fallback(condition) {
         (
             "agents fall back to SQLite",
             "raise `maxmemory` on the Redis server; or free memory with `agentcoord store prune --older-than 0s \

@@ -48,19 +48,7 @@ fn write_command(out: &mut String, command: &Command, parent: &str, level: usize
     let heading = "#".repeat(level);
     out.push_str(&format!("\n{heading} {name}\n\n{about}.\n\n```text\n{usage}\n```\n"));
 
-    let is_shown = |arg: &Arg| arg.is_positional() || !arg.is_hide_set();
-    let is_own = |arg: &&Arg| !arg.is_global_set() && is_shown(arg) && arg.get_id() != "help";
-    let list_args: Vec<&Arg> = command
-        .find_subcommand("list")
-        .into_iter()
-        .flat_map(Command::get_arguments)
-        .collect();
-    let own_args: Vec<&Arg> = command
-        .get_arguments()
-        .filter(is_own)
-        .filter(|arg| !list_args.contains(arg))
-        .collect();
-
+    let own_args = list_own_arguments(command);
     if !own_args.is_empty() {
         out.push('\n');
     }
@@ -75,6 +63,23 @@ fn write_command(out: &mut String, command: &Command, parent: &str, level: usize
     for verb in command.get_subcommands() {
         write_command(out, verb, &name, level + 1);
     }
+}
+
+/// Returns the arguments to document under a command's own heading.
+fn list_own_arguments(command: &Command) -> Vec<&Arg> {
+    // A noun such as `tasks` accepts the arguments of its `list` subcommand, which has a section of its own.
+    let list_args: Vec<&Arg> = match command.find_subcommand("list") {
+        Some(list) => list.get_arguments().collect(),
+        None => Vec::new(),
+    };
+    let is_documented_elsewhere = |arg: &Arg| arg.is_global_set() || list_args.contains(&arg);
+    let is_hidden_option = |arg: &Arg| arg.is_hide_set() && !arg.is_positional();
+
+    command
+        .get_arguments()
+        .filter(|arg| arg.get_id() != "help")
+        .filter(|arg| !is_documented_elsewhere(arg) && !is_hidden_option(arg))
+        .collect()
 }
 
 fn write_argument(out: &mut String, arg: &Arg) {

@@ -59,7 +59,7 @@ pub(crate) struct Args {
 }
 
 fn parse_integration(name: &str) -> Result<&'static Integration, String> {
-    // That's what its program is called.
+    // Claude Code's executable is called `claude`, so people type that too.
     let name = if name == "claude" { "claude-code" } else { name };
     Integration::find(name).ok_or_else(|| format!("use one of {}", Integration::list_names()))
 }
@@ -106,14 +106,16 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     view.hint = choose_hint(settings, &view.report);
     if view.report.skipped.is_empty() {
-        view.next_step = Some(match (had_changes, args.dry_run) {
-            (true, true) => "Next: run this again without --dry-run to write these files.",
-            _ if !has_agent => NO_AGENT_STEP,
-            (true, false) => {
-                "Next: commit the new files, start your agents and trust the hooks, then run `agentcoord status`."
-            }
-            (false, _) => "Already set up. Start your agents as usual, and follow them with `agentcoord status`.",
-        });
+        let next_step = if had_changes && args.dry_run {
+            "Next: run this again without --dry-run to write these files."
+        } else if !has_agent {
+            NO_AGENT_STEP
+        } else if had_changes {
+            "Next: commit the new files, start your agents and trust the hooks, then run `agentcoord status`."
+        } else {
+            "Already set up. Start your agents as usual, and follow them with `agentcoord status`."
+        };
+        view.next_step = Some(next_step);
     }
     Ok(view)
 }
@@ -126,23 +128,13 @@ fn choose_plan(
     proposal: &mut Detected,
 ) -> Result<Plan, CliError> {
     let settings = context.settings();
-    let integrations = if !args.integrations.is_empty() {
-        args.integrations.clone()
-    } else if args.remove {
-        INTEGRATIONS.iter().collect()
-    } else {
-        install::detect_coding_agents(&workspace.root, settings.environment())
-    };
-    let asks = !args.yes && !args.dry_run;
-    // An existing check is never replaced, and only a person may choose a new one.
-    let is_editable = asks
-        && !args.remove
-        && find_configured(settings, CHECK).is_none()
-        && input::can_ask(context)
-        && !is_agent(settings);
+    let integrations = choose_integrations(settings, args, workspace);
+    let needs_confirmation = !args.yes && !args.dry_run;
+    let is_editable = needs_confirmation && !args.remove && may_choose_check(context);
 
-    // `team` and `land` need the check whichever agents there are.
-    if integrations.is_empty() && install::propose_commands(settings, proposal).is_empty() && !is_editable {
+    // Even without a coding agent, there's something to set up as long as there's a check for `team` and `land`.
+    let has_found_nothing = integrations.is_empty() && install::propose_commands(settings, proposal).is_empty();
+    if has_found_nothing && !is_editable {
         let names = Integration::list_names();
         let message = format!("no coding agent was found here; choose one with --host: {names}");
         return Err(CliError::new(Exit::NotFound, "NOT_FOUND", message).next(
@@ -151,43 +143,61 @@ fn choose_plan(
         ));
     }
 
+    // Editing the commands changes the plan, so plan and ask again until the answer is yes or no.
     loop {
         let plan = if args.remove {
             install::plan_removal(workspace, &integrations)
         } else {
             install::plan_install(workspace, &integrations, &install::propose_commands(settings, proposal))
         };
-        if !asks || !plan.has_changes() && !is_editable {
+        let has_question = plan.has_changes() || is_editable;
+        if !needs_confirmation || !has_question {
             return Ok(plan);
         }
 
-        let mut question = describe_files(plan.files(), true);
-        if is_editable {
-            question += &describe_proposal(settings, proposal);
-        }
-        let choices = if is_editable {
-            describe_choices(proposal)
+        let files = describe_files(plan.files(), true);
+        let question = if is_editable {
+            let commands = describe_proposal(settings, proposal);
+            format!("{files}{commands}Make these changes?{}", describe_choices(proposal))
         } else {
-            " [y/N]"
+            format!("{files}Make these changes? [y/N]")
         };
 
-        let message = match input::ask(context, &format!("{question}Make these changes?{choices}"))?.as_deref() {
+        match input::ask(context, &question)?.as_deref() {
             Some("y" | "yes") => return Ok(plan),
-            Some("e") if is_editable => {
-                proposal::edit(context, proposal)?;
-                continue;
+            Some("e") if is_editable => proposal::edit(context, proposal)?,
+            Some("t") if is_editable && proposal.check.is_some() => proposal::try_out(context, proposal)?,
+            Some(_) => return Err(unconfirmed_error("you declined, so nothing was written")),
+            None => {
+                let message = "`init` needs a terminal to ask for confirmation, so nothing was written";
+                return Err(unconfirmed_error(message));
             }
-            Some("t") if is_editable && proposal.check.is_some() => {
-                proposal::try_out(context, proposal)?;
-                continue;
-            }
-            Some(_) => "you declined, so nothing was written",
-            None => "`init` needs a terminal to ask for confirmation, so nothing was written",
-        };
-        return Err(
-            CliError::new(Exit::Refused, "REFUSED", message).next("skip the confirmation", "agentcoord init --yes")
-        );
+        }
     }
+}
+
+/// Returns the coding agents to set up, or with `--remove`, to clean up after.
+fn choose_integrations(settings: &Settings, args: &Args, workspace: &Workspace) -> Vec<&'static Integration> {
+    if !args.integrations.is_empty() {
+        args.integrations.clone()
+    } else if args.remove {
+        INTEGRATIONS.iter().collect()
+    } else {
+        install::detect_coding_agents(&workspace.root, settings.environment())
+    }
+}
+
+/// An existing check is never replaced, and only a person at a terminal may choose a new one.
+fn may_choose_check(context: &Context) -> bool {
+    let settings = context.settings();
+    if find_configured(settings, CHECK).is_some() {
+        return false;
+    }
+    input::can_ask(context) && !is_agent(settings)
+}
+
+fn unconfirmed_error(message: &'static str) -> CliError {
+    CliError::new(Exit::Refused, "REFUSED", message).next("skip the confirmation", "agentcoord init --yes")
 }
 
 /// Suggests answering permission prompts remotely, if that would work and isn't set up yet.
@@ -308,8 +318,11 @@ fn describe_file(change: &FileChange, is_preview: bool) -> String {
         consumers.join(", "),
         change.commands.join(", ")
     );
-    let code = change.lines.iter().filter(|_| is_preview).flat_map(|code| code.lines());
-    let lines: Vec<&str> = std::iter::once(summary.as_str()).chain(code).collect();
+
+    let mut lines = vec![summary.as_str()];
+    if is_preview {
+        lines.extend(change.lines.iter().flat_map(|code| code.lines()));
+    }
     lines.join("\n          ") + "\n"
 }
 

@@ -32,7 +32,20 @@ pub(super) struct Follower<'a> {
     context: &'a Context,
     queue: LandContext<'a>,
     deadline: Option<Instant>,
-    attached: Option<(Id, Signals)>,
+    attached: Option<Attachment>,
+}
+
+/// The submission that signals apply to, and the handler that catches them.
+struct Attachment {
+    id: Id,
+    signals: Signals,
+}
+
+/// Why the wait for a worker has ended.
+enum Wakeup {
+    WorkerExited,
+    Deadline,
+    Signal(Signal),
 }
 
 impl<'a> Follower<'a> {
@@ -54,11 +67,17 @@ impl<'a> Follower<'a> {
 
     /// Makes this the submission that Ctrl-C withdraws. Call this before storing it.
     pub(super) fn attach(&mut self, id: &Id) -> Result<&mut Signals, CliError> {
+        // Keep the existing handler, which may already have caught a signal.
         let signals = match self.attached.take() {
-            Some((_, signals)) => signals,
+            Some(previous) => previous.signals,
             None => Signals::catch_termination()?,
         };
-        Ok(&mut self.attached.insert((id.clone(), signals)).1)
+
+        let attachment = self.attached.insert(Attachment {
+            id: id.clone(),
+            signals,
+        });
+        Ok(&mut attachment.signals)
     }
 
     /// Waits until a submission or its replacement is settled, or until the deadline, and returns it.
@@ -89,7 +108,8 @@ impl<'a> Follower<'a> {
         }
     }
 
-    /// Builds the result for a submission. If it failed out of the agent's sight, that includes the way back to it.
+    /// Builds the result for a submission. If it failed after the agent had moved on to other work, the result includes
+    /// the steps for getting back to that branch.
     pub(super) async fn show(&self, mut submission: Submission) -> Result<View, CliError> {
         let LandContext { checkout, queue, .. } = self.queue;
         if !submission.is_settled {
@@ -103,9 +123,12 @@ impl<'a> Follower<'a> {
         } else {
             list_steps(&checkout.root, &submission)?
         };
-        submission
-            .notes
-            .extend(self.queue.acknowledge(&submission)?.filter(|_| is_here));
+
+        // A note that the branch couldn't be moved to the landed commit only matters if that branch is checked out.
+        let branch_note = self.queue.acknowledge(&submission)?;
+        if is_here {
+            submission.notes.extend(branch_note);
+        }
         if let State::Failed(LandingFailure::CheckFailed(failure)) = &submission.state {
             submission.notes.extend(failure.notes.clone());
         }
@@ -123,7 +146,7 @@ impl<'a> Follower<'a> {
 
     /// Handles a signal that arrived while the command wasn't waiting, and otherwise returns its result unchanged.
     pub(super) async fn settle(&mut self, result: Result<View, CliError>) -> Result<View, CliError> {
-        let Some((id, signals)) = &mut self.attached else {
+        let Some(Attachment { id, signals }) = &mut self.attached else {
             return result;
         };
         let Some(signal) = signals.take_pending().await else {
@@ -133,13 +156,16 @@ impl<'a> Follower<'a> {
         // A failure may be due to a git command that the same signal killed. A success stands, unless it's about a
         // landing that Ctrl-C can still cancel.
         let is_success = result.as_ref().is_ok_and(|view| view.exit() == Exit::Done);
-        if is_success && (signal != Signal::INT || !self.queue.queue.get(id)?.state.is_open()) {
-            return result;
+        if is_success {
+            let can_still_cancel = signal == Signal::INT && self.queue.queue.get(id)?.state.is_open();
+            if !can_still_cancel {
+                return result;
+            }
         }
         Err(interrupt(self.context, self.queue, id, signal).await?)
     }
 
-    /// Returns false if the deadline comes first.
+    /// Waits for a submission's worker to exit, and shows its progress. Returns false if the deadline comes first.
     async fn wait_for_worker(&mut self, id: &Id) -> Result<bool, CliError> {
         let Self { context, queue, .. } = *self;
         let time_left = self.time_left();
@@ -153,29 +179,37 @@ impl<'a> Follower<'a> {
             shown_bytes: 0,
         };
 
-        let mut has_exited = !has_worker;
-        if has_worker && !time_left.is_zero() {
-            let ended = tokio::select! {
-                biased;
-                signal = signals.wait() => Err(signal),
-                exited = tokio::time::timeout(time_left, queue.queue.wait_for_worker(id)) => Ok(exited.is_ok()),
-                Err(error) = progress.keep_showing() => return Err(error),
-            };
-            let caller = context.invocation().find_caller(IfUnknown::Register).await;
-            let agent = caller.ok().flatten().map(|caller| caller.name);
-            queue
-                .record_wait(agent.as_deref(), &progress.submission.branch, started.elapsed())
-                .await;
-
-            has_exited = match ended {
-                Ok(has_exited) => has_exited,
-                Err(signal) => {
-                    // Detach, so that `settle` doesn't start over if Ctrl-C is pressed twice.
-                    self.attached = None;
-                    return Err(interrupt(context, queue, id, signal).await?);
-                }
-            };
+        if !has_worker || time_left.is_zero() {
+            progress.show_log();
+            return Ok(!has_worker);
         }
+
+        let wakeup = tokio::select! {
+            biased;
+            signal = signals.wait() => Wakeup::Signal(signal),
+            waited = tokio::time::timeout(time_left, queue.queue.wait_for_worker(id)) => match waited {
+                Ok(_) => Wakeup::WorkerExited,
+                Err(_elapsed) => Wakeup::Deadline,
+            },
+            Err(error) = progress.keep_showing() => return Err(error),
+        };
+
+        // The time spent waiting is only a statistic, so it doesn't matter if the caller can't be identified.
+        let caller = context.invocation().find_caller(IfUnknown::Register).await;
+        let agent = caller.ok().flatten().map(|caller| caller.name);
+        queue
+            .record_wait(agent.as_deref(), &progress.submission.branch, started.elapsed())
+            .await;
+
+        let has_exited = match wakeup {
+            Wakeup::WorkerExited => true,
+            Wakeup::Deadline => false,
+            Wakeup::Signal(signal) => {
+                // Detach, so that `settle` doesn't start over if Ctrl-C is pressed twice.
+                self.attached = None;
+                return Err(interrupt(context, queue, id, signal).await?);
+            }
+        };
         progress.show_log();
         Ok(has_exited)
     }
@@ -186,25 +220,45 @@ struct Progress<'a> {
     context: &'a Context,
     queue: &'a Queue,
     submission: Submission,
+    /// How much of the worker's log has been shown.
     shown_bytes: u64,
 }
 
+/// The parts of a position that are worth a new line when they change. The times are left out, since they always do.
+#[derive(PartialEq)]
+struct Standing {
+    ahead: Vec<String>,
+    checking: Option<Vec<String>>,
+    obstacle: Option<String>,
+}
+
 impl Progress<'_> {
+    /// Reports the position once, and then whenever there's news. It only returns if the queue can't be read.
     async fn keep_showing(&mut self) -> Result<(), CliError> {
-        let mut shown = None;
+        let mut shown: Option<Standing> = None;
 
         loop {
             tokio::time::sleep(PROGRESS_INTERVAL).await;
             self.show_log();
 
             let position = self.queue.position(&self.submission)?;
-            let checking = position.checking.as_ref().map(|(branches, _)| branches.clone());
-            let is_eventful = checking.is_some() || position.is_waiting_for_slot || position.obstacle.is_some();
-            let summary = Some((position.ahead.clone(), checking, position.obstacle.clone()));
-            if summary != shown && (is_eventful || shown.is_none()) {
+            let standing = Standing {
+                ahead: position.ahead.clone(),
+                checking: position.checking.as_ref().map(|(branches, _)| branches.clone()),
+                obstacle: position.obstacle.clone(),
+            };
+
+            // In between two checks there's nothing to say, even if the queue has moved.
+            let is_eventful =
+                standing.checking.is_some() || position.is_waiting_for_slot || standing.obstacle.is_some();
+            let is_news = match &shown {
+                None => true,
+                Some(previous) => is_eventful && *previous != standing,
+            };
+            if is_news {
                 self.context
                     .note(&describe_position(&position, &self.submission.target.branch));
-                shown = summary;
+                shown = Some(standing);
             }
         }
     }

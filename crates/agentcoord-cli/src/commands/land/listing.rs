@@ -43,20 +43,38 @@ enum State {
     Error,
 }
 
+impl State {
+    /// Returns `None` for a submission that's over and needs no attention, such as one that has landed.
+    fn from_submission(submission: &Submission) -> Option<Self> {
+        match &submission.state {
+            agentcoord_land::State::Failed(failure) if submission.is_settled => Some(match failure {
+                LandingFailure::CheckFailed(_) => Self::CheckFailed,
+                LandingFailure::Conflict(_) => Self::Conflict,
+                LandingFailure::Error(_) | LandingFailure::Rewritten => Self::Error,
+            }),
+            _ if submission.is_settled || submission.is_reported() => None,
+            _ => Some(Self::Waits),
+        }
+    }
+}
+
+/// Returns whether a submission is old, and its agent has either seen the outcome or deleted the worktree.
+fn is_abandoned(submission: &Submission) -> bool {
+    let is_old = submission.queued_at.elapsed().is_ok_and(|age| age > MAX_ORPHAN_AGE);
+    if !is_old {
+        return false;
+    }
+    submission.is_reported() || !submission.root.exists()
+}
+
 impl Landing {
+    /// Returns `None` if the submission shouldn't be listed.
     fn new(queue: &Queue, submission: Submission) -> Result<Option<Self>, CliError> {
-        let state = match &submission.state {
-            agentcoord_land::State::Failed(failure) if submission.is_settled => match failure {
-                LandingFailure::CheckFailed(_) => State::CheckFailed,
-                LandingFailure::Conflict(_) => State::Conflict,
-                LandingFailure::Error(_) | LandingFailure::Rewritten => State::Error,
-            },
-            _ if submission.is_settled || submission.is_reported() => return Ok(None),
-            _ => State::Waits,
+        let Some(state) = State::from_submission(&submission) else {
+            return Ok(None);
         };
         let is_active = queue.is_active(&submission) || queue.has_worker(&submission.id);
-        let is_old = submission.queued_at.elapsed().is_ok_and(|age| age > MAX_ORPHAN_AGE);
-        if !is_active && is_old && (submission.is_reported() || !submission.root.exists()) {
+        if !is_active && is_abandoned(&submission) {
             return Ok(None);
         }
 
@@ -80,6 +98,15 @@ impl Landing {
     pub(crate) fn list_files(&self, context: &Context) -> Vec<String> {
         let paths = self.submission.changed_paths(&Git::at(&context.settings().root));
         paths.unwrap_or_default().iter().map(ToString::to_string).collect()
+    }
+
+    /// Returns the key of the task that a failure is about, once its agent has seen that failure.
+    fn reported_task(&self) -> Option<&String> {
+        if self.is_reported {
+            self.submission.options.task.as_ref()
+        } else {
+            None
+        }
     }
 
     pub(crate) fn has_failed(&self) -> bool {
@@ -136,19 +163,22 @@ fn read_landings(context: &Context) -> Vec<Landing> {
     landings
 }
 
-/// Like [`read_landings`], without the failures that are settled because their task has ended.
+/// Like [`read_landings`], but leaves out a failure once its agent has seen it and its task has ended or been pruned,
+/// since nobody is going to fix it then.
 pub(crate) async fn list_landings(context: &Context) -> Result<Vec<Landing>, CliError> {
     let mut landings = read_landings(context);
-    let task_of = |landing: &Landing| landing.submission.options.task.clone().filter(|_| landing.is_reported);
 
-    let keys: Vec<String> = landings.iter().filter_map(task_of).collect();
+    let keys: Vec<String> = landings.iter().filter_map(Landing::reported_task).cloned().collect();
     let records = context.store().await?.task_records(&keys).await?;
-    let tasks = keys.into_iter().zip(records);
-    let open: Vec<_> = tasks
-        .filter_map(|(key, task)| (!task?.status.is_final()).then_some(key))
-        .collect();
 
-    landings.retain(|landing| task_of(landing).is_none_or(|key| open.contains(&key)));
+    let mut open_tasks = Vec::new();
+    for (key, record) in keys.into_iter().zip(records) {
+        if record.is_some_and(|task| !task.status.is_final()) {
+            open_tasks.push(key);
+        }
+    }
+
+    landings.retain(|landing| landing.reported_task().is_none_or(|key| open_tasks.contains(key)));
     Ok(landings)
 }
 

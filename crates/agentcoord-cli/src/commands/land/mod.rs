@@ -60,13 +60,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         return Err(CliError::new(Exit::Refused, "REFUSED", message));
     }
 
-    let default_wait = if args.cancel {
-        Some(CANCEL_WAIT)
-    } else {
-        (args.no_wait || context.settings().is_agent()).then_some(AGENT_WAIT)
-    };
-    let wait = args.wait.or(default_wait);
-    let deadline = wait.and_then(|wait| Instant::now().checked_add(wait));
+    let deadline = choose_wait(context, &args).and_then(|wait| Instant::now().checked_add(wait));
 
     let repository = Repository::open(context)?;
     let queue = repository.land_context(context);
@@ -87,7 +81,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let mut view = match follower.settle(result).await {
         Ok(view) if view.has_landed_or_is_queued() || args.cancel => view,
         Err(error) if error.exit != Exit::Refused => return Err(error),
-        // This branch had nothing to land, so the person may have meant a team's.
+        // Nothing has landed from this worktree, so the person may have meant to land a team's run.
         result => mention_waiting_runs(context, result)?,
     };
 
@@ -108,40 +102,60 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     Ok(view)
 }
 
+/// Decides how long the command may wait. `None` means that there's no limit.
+fn choose_wait(context: &Context, args: &Args) -> Option<Duration> {
+    if args.wait.is_some() {
+        args.wait
+    } else if args.cancel {
+        Some(CANCEL_WAIT)
+    } else if args.no_wait || context.settings().is_agent() {
+        Some(AGENT_WAIT)
+    } else {
+        None
+    }
+}
+
+/// Tells a person about the team runs that are waiting for their review: in notes, or as an error's first next steps.
 fn mention_waiting_runs(context: &Context, mut result: Result<View, CliError>) -> Result<View, CliError> {
     if is_agent(context.settings()) {
         return result;
     }
-    for branch in list_waiting_runs(context)
-        .iter()
-        .rev()
-        .map(|branch| shell_quote(branch))
-    {
+
+    // Each step is inserted at the front, so going backward leaves them in order.
+    for run in list_waiting_runs(context).iter().rev() {
+        let branch = shell_quote(run);
         let command = format!("agentcoord land {branch}");
         match &mut result {
-            Ok(_) => _ = context.note(&format!("{branch} is waiting for your review; to land it: {command}")),
+            Ok(_) => {
+                context.note(&format!("{branch} is waiting for your review; to land it: {command}"));
+            }
             Err(error) => error.next.insert(0, Next::new("to land the team's run", command)),
         }
     }
     result
 }
 
-/// Cancels the current branch's landing, or else the latest one from this worktree. Open ones come before failures.
-async fn cancel(context: &Context, queue: LandContext<'_>, follower: &mut Follower<'_>) -> Result<View, CliError> {
+/// Finds the submission that `--cancel` applies to: the current branch's, or else the latest one from this worktree.
+/// One that's still in the queue takes priority over one that has failed.
+async fn choose_submission_to_cancel(queue: LandContext<'_>) -> Result<Submission, CliError> {
     let branch = queue.checkout.git.current_branch()?;
     let is_current = |one: &Submission| Some(&one.branch) == branch.as_ref();
 
     let mut candidates = queue.list_outstanding().await?;
     candidates.extend(queue.queue.submissions()?.into_iter().filter(is_current));
     candidates.retain(|one| one.state.is_open() || one.state.is_failed());
+
+    // Among equals, `max_by_key` returns the last, which is the latest.
     let chosen = candidates
         .into_iter()
         .max_by_key(|one| (is_current(one), one.state.is_open()));
-    let Some(chosen) = chosen else {
-        let message = "this worktree has no branch in the merge queue";
-        return Err(CliError::new(Exit::NotFound, "NOT_FOUND", message));
-    };
+    let message = "this worktree has no branch in the merge queue";
+    chosen.ok_or_else(|| CliError::new(Exit::NotFound, "NOT_FOUND", message))
+}
 
+/// Withdraws a submission, and waits to find out whether that was in time.
+async fn cancel(context: &Context, queue: LandContext<'_>, follower: &mut Follower<'_>) -> Result<View, CliError> {
+    let chosen = choose_submission_to_cancel(queue).await?;
     queue.withdraw(&chosen.id, Withdrawal::Cancelled).await?;
 
     let mut ended = follower.follow(&chosen.id).await;
@@ -161,6 +175,8 @@ async fn cancel(context: &Context, queue: LandContext<'_>, follower: &mut Follow
     Ok(view)
 }
 
+/// Tells a person about any agent in this worktree that still has a task.
+///
 /// Someone who forgets `--as` in an agent's worktree would otherwise leave that agent's task open without noticing.
 async fn mention_claims_in_worktree(context: &Context) {
     let settings = context.settings();
@@ -170,7 +186,7 @@ async fn mention_claims_in_worktree(context: &Context) {
         return;
     }
 
-    // The branch has landed either way.
+    // This is only a hint, so failing to list the agents mustn't turn a successful landing into an error.
     let agents = list_agents(context, AgentScope::Live).await.unwrap_or_default();
     for Agent { name, .. } in agents.iter().filter(|agent| agent.tasks > 0 && is_here(agent)) {
         let name = shell_quote(name);
@@ -180,7 +196,7 @@ async fn mention_claims_in_worktree(context: &Context) {
     }
 }
 
-/// Returns the task that the agent already has, or else claims one. Those that it has submitted don't count.
+/// Returns the task that the agent already has, or else claims one. Tasks that it has submitted don't count.
 async fn move_to_next_task(context: &Context, queue: LandContext<'_>) -> Result<MaybeTask, CliError> {
     let caller = context.invocation().caller(IfUnknown::Register).await?;
     let mut submissions = queue.queue.submissions()?;

@@ -17,6 +17,7 @@ use crate::run_report::{RunReport, find_run, note_if_outdated};
 
 const MAX_TITLES: usize = 10;
 
+/// Takes a run's branch through the merge queue. Once it has landed, this ticks off the plan and deletes the branch.
 pub(super) async fn land_run(
     context: &Context,
     queue: LandContext<'_>,
@@ -25,70 +26,24 @@ pub(super) async fn land_run(
 ) -> Result<View, CliError> {
     let handover = Handover::open(queue, branch, args.pr).await?;
     let base = &handover.base;
-    let report = find_run(context, branch).ok().filter(|_| args.pr);
-    if let Some(summary) = &report {
-        note_if_outdated(context, summary);
-    }
-    let options = Options {
-        is_squashed: args.squash,
-        uses_pull_request: args.pr,
-        auto_merge: AutoMergeScope::of(context.settings()),
-        description: report.map(|summary| RunReport(&summary).to_markdown()),
-        ..Options::default()
-    };
+    let options = build_options(context, branch, args);
     let again = format!("{} {}", options.command(), shell_quote(branch));
 
     let mut signals = Signals::catch_termination()?;
-    let row = (!context.options().quiet)
-        .then(|| LiveRow::new(&format!("checking {branch} on top of {base}"), context.options().colour));
+    let progress_row = if context.options().quiet {
+        None
+    } else {
+        Some(LiveRow::new(
+            &format!("checking {branch} on top of {base}"),
+            context.options().colour,
+        ))
+    };
     let stop = async { _ = signals.next().await };
-    let landing = handover.land(options, args.allow_revert, explain, stop).await;
-    drop(row);
-    let landing = landing.map_err(|error| adapt_steps_to_run(error.into(), branch))?;
+    let result = handover.land(options, args.allow_revert, explain, stop).await;
+    drop(progress_row);
 
-    // Each start of a run merges its base, with an agent's help if that conflicts or fails the check.
-    let advise = |error: CliError| {
-        let plan = handover.plan().map(shell_quote).unwrap_or_default();
-        error
-            .next(
-                format!("to have an agent bring {branch} up to date, repeat your"),
-                format!("agentcoord team {plan}"),
-            )
-            .next("and then", &again)
-            .next(
-                "or do it yourself",
-                format!("git switch {} && git merge {}", shell_quote(branch), shell_quote(base)),
-            )
-            .next("and once that's committed", format!("git switch - && {again}"))
-    };
-    let view = match &landing {
-        Landing::Needless => View::nothing(branch.to_owned(), base.clone()),
-        Landing::Conflict(paths) => {
-            let message = format!(
-                "{branch} conflicts with {base} in {}, so nothing has landed",
-                summarize_paths(paths)
-            );
-            return Err(advise(CliError::new(Exit::Conflict, "CONFLICT", message)));
-        }
-        Landing::Finished(submission) => match &submission.state {
-            State::Landed { .. } | State::Failed(LandingFailure::Error(_)) => {
-                let view = View::finished(queue.checkout, (**submission).clone(), None, Vec::new());
-                view.map_err(|error| adapt_steps_to_run(error, branch))?
-            }
-            State::Failed(LandingFailure::CheckFailed(failure)) => {
-                let error = CliError::check_failed(describe_outcome(submission), &failure.log, &failure.notes);
-                if failure.is_target_broken {
-                    return Err(error.with_broken_base(base).next("and then", again));
-                }
-                return Err(advise(error));
-            }
-            _ => {
-                return Err(
-                    CliError::new(Exit::Expired, "CANCELLED", describe_outcome(submission)).next("try again", again)
-                );
-            }
-        },
-    };
+    let landing = result.map_err(|error| adapt_steps_to_run(error.into(), branch))?;
+    let view = view_landing(queue, &handover, branch, &landing, &again)?;
 
     if let Err(error) = clean_up(context, &handover, branch, &landing).await {
         context.note(&format!(
@@ -97,6 +52,88 @@ pub(super) async fn land_run(
         ));
     }
     Ok(view)
+}
+
+fn build_options(context: &Context, branch: &str, args: &Args) -> Options {
+    // The run's report becomes the pull request's description. A run can land without one.
+    let description = match find_run(context, branch) {
+        Ok(summary) if args.pr => {
+            note_if_outdated(context, &summary);
+            Some(RunReport(&summary).to_markdown())
+        }
+        _ => None,
+    };
+
+    Options {
+        is_squashed: args.squash,
+        uses_pull_request: args.pr,
+        auto_merge: AutoMergeScope::of(context.settings()),
+        description,
+        ..Options::default()
+    }
+}
+
+/// Builds the result for a branch that has landed or didn't need to, and an error for any other outcome. `again` is the
+/// command that retries the landing.
+fn view_landing(
+    queue: LandContext<'_>,
+    handover: &Handover<'_>,
+    branch: &str,
+    landing: &Landing,
+    again: &str,
+) -> Result<View, CliError> {
+    let base = &handover.base;
+    let submission = match landing {
+        Landing::Needless => return Ok(View::nothing(branch.to_owned(), base.clone())),
+        Landing::Conflict(paths) => {
+            let message = format!(
+                "{branch} conflicts with {base} in {}, so nothing has landed",
+                summarize_paths(paths)
+            );
+            let error = CliError::new(Exit::Conflict, "CONFLICT", message);
+            return Err(suggest_merging_base(error, handover, branch, again));
+        }
+        Landing::Finished(submission) => submission,
+    };
+
+    match &submission.state {
+        // `View::finished` turns a worker's error into the command's.
+        State::Landed { .. } | State::Failed(LandingFailure::Error(_)) => {
+            View::finished(queue.checkout, (**submission).clone(), None, Vec::new())
+                .map_err(|error| adapt_steps_to_run(error, branch))
+        }
+        State::Failed(LandingFailure::CheckFailed(failure)) => {
+            let error = CliError::check_failed(describe_outcome(submission), &failure.log, &failure.notes);
+            if failure.is_target_broken {
+                Err(error.with_broken_base(base).next("and then", again))
+            } else {
+                Err(suggest_merging_base(error, handover, branch, again))
+            }
+        }
+        _ => Err(CliError::new(Exit::Expired, "CANCELLED", describe_outcome(submission)).next("try again", again)),
+    }
+}
+
+/// Adds the two ways of bringing a run's branch up to date with its base.
+fn suggest_merging_base(error: CliError, handover: &Handover<'_>, branch: &str, again: &str) -> CliError {
+    let plan = handover.plan().map(shell_quote).unwrap_or_default();
+
+    // Each start of a run merges its base, with an agent's help if that conflicts or fails the check.
+    error
+        .next(
+            format!("to have an agent bring {branch} up to date, repeat your"),
+            format!("agentcoord team {plan}"),
+        )
+        .next("and then", again)
+        .next(
+            "or do it yourself",
+            format!(
+                "git switch {} && git merge {}",
+                shell_quote(branch),
+                shell_quote(&handover.base)
+            ),
+        )
+        .next("and once that's committed", format!("git switch - && {again}"))
 }
 
 async fn clean_up(context: &Context, handover: &Handover<'_>, target: &str, landing: &Landing) -> Result<(), CliError> {

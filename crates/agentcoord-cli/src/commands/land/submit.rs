@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use agentcoord::core::ids::Token;
 use agentcoord_caller::IfUnknown;
 use agentcoord_land::{
-    AutoMergeScope, LandContext, LandError, Options, Plan, Queue, Request, Seen, TaskChoice, describe_outcome,
+    AutoMergeScope, LandContext, LandError, Options, Plan, Queue, Request, Seen, Submission, TaskChoice,
+    describe_outcome,
 };
 
 use super::args::Args;
@@ -33,7 +35,7 @@ pub(super) async fn land(
 ) -> Result<View, CliError> {
     let request = build_request(context, args, follower.time_left()).await?;
     resume_interrupted(context, queue).await?;
-    let mut is_new = false;
+    let mut has_submitted = false;
 
     for _ in 0..MAX_SUBMISSIONS {
         let lock = Queue::lock_worktree(queue.checkout)?;
@@ -46,7 +48,7 @@ pub(super) async fn land(
                 follower.attach(draft.id())?;
                 let submission = draft.submit(queue).await?;
                 start_worker(context, queue, &submission).await?;
-                is_new = true;
+                has_submitted = true;
                 submission
             }
             Ok(Plan::Existing(submission)) => *submission,
@@ -55,26 +57,11 @@ pub(super) async fn land(
             }
             Ok(Plan::NothingToLand(branch)) => {
                 drop(lock);
-                // The fetch may have shown that a push succeeded after all.
-                resume_interrupted(context, queue).await?;
-                let view = View::nothing(branch, queue.name_target()?);
-                if args.no_wait {
-                    return Ok(view);
-                }
-                return wait_for_rest(context, queue, view, false, follower).await;
+                return report_nothing_to_land(context, queue, args, branch, follower).await;
             }
             Ok(Plan::OnlyWait(reason)) => {
                 drop(lock);
-                resume_interrupted(context, queue).await?;
-                let nothing = View::nothing(String::new(), queue.name_target()?);
-                let view = wait_for_rest(context, queue, nothing, false, follower).await?;
-                if view.exit() == Exit::Done && !view.has_landed_or_is_queued() {
-                    return Err(reason.into());
-                }
-                if matches!(reason, LandError::Uncommitted { .. } | LandError::WorkSetAside(_)) {
-                    context.note(&format!("the current branch wasn't queued, because {reason}"));
-                }
-                return Ok(view);
+                return wait_without_submitting(context, queue, reason, follower).await;
             }
             Err(LandError::NoCheck) => return Err(missing_check_error(queue.checkout)),
             Err(error) => return Err(error.into()),
@@ -88,15 +75,60 @@ pub(super) async fn land(
         }
 
         let submission = follower.follow(&submission.id).await?;
-        if !queue.should_resubmit(&submission)? {
-            let view = follower.show(submission).await?;
-            if args.no_wait || view.exit() != Exit::Done {
-                return Ok(view);
-            }
-            return wait_for_rest(context, queue, view, is_new, follower).await;
+        if queue.should_resubmit(&submission)? {
+            continue;
         }
+
+        let view = follower.show(submission).await?;
+        if args.no_wait || view.exit() != Exit::Done {
+            return Ok(view);
+        }
+        let others = queue.list_due(has_submitted).await?;
+        return wait_for_others(context, queue, others, view, follower).await;
     }
     Err(LandError::TargetKeepsMoving(queue.name_target()?).into())
+}
+
+/// Handles a branch that has nothing new. The command still waits for the worktree's earlier submissions.
+async fn report_nothing_to_land(
+    context: &Context,
+    queue: LandContext<'_>,
+    args: &Args,
+    branch: String,
+    follower: &mut Follower<'_>,
+) -> Result<View, CliError> {
+    // The fetch may have shown that a push succeeded after all.
+    resume_interrupted(context, queue).await?;
+
+    let nothing = View::nothing(branch, queue.name_target()?);
+    if args.no_wait {
+        return Ok(nothing);
+    }
+    let others = queue.list_outstanding().await?;
+    wait_for_others(context, queue, others, nothing, follower).await
+}
+
+/// Waits for the worktree's earlier submissions, when the current work can't be submitted for the given reason.
+async fn wait_without_submitting(
+    context: &Context,
+    queue: LandContext<'_>,
+    reason: LandError,
+    follower: &mut Follower<'_>,
+) -> Result<View, CliError> {
+    resume_interrupted(context, queue).await?;
+
+    let nothing = View::nothing(String::new(), queue.name_target()?);
+    let others = queue.list_outstanding().await?;
+    let view = wait_for_others(context, queue, others, nothing, follower).await?;
+
+    // If none of them had an outcome to show, all that's left to report is why nothing was submitted.
+    if view.exit() == Exit::Done && !view.has_landed_or_is_queued() {
+        return Err(reason.into());
+    }
+    if matches!(reason, LandError::Uncommitted { .. } | LandError::WorkSetAside(_)) {
+        context.note(&format!("the current branch wasn't queued, because {reason}"));
+    }
+    Ok(view)
 }
 
 async fn build_request(context: &Context, args: &Args, time_left: Duration) -> Result<Request, CliError> {
@@ -104,24 +136,8 @@ async fn build_request(context: &Context, args: &Args, time_left: Duration) -> R
     let assigned = caller
         .as_ref()
         .and_then(|caller| assigned_claim(context, &caller.session));
-    let named = match &args.task {
-        Some(typed) => Some(find_task(context, typed).await?.task.key),
-        None => None,
-    };
-
-    let task = match (named, assigned) {
-        _ if args.no_task => TaskChoice::NoTask,
-        (named, Some((key, token))) if named.as_ref().is_none_or(|named| *named == key) => {
-            // The worker may have a later claim on the same task.
-            let current = find_task(context, &key).await?.task.token;
-            if current.is_none_or(|current| current == token) {
-                TaskChoice::Assigned(key)
-            } else {
-                TaskChoice::NoTask
-            }
-        }
-        (named, _) => named.map_or(TaskChoice::Default, TaskChoice::Named),
-    };
+    let task = choose_task(context, args, assigned).await?;
+    let says_work_is_finished = args.no_wait || args.next || args.task.is_some();
 
     Ok(Request {
         caller,
@@ -135,21 +151,51 @@ async fn build_request(context: &Context, args: &Args, time_left: Duration) -> R
             ..Options::default()
         },
         may_revert: args.allow_revert,
-        // These flags say that the current work is finished.
-        may_only_wait: !(args.no_wait || args.next || args.task.is_some()),
+        may_only_wait: !says_work_is_finished,
         max_fetch_time: time_left.max(MIN_FETCH_TIME),
     })
 }
 
-/// Waits for the worktree's other submissions. The first one that doesn't land becomes the command's result.
-async fn wait_for_rest(
+/// Decides which task the landing will complete. `assigned` is the claim that `tasks work` started the caller for.
+async fn choose_task(
+    context: &Context,
+    args: &Args,
+    assigned: Option<(String, Token)>,
+) -> Result<TaskChoice, CliError> {
+    let named = match &args.task {
+        Some(typed) => Some(find_task(context, typed).await?.task.key),
+        None => None,
+    };
+    if args.no_task {
+        return Ok(TaskChoice::NoTask);
+    }
+
+    match (named, assigned) {
+        (None, None) => Ok(TaskChoice::Default),
+        (Some(named), None) => Ok(TaskChoice::Named(named)),
+        (Some(named), Some((key, _))) if named != key => Ok(TaskChoice::Named(named)),
+        (_, Some((key, token))) => {
+            // The worker may have claimed the same task again since, and that later claim isn't ours to complete.
+            let current_token = find_task(context, &key).await?.task.token;
+            if current_token.is_none_or(|current| current == token) {
+                Ok(TaskChoice::Assigned(key))
+            } else {
+                Ok(TaskChoice::NoTask)
+            }
+        }
+    }
+}
+
+/// Waits for the worktree's other submissions. `view` is the command's result so far, and the first submission that
+/// doesn't land replaces it.
+async fn wait_for_others(
     context: &Context,
     queue: LandContext<'_>,
+    others: Vec<Submission>,
     mut view: View,
-    is_new: bool,
     follower: &mut Follower<'_>,
 ) -> Result<View, CliError> {
-    for earlier in queue.list_due(is_new).await? {
+    for earlier in others {
         let earlier = follower.follow(&earlier.id).await?;
         if earlier.is_side_note(view.has_landed_or_is_queued()) {
             if earlier.seen == Seen::Nothing {

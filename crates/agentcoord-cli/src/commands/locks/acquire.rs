@@ -53,6 +53,7 @@ pub(crate) struct Args {
 pub(crate) struct View {
     #[serde(flatten)]
     grant: GrantView,
+    /// When and why the files were locked, if the caller already held them.
     since: Option<Stamp>,
     intent: Option<String>,
     /// Commits that changed the files during the wait.
@@ -72,7 +73,9 @@ impl Render for View {
         };
         self.grant.print(verb, page);
 
-        if let Some(since) = self.since.filter(|_| self.grant.reacquired) {
+        if self.grant.reacquired
+            && let Some(since) = self.since
+        {
             let why = self
                 .intent
                 .as_ref()
@@ -186,35 +189,56 @@ async fn send_request(
 ) -> Result<PartialAcquire, CliError> {
     let connection = context.connection().await?;
     let actor = owner.actor();
-    let max_wait = body.wait.filter(|wait| *wait > 0).map(Duration::from_millis);
+    let may_wait = body.wait.is_some_and(|millis| millis > 0);
     let explain = |error| owner.explain_error(error);
     release_committed(context, &body.paths).await?;
 
     if args.any {
         // Try without waiting first, so that free files don't wait for busy ones.
         let free = acquire_free(connection, &actor, &body).await.map_err(explain)?;
-        if max_wait.is_none() || !matches!(free.outcome, Acquire::Contended { .. }) {
-            return Ok(free);
+        let are_all_taken = matches!(free.outcome, Acquire::Contended { .. });
+        if are_all_taken && may_wait {
+            return wait_for_locks(context, owner, body, args).await;
         }
+        return Ok(free);
     }
-    if max_wait.is_none() {
-        return Ok(connection.acquire(&actor, body).await.map_err(explain)?.into());
+
+    if may_wait {
+        wait_for_locks(context, owner, body, args).await
+    } else {
+        Ok(connection.acquire(&actor, body).await.map_err(explain)?.into())
     }
+}
+
+/// Queues the request until it's granted, its time is up, or a signal arrives. With `--any`, it waits for the first
+/// file to become free, and then adds any others that are free by then.
+async fn wait_for_locks(
+    context: &Context,
+    owner: &LockOwner,
+    body: AcquireLock,
+    args: &Args,
+) -> Result<PartialAcquire, CliError> {
+    let connection = context.connection().await?;
+    let actor = owner.actor();
+    let max_wait = body.wait.map(Duration::from_millis);
+    let explain = |error| owner.explain_error(error);
 
     // The backend can't detect a deadlock with our parent command, because that command isn't waiting in the backend.
     let store = connection.store().await?;
     owner.check_for_deadlock(&store, &body.paths).await?;
 
     let blockers = describe_blockers(&store, &body.paths, &owner.owner.session).await?;
-    let wait = async {
-        Ok(if args.any {
+    let acquire = async {
+        let result = if args.any {
             acquire_first(connection, &actor, &body).await
         } else {
             connection.acquire(&actor, body.clone()).await
-        })
+        };
+        // The backend's error is passed through as a value, so that the cleanup below runs before it's reported.
+        Ok(result)
     };
-    let wait = release_committed_during(context, &body.paths, wait);
-    let outcome = context.interruptible(&blockers, max_wait, wait).await?;
+    let waiting = release_committed_during(context, &body.paths, acquire);
+    let outcome = context.interruptible(&blockers, max_wait, waiting).await?;
 
     // With `--any`, the first outcome ends the wait, and the requests for the other files are still queued.
     if let Err(error) = connection.settle().await {

@@ -1,4 +1,7 @@
 //! `locks run @machine/NAME`: runs a command in one of the machine's build slots.
+//!
+//! This process doesn't hold the slot itself. It starts a *keeper*, a separate process that waits in the build queue
+//! and then holds the slot until the command exits. That way, the command keeps it even if `locks run` is killed.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -48,51 +51,53 @@ enum Admission {
     WithoutSlot,
     /// This process already runs inside the slot with this number.
     Enclosing(usize),
+    /// Another command has lent us its slot, because it's waiting for the lock that this process runs under.
     Borrowed(HeldSlot),
+    /// Our keeper has reached the front of the queue, and holds this slot for the command.
     Kept(KeptSlot),
+}
+
+impl Admission {
+    /// Sets the environment variables that tell the command, and any commands nested in it, which slot they're in.
+    fn export(&self, command: &mut Command, queue: BuildQueue<'_>) {
+        match self {
+            Self::WithoutSlot => {}
+            // The command inherits the enclosing slot's token from our own environment.
+            Self::Enclosing(number) => {
+                command.env(SLOT, number.to_string());
+            }
+            Self::Borrowed(slot) => export_slot(command, queue, slot.number, Some(slot.token)),
+            Self::Kept(slot) => export_slot(command, queue, slot.number, slot.token),
+        }
+    }
+
+    /// Returns the slot's token, if it's up to this process to notice that the slot has been lost.
+    fn token_to_monitor(&self) -> Option<Token> {
+        match self {
+            // An enclosing slot is monitored by the command that took it.
+            Self::WithoutSlot | Self::Enclosing(_) => None,
+            Self::Borrowed(slot) => Some(slot.token),
+            Self::Kept(slot) => slot.token,
+        }
+    }
 }
 
 /// Waits for a slot, and runs the command in it. Fails with `LOCK_HELD` if none becomes free in time.
 pub(super) async fn run_in_slot(context: &Context, queued: QueuedCommand<'_>) -> Result<Exit, CliError> {
-    let queue = BuildQueue::new(context.settings());
     let mut signals = Signals::catch_forwarded()?;
     let summary = summarize_command(queued.words);
 
+    // The wait is recorded even if it ends in an error.
     let wait_started = Instant::now();
-    let admission = wait_for_admission(context, &queued, &mut signals).await;
+    let waited = wait_for_admission(context, &queued, &mut signals).await;
     record_slot_wait(context, &summary, wait_started.elapsed()).await;
-    let admission = admission?;
-
-    let mut command = process::build_command(queued.words);
-    command.current_dir(&context.settings().cwd);
-    match &admission {
-        Admission::WithoutSlot => {}
-        Admission::Enclosing(number) => {
-            command.env(SLOT, number.to_string());
-        }
-        Admission::Borrowed(slot) => export_slot(&mut command, queue, slot.number, Some(slot.token)),
-        Admission::Kept(slot) => export_slot(&mut command, queue, slot.number, slot.token),
-    }
-
-    // An enclosing slot is monitored by the command that took it.
-    let token = match &admission {
-        Admission::WithoutSlot | Admission::Enclosing(_) => None,
-        Admission::Borrowed(slot) => Some(slot.token),
-        Admission::Kept(slot) => slot.token,
-    };
-    let stop = monitor_slot(queue, token, &queued);
+    let admission = waited?;
 
     let has_own_slot = matches!(admission, Admission::Kept(_));
-    let tell_keeper = |pid| {
-        if let Admission::Kept(slot) = admission {
-            // If the keeper is gone, the command has lost its slot, but that's no reason to stop it.
-            drop(slot.hold_for(&WatchedCommand::child(pid), None));
-        }
-    };
     let started = Instant::now();
-    let exit = process::supervise_with_pid(command, &mut signals, stop, tell_keeper).await;
+    let exit = run_admitted(context, &queued, admission, &mut signals).await;
 
-    // The keeper doesn't get this command's options, so it might record the build in a different workspace.
+    // We record the build ourselves. The keeper doesn't get this command's options, so it might use another workspace.
     if has_own_slot {
         let built = Outcome::Built {
             command: summary,
@@ -103,7 +108,30 @@ pub(super) async fn run_in_slot(context: &Context, queued: QueuedCommand<'_>) ->
     Ok(exit)
 }
 
-/// Warns if the slot is lost. It only resolves if the command should be stopped.
+/// Runs the command in the slot that it was given, and returns its exit code.
+async fn run_admitted(
+    context: &Context,
+    queued: &QueuedCommand<'_>,
+    admission: Admission,
+    signals: &mut Signals,
+) -> Exit {
+    let queue = BuildQueue::new(context.settings());
+    let mut command = process::build_command(queued.words);
+    command.current_dir(&context.settings().cwd);
+    admission.export(&mut command, queue);
+
+    let must_stop = monitor_slot(queue, admission.token_to_monitor(), queued);
+    // Once the command has started, the keeper needs its process ID to know when to release the slot.
+    let tell_keeper = |pid| {
+        if let Admission::Kept(slot) = admission {
+            // If the keeper is gone, the command has lost its slot, but that's no reason to stop it.
+            drop(slot.hold_for(&WatchedCommand::child(pid), None));
+        }
+    };
+    process::supervise_with_pid(command, signals, must_stop, tell_keeper).await
+}
+
+/// Warns if the slot is lost. With `--on-loss kill`, it then resolves, which stops the command.
 async fn monitor_slot(queue: BuildQueue<'_>, token: Option<Token>, queued: &QueuedCommand<'_>) {
     let Some(token) = token else { return pending().await };
     queue.wait_for_loss(token).await;
@@ -117,6 +145,7 @@ async fn monitor_slot(queue: BuildQueue<'_>, token: Option<Token>, queued: &Queu
     }
 }
 
+/// Decides which slot the command runs in, and waits in the build queue if it needs one of its own.
 async fn wait_for_admission(
     context: &Context,
     queued: &QueuedCommand<'_>,
@@ -141,6 +170,7 @@ async fn wait_for_admission(
     };
     let keeper = queue.start_keeper(&executable, request)?;
 
+    // While the keeper waits, another command may lend us its slot, or a signal may end the wait.
     let reply = tokio::select! {
         reply = keeper.wait_for_slot() => reply,
         slot = queue.borrow_slot(context.invocation(), name) => return Ok(Admission::Borrowed(slot)),
@@ -170,6 +200,7 @@ fn describe_intent(context: &Context, queued: &QueuedCommand<'_>) -> String {
         .settings()
         .agent()
         .map_or_else(|| shell_principal(context.environment()), str::to_owned);
+    // Leave out a prefix such as the `human:` in `human:ada`.
     let who = principal.split_once(':').map_or(principal.as_str(), |(_, name)| name);
     let what = queued
         .intent
@@ -178,17 +209,20 @@ fn describe_intent(context: &Context, queued: &QueuedCommand<'_>) -> String {
     format!("{who} runs {what}").chars().take(MAX_INTENT_CHARS).collect()
 }
 
+/// Formats the command as a line of shell, with any secrets removed.
 fn summarize_command(words: &[String]) -> String {
     let quoted: Vec<String> = words.iter().map(|word| shell_quote(word)).collect();
     redact::command(&quoted.join(" ")).to_string()
 }
 
+/// Says what the command is waiting for, once the wait is noticeable. This never resolves, so it can't end the wait.
 async fn announce_wait(context: &Context, name: &str) -> Infallible {
     tokio::time::sleep(NOTICEABLE_WAIT).await;
 
     let all_usage = BuildQueue::new(context.settings()).usage().await;
     if let Some(usage) = all_usage.iter().find(|usage| usage.name == name) {
         let running = describe_busy_slots(&usage.running);
+        // Our own keeper is one of the waiters.
         let ahead = usage.waiting.saturating_sub(1);
         context.note(&format!(
             "waiting for {SLOT_PREFIX}{name}: {running}; {ahead} ahead of you"
@@ -197,6 +231,7 @@ async fn announce_wait(context: &Context, name: &str) -> Infallible {
     pending().await
 }
 
+/// Passes on a slot's number, and adds its token to the tokens of the slots that this process already runs inside.
 fn export_slot(command: &mut Command, queue: BuildQueue<'_>, number: usize, token: Option<Token>) {
     let mut tokens = queue.enclosing_tokens();
     tokens.extend(token);

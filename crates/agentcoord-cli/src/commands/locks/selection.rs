@@ -35,8 +35,26 @@ pub(super) struct SelectedLock {
     pub(super) paths: Vec<LockPath>,
 }
 
+/// What a selector has matched.
+struct Selection {
+    locks: Vec<SelectedLock>,
+    /// The paths that were named, but that the caller doesn't hold.
+    missing: Vec<LockPath>,
+}
+
+impl SelectedLock {
+    fn new(lock: &Lock, paths: Vec<LockPath>) -> Self {
+        Self {
+            actor: Actor::Session(lock.session.clone()),
+            number: lock.number,
+            paths,
+        }
+    }
+}
+
 impl LockSelector {
-    /// Calls `act` for each selected lock. If one isn't held, the others are still processed.
+    /// Calls `act` for each selected lock. If one isn't held, the others are still processed. `past_tense` says
+    /// what `act` does, such as "released", for the error message.
     ///
     /// # Errors
     /// `STALE`, listing each path that isn't held, its holder, and the paths that were processed. Other errors from
@@ -47,7 +65,7 @@ impl LockSelector {
         past_tense: &str,
         act: impl AsyncFn(&SelectedLock) -> agentcoord::Result<T>,
     ) -> Result<Vec<T>, CliError> {
-        let (locks, mut missing) = self.resolve(context).await?;
+        let Selection { locks, mut missing } = self.resolve(context).await?;
 
         let mut outcomes = Vec::new();
         let mut processed = Vec::new();
@@ -73,9 +91,8 @@ impl LockSelector {
         Ok(outcomes)
     }
 
-    /// Returns the selected locks, and the paths that the caller doesn't hold. A path selects the nearest owner's lock:
-    /// the caller's own, or failing that, an ancestor's.
-    async fn resolve(&self, context: &Context) -> Result<(Vec<SelectedLock>, Vec<LockPath>), CliError> {
+    /// Looks up the locks that `--id`, `--all` or the paths refer to.
+    async fn resolve(&self, context: &Context) -> Result<Selection, CliError> {
         let owner = context.invocation().lock_owner(IfUnknown::Fail).await?;
         if let Some(id) = self.id {
             let lock = SelectedLock {
@@ -83,46 +100,74 @@ impl LockSelector {
                 number: Token(id),
                 paths: Vec::new(),
             };
-            return Ok((vec![lock], Vec::new()));
+            return Ok(Selection {
+                locks: vec![lock],
+                missing: Vec::new(),
+            });
         }
 
-        let (owner_path, held) = owner.usable_locks(&context.store().await?).await?;
-        let selected = |lock: &Lock, paths| SelectedLock {
-            actor: Actor::Session(lock.session.clone()),
-            number: lock.number,
-            paths,
-        };
+        // A nested command, such as one inside `locks run`, can also use the locks of the owners around it.
+        let (owner_path, usable) = owner.usable_locks(&context.store().await?).await?;
         if self.all {
-            let own = held.iter().filter(|lock| lock.owner == owner_path);
-            return Ok((own.map(|lock| selected(lock, lock.paths.clone())).collect(), Vec::new()));
+            let own = usable.iter().filter(|lock| lock.owner == owner_path);
+            let locks = own.map(|lock| SelectedLock::new(lock, lock.paths.clone())).collect();
+            return Ok(Selection {
+                locks,
+                missing: Vec::new(),
+            });
         }
+        select_by_path(context, &self.paths, &usable)
+    }
+}
 
-        let spelling = Spelling::of(&context.settings().root);
-        let mut locks = BTreeMap::<Token, SelectedLock>::new();
-        let mut missing = Vec::new();
-        for word in &self.paths {
-            let typed = context.lock_path(word)?;
-            let is_typed_path = |held: &&LockPath| spelling.is_same(without_slash(held), without_slash(&typed));
-            let Some(nearest) = held
-                .iter()
-                .find(|lock| lock.paths.iter().any(|held| is_typed_path(&held)))
-            else {
-                missing.push(typed);
+/// Selects the locks on the paths that the user typed.
+///
+/// `usable` has the caller's own locks first, followed by each enclosing owner's. A path only selects the locks of the
+/// first owner that holds it.
+fn select_by_path(context: &Context, words: &[String], usable: &[Lock]) -> Result<Selection, CliError> {
+    let spelling = Spelling::of(&context.settings().root);
+    let mut selected = BTreeMap::<Token, SelectedLock>::new();
+    let mut missing = Vec::new();
+
+    for word in words {
+        let typed = context.lock_path(word)?;
+        let holdings = find_holdings(usable, &typed, &spelling);
+        let Some(&(nearest, _)) = holdings.first() else {
+            missing.push(typed);
+            continue;
+        };
+
+        // An owner can hold a path through several locks, and the file isn't free until they're all released.
+        for (lock, path) in holdings {
+            if lock.owner != nearest.owner {
                 continue;
-            };
-
-            // An owner can hold a path through several locks, and the file isn't free until they're all released.
-            for lock in held.iter().filter(|lock| lock.owner == nearest.owner) {
-                for path in lock.paths.iter().filter(is_typed_path) {
-                    let entry = locks.entry(lock.number).or_insert_with(|| selected(lock, Vec::new()));
-                    if !entry.paths.contains(path) {
-                        entry.paths.push(path.clone());
-                    }
-                }
+            }
+            let entry = selected
+                .entry(lock.number)
+                .or_insert_with(|| SelectedLock::new(lock, Vec::new()));
+            if !entry.paths.contains(path) {
+                entry.paths.push(path.clone());
             }
         }
-        Ok((locks.into_values().collect(), missing))
     }
+
+    Ok(Selection {
+        locks: selected.into_values().collect(),
+        missing,
+    })
+}
+
+/// Returns each lock on the `typed` path, in order, along with the way that lock spells the path.
+fn find_holdings<'a>(locks: &'a [Lock], typed: &LockPath, spelling: &Spelling) -> Vec<(&'a Lock, &'a LockPath)> {
+    let mut holdings = Vec::new();
+    for lock in locks {
+        for path in &lock.paths {
+            if spelling.is_same(without_slash(path), without_slash(typed)) {
+                holdings.push((lock, path));
+            }
+        }
+    }
+    holdings
 }
 
 /// A directory may have been created or removed since it was locked, so a trailing `/` doesn't count.

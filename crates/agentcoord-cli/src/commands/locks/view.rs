@@ -41,7 +41,10 @@ pub(crate) struct LockTask {
 }
 
 impl LockTask {
-    /// Finds the innermost claim in a lock's owner path, where it's written as `TASK:TOKEN`. The title is added later.
+    /// Finds the task that a lock is held for. The title is added later.
+    ///
+    /// An owner path lists nested owners from the outside in, separated by slashes. A claim appears in it as
+    /// `TASK:TOKEN`, with the task's ID in hex, as in `SESSION/3fa9c2:17`. If there are several, the innermost counts.
     fn from_owner(owner: &str) -> Option<Self> {
         let claims = owner.rsplit('/').filter_map(|part| part.split_once(':'));
         let id = claims
@@ -95,13 +98,11 @@ impl WaiterView {
 }
 
 impl LockView {
-    /// Returns whether one of our commands has taken it for its own purposes, unlike a person who pauses the merge queue.
+    /// Returns whether one of our commands has taken the lock for its own purposes. A person can take the same lock,
+    /// for example to pause the merge queue, and then it doesn't count as internal.
     pub(super) fn is_internal(&self) -> bool {
-        is_internal_lock(&self.path)
-            && self
-                .holder
-                .as_ref()
-                .is_none_or(|holder| holder.role.as_deref() == Some("command"))
+        let is_command = |holder: &LockAgent| holder.role.as_deref() == Some("command");
+        is_internal_lock(&self.path) && self.holder.as_ref().is_none_or(is_command)
     }
 
     /// Returns one entry per holder of a path, with the waiters attached to the first. If there's no holder, the
@@ -112,6 +113,8 @@ impl LockView {
             .into_iter()
             .map(|waiter| WaiterView::new(waiter, roles))
             .collect();
+
+        // The first holder takes the waiters, which leaves an empty list for the others.
         let mut views: Vec<Self> = state
             .holders
             .into_iter()

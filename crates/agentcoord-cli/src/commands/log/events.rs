@@ -28,8 +28,10 @@ pub(super) async fn read(context: &Context, query: &Query) -> Result<Vec<Entry>,
     let connection = context.connection().await?;
     let mut narrator = Narrator::new(query.detail);
     let mut found = FoldedEntries::default();
-    let mut end = store.state().await?.csn.0;
 
+    // Events are numbered in order, so page backward from the latest one. Each page has the events after `begin`, up to
+    // and including `end`.
+    let mut end = store.state().await?.csn.0;
     while end > 0 && found.len() < query.limit {
         let begin = end.saturating_sub(PAGE_SIZE);
         let mut events = store
@@ -37,30 +39,18 @@ pub(super) async fn read(context: &Context, query: &Query) -> Result<Vec<Entry>,
             .await?;
         // The last page starts at 0, so it can overlap the one that was just read.
         events.retain(|event| event.csn.0 <= end);
-        // The log only keeps the most recent events.
-        let Some(first) = events.first().map(|event| event.at) else {
+
+        // An empty page means that everything older has been pruned.
+        let Some(oldest) = events.first() else {
             break;
         };
 
-        // Events are described oldest first, because later ones rely on the names in earlier ones.
-        let mut page = Vec::new();
-        for event in events.iter().filter(|event| event.at >= query.since.0) {
-            let entries = if query.paths.is_empty() {
-                Vec::from_iter(to_entry(event, narrator.describe(connection, event).await?))
-            } else {
-                find_file_entries(connection, &mut narrator, event, &query.paths).await?
-            };
-
-            let is_wanted = |entry: &Entry| {
-                query.includes_author(entry) || query.agent.as_ref().is_some_and(|name| affects_agent(event, name))
-            };
-            page.extend(entries.into_iter().filter(is_wanted).map(|entry| (event, entry)));
-        }
+        let page = describe_page(connection, &mut narrator, &events, query).await?;
         for (event, entry) in page.into_iter().rev() {
             found.push_older(event, entry);
         }
 
-        if first < query.since.0 {
+        if oldest.at < query.since.0 {
             break;
         }
         end = begin;
@@ -71,6 +61,36 @@ pub(super) async fn read(context: &Context, query: &Query) -> Result<Vec<Entry>,
     Ok(entries)
 }
 
+/// Returns the entries that match the query, each with the event that it came from.
+///
+/// Events are described oldest first, because later ones rely on the names in earlier ones.
+async fn describe_page<'a>(
+    connection: &Connection,
+    narrator: &mut Narrator,
+    events: &'a [Event],
+    query: &Query,
+) -> Result<Vec<(&'a Event, Entry)>, CliError> {
+    let mut page = Vec::new();
+
+    for event in events.iter().filter(|event| event.at >= query.since.0) {
+        let entries = if query.paths.is_empty() {
+            Vec::from_iter(to_entry(event, narrator.describe(connection, event).await?))
+        } else {
+            find_file_entries(connection, narrator, event, &query.paths).await?
+        };
+
+        // `--agent` selects what an agent did, and also what happened to it.
+        let happened_to_agent = || query.agent.as_ref().is_some_and(|name| affects_agent(event, name));
+        for entry in entries {
+            if query.includes_author(&entry) || happened_to_agent() {
+                page.push((event, entry));
+            }
+        }
+    }
+    Ok(page)
+}
+
+/// Returns `None` for an event that the narrator has nothing to say about.
 fn to_entry(event: &Event, description: Description) -> Option<Entry> {
     let what = description.predicate()?.to_owned();
     Some(Entry::new(Stamp(event.at), description.actor, what))
@@ -109,6 +129,7 @@ fn find_edits(event: &Event, wanted: &[LockPath]) -> Vec<Entry> {
         return Vec::new();
     }
 
+    // A lock that has only been offered to a waiter doesn't count until the waiter confirms it.
     let granted = written_records::<LockRecord>(event)
         .map(|lock| lock.record)
         .filter(|lock| lock.offer.is_none());

@@ -1,4 +1,10 @@
 //! Folds repeats of a refusal into one entry, whatever has happened between them.
+//!
+//! A refusal's event says how many times in a row that refusal had happened by then. For example, an agent that's
+//! refused three times, tries something else, and is refused twice more leaves events with the counts 1, 2, 3, 1, 2.
+//! The log reads them backward, as 2, 1, 3, 2, 1. A falling count is part of a series that has already been counted,
+//! and any other count belongs to an earlier series. If both series ran into the same lock, they become one entry with
+//! a count of 5.
 
 use std::collections::HashMap;
 
@@ -11,8 +17,9 @@ use super::entry::Entry;
 /// Collects entries, newest first.
 #[derive(Debug, Default)]
 pub(super) struct FoldedEntries {
+    /// Each entry, and if it's about a refusal, how many refusals it stands for.
     entries: Vec<(Entry, Option<Repeats>)>,
-    /// By who was refused, and how.
+    /// The entry that older repeats are folded into, for each agent and refusal.
     folds: HashMap<(String, Refusal), Fold>,
 }
 
@@ -44,15 +51,16 @@ impl FoldedEntries {
         let key = (who, refusal);
 
         match self.folds.get_mut(&key) {
-            // Each event counts the identical ones directly before it, so a newer one has already counted this.
+            // The count is falling, so a newer event in the same series has already counted this one.
             Some(fold) if repeats.count < fold.oldest_count => fold.oldest_count = repeats.count,
-            // The agent tried something else in between, but it's still the same lock that's in its way.
+            // This is an earlier series. The agent tried something else in between, but the same lock was in its way.
             Some(fold) if is_by_lock => {
                 fold.oldest_count = repeats.count;
                 if let Some((_, Some(total))) = self.entries.get_mut(fold.index) {
                     total.add(repeats);
                 }
             }
+            // This refusal is new, or nothing ties it to the later series, so it gets an entry of its own.
             _ => {
                 let fold = Fold {
                     index: self.entries.len(),

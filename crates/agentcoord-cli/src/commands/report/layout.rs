@@ -60,22 +60,21 @@ impl<'a> Layout<'a> {
 
     fn add_markdown_table(&mut self, grid: &Grid) {
         let columns = grid.columns(usize::MAX);
-        let mut add_row = |cell: &dyn Fn(usize, &str) -> String| {
-            let cells: Vec<_> = columns
-                .iter()
-                .map(|&(index, label)| cell(index, label.name()))
-                .collect();
-            self.page.line(format!("| {} |", cells.join(" | ")));
-        };
 
-        add_row(&|_, name| to_sentence_case(name));
-        add_row(&|_, _| "---".to_owned());
+        self.add_markdown_row(columns.iter().map(|&(_, label)| to_sentence_case(label.name())));
+        self.add_markdown_row(columns.iter().map(|_| "---".to_owned()));
         for row in grid.rows() {
-            add_row(&|index, _| escape(&row.cells[index]));
+            self.add_markdown_row(columns.iter().map(|&(index, _)| escape(&row.cells[index])));
         }
+    }
+
+    fn add_markdown_row(&mut self, cells: impl Iterator<Item = String>) {
+        let cells: Vec<String> = cells.collect();
+        self.page.line(format!("| {} |", cells.join(" | ")));
     }
 }
 
+/// Turns a column name such as `WHAT HAPPENED` into `What happened`.
 fn to_sentence_case(column: &str) -> String {
     match column {
         "ID" => column.to_owned(),
