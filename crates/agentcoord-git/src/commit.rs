@@ -64,16 +64,17 @@ impl Commit {
 
     /// Returns the committer's email address.
     pub fn committer_email(&self) -> &[u8] {
-        split_identity(&self.committer)[1]
+        Identity::parse(&self.committer).email
     }
 
+    /// Parses a commit object: header lines such as `tree ID`, an empty line, and the message.
     fn parse(object: &[u8]) -> Result<Self> {
-        let end = object
+        let headers_end = object
             .windows(2)
             .position(|pair| pair == b"\n\n")
             .unwrap_or(object.len());
         let values = |name: &'static [u8]| {
-            object[..end]
+            object[..headers_end]
                 .split(|byte| *byte == b'\n')
                 .filter_map(move |line| line.strip_prefix(name))
         };
@@ -82,7 +83,7 @@ impl Commit {
         Ok(Self {
             tree: TreeId::parse(required(b"tree ")?)?,
             parents: values(b"parent ").map(CommitId::parse).collect::<Result<_>>()?,
-            message: object.get(end + 2..).unwrap_or_default().to_vec(),
+            message: object.get(headers_end + 2..).unwrap_or_default().to_vec(),
             is_signed: values(b"gpgsig").next().is_some(),
             author: required(b"author ")?.to_vec(),
             committer: required(b"committer ")?.to_vec(),
@@ -106,10 +107,24 @@ impl Commit {
     }
 }
 
-/// Splits `Name <email> seconds zone` into the name, the email address and the date.
-fn split_identity(identity: &[u8]) -> [&[u8]; 3] {
-    let mut parts = identity.splitn(3, |byte| b"<>".contains(byte)).map(<[u8]>::trim_ascii);
-    [(); 3].map(|()| parts.next().unwrap_or_default())
+/// An author or a committer.
+struct Identity<'a> {
+    name: &'a [u8],
+    email: &'a [u8],
+    /// The seconds since the Unix epoch and the time zone, such as `1700000000 +0100`.
+    date: &'a [u8],
+}
+
+impl<'a> Identity<'a> {
+    /// Parses `Name <email> seconds zone`. Any part that's missing is empty.
+    fn parse(line: &'a [u8]) -> Self {
+        let mut parts = line.splitn(3, |byte| b"<>".contains(byte)).map(<[u8]>::trim_ascii);
+        Self {
+            name: parts.next().unwrap_or_default(),
+            email: parts.next().unwrap_or_default(),
+            date: parts.next().unwrap_or_default(),
+        }
+    }
 }
 
 /// A commit's place in the history.
@@ -136,25 +151,20 @@ impl Git {
     /// Stores a commit with the user's signature, keeping its author, committer and dates.
     pub fn write_signed_commit(&self, commit: &Commit, interrupt: &Interrupt) -> Result<CommitId> {
         let os_string = |bytes: &[u8]| -> OsString { path_of(bytes).into() };
-        let encoding = String::from_utf8_lossy(commit.encoding.as_deref().unwrap_or(b"UTF-8"));
-        let mut git = self.with_config(&[&format!("i18n.commitEncoding={encoding}")]);
+        // The `@` tells git that the number is a Unix time.
+        let unix_date = |date: &[u8]| os_string(&[b"@", date].concat());
 
-        for (identity, variables) in [
-            (
-                &commit.author,
-                ["GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_AUTHOR_DATE"],
-            ),
-            (
-                &commit.committer,
-                ["GIT_COMMITTER_NAME", "GIT_COMMITTER_EMAIL", "GIT_COMMITTER_DATE"],
-            ),
-        ] {
-            let [name, email, date] = split_identity(identity);
-            git = git
-                .with_env(variables[0], os_string(name))
-                .with_env(variables[1], os_string(email));
-            git = git.with_env(variables[2], os_string(&[b"@", date].concat()));
-        }
+        let encoding = String::from_utf8_lossy(commit.encoding.as_deref().unwrap_or(b"UTF-8"));
+        let author = Identity::parse(&commit.author);
+        let committer = Identity::parse(&commit.committer);
+        let git = self
+            .with_config(&[&format!("i18n.commitEncoding={encoding}")])
+            .with_env("GIT_AUTHOR_NAME", os_string(author.name))
+            .with_env("GIT_AUTHOR_EMAIL", os_string(author.email))
+            .with_env("GIT_AUTHOR_DATE", unix_date(author.date))
+            .with_env("GIT_COMMITTER_NAME", os_string(committer.name))
+            .with_env("GIT_COMMITTER_EMAIL", os_string(committer.email))
+            .with_env("GIT_COMMITTER_DATE", unix_date(committer.date));
 
         let parents = commit.parents.iter().flat_map(|parent| ["-p", parent.as_str()]);
         let sign = git.command(["commit-tree", "-S", commit.tree.as_str()]).args(parents);
@@ -163,7 +173,8 @@ impl Git {
 
     /// Returns the email address that the user commits with.
     pub fn committer_email(&self) -> Result<Vec<u8>> {
-        Ok(split_identity(&self.command(["var", "GIT_COMMITTER_IDENT"]).run()?)[1].to_vec())
+        let line = self.command(["var", "GIT_COMMITTER_IDENT"]).run()?;
+        Ok(Identity::parse(&line).email.to_vec())
     }
 
     /// Lists the commits reachable from `tip` but not from `excluded`, parents first.
@@ -173,6 +184,7 @@ impl Git {
         excluded: impl IntoIterator<Item = &'a CommitId>,
     ) -> Result<Vec<Revision>> {
         let range: String = excluded.into_iter().map(|commit| format!("^{commit}\n")).collect();
+        // If the tip itself is excluded, there's no need to ask git.
         if range.contains(tip.as_str()) {
             return Ok(Vec::new());
         }
@@ -185,6 +197,7 @@ impl Git {
             "--stdin",
         ]);
 
+        // Each line has the id of a commit, followed by those of its parents.
         let revision = |line: &str| {
             let mut ids = line.split(' ').map(CommitId::parse).collect::<Result<Vec<_>>>()?;
             Ok(Revision {
@@ -206,7 +219,10 @@ impl Git {
             let list = self.command(["rev-list", "--ignore-missing", option, "--stdin"]);
             list.stdin(ids.clone()).text()?.lines().map(CommitId::parse).collect()
         };
-        Ok(&list("--no-walk")? - &list(&format!("^{tip}"))?)
+
+        let existing = list("--no-walk")?;
+        let outside_history = list(&format!("^{tip}"))?;
+        Ok(existing.difference(&outside_history).cloned().collect())
     }
 
     /// Returns the messages of some commits as UTF-8, in the given order.

@@ -35,6 +35,7 @@ pub(crate) fn parse_stages<'a>(records: impl Iterator<Item = &'a [u8]>) -> Resul
             id: ObjectId::parse(id)?,
         });
 
+        // The stages of a file are consecutive, so only the last file can be the same one.
         let known = files.pop_if(|file| file.path == path);
         let mut file = known.unwrap_or(UnmergedFile {
             path,
@@ -58,6 +59,7 @@ pub(crate) fn parse_stages<'a>(records: impl Iterator<Item = &'a [u8]>) -> Resul
 pub struct StatusEntry {
     /// The file or directory.
     pub path: RepoPath,
+    /// The two status letters. The first compares the index with `HEAD`, and the second the file with the index.
     code: [u8; 2],
 }
 
@@ -170,6 +172,7 @@ impl Git {
     /// Lists the files among `paths` whose changes git ignores because of skip-worktree or assume-unchanged.
     pub fn overlooked_paths(&self, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
         let records = query_in_batches(paths, || self.command(["ls-files", "-v", "-z"]))?;
+        // The tag before a path is `S` for skip-worktree, and in lower case for assume-unchanged.
         let overlooked = |record: &[u8]| match record {
             [b'S' | b'a'..=b'z', b' ', path @ ..] => Some(RepoPath::new(path)),
             _ => None,

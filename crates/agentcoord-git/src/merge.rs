@@ -1,6 +1,7 @@
 //! Merges that touch no checkout.
 
 use std::ffi::OsStr;
+use std::path::Path;
 
 use agentcoord_system::files::path_of;
 use tempfile::TempDir;
@@ -53,30 +54,15 @@ impl Attributes {
         let dir = checkout.temp_dir()?;
         let root = dir.path().join("tree");
         std::fs::create_dir(&root).map_err(GitError::io("create", &root))?;
-
-        let listing = checkout.git.command(["diff-tree", "-r", "-z", "--name-only"]);
-        let listing = listing.about([checkout.git.empty_tree_like(&tree)?.as_ref(), tree.as_ref()]);
-        for path in listing.args(["--", ":(top,glob)**/.gitattributes"]).list_paths()? {
-            // A tree can hold any name, and only a checkout would reject these.
-            if path.parents().any(|parent| parent.file_name() == "..") {
-                continue;
-            }
-            let content = checkout.git.read_file(&tree, &path)?.unwrap_or_default();
-            let file = path.under(&root);
-            let written = std::fs::create_dir_all(file.parent().unwrap_or(&root));
-            written
-                .and_then(|()| std::fs::write(&file, content))
-                .map_err(GitError::io("write", &file))?;
-        }
+        extract_attribute_files(&checkout.git, tree.as_ref(), &root)?;
 
         let git = Git::at(&root)
             .with_env("GIT_DIR", &checkout.git_dir)
-            .with_env("GIT_WORK_TREE", &root);
-        let git = git.with_index(&dir.path().join("index")).with_config(&MERGE_SETTINGS);
-        Ok(Self {
-            git: git.with_config(&["core.fsmonitor=false", "core.sparseCheckout=false"]),
-            dir,
-        })
+            .with_env("GIT_WORK_TREE", &root)
+            .with_index(&dir.path().join("index"))
+            .with_config(&MERGE_SETTINGS)
+            .with_config(&["core.fsmonitor=false", "core.sparseCheckout=false"]);
+        Ok(Self { git, dir })
     }
 
     /// Returns a git that sees these attributes.
@@ -98,11 +84,9 @@ impl Attributes {
             TreeId::parse(records.next().unwrap_or_default()).map_err(|_| GitError::unexpected(&output.stderr))?;
         let conflicts = parse_stages(records.by_ref().take_while(|record| !record.is_empty()))?;
 
-        let is_structural = |record: &[u8]| {
-            // Each message has a stable type, such as `CONFLICT (contents)`, and then a sentence that has a colon.
-            record.starts_with(b"CONFLICT") && !record.contains(&b':') && record != b"CONFLICT (contents)"
-        };
-        let has_structural_conflict = !output.status.success() && (conflicts.is_empty() || records.any(is_structural));
+        // If a merge fails without any conflicted file, the cause can't be a file's lines.
+        let has_failed = !output.status.success();
+        let has_structural_conflict = has_failed && (conflicts.is_empty() || records.any(is_structural_conflict_type));
         Ok(MergedTree {
             tree,
             conflicts,
@@ -126,6 +110,40 @@ impl Attributes {
     }
 }
 
+/// Writes the `.gitattributes` files of a tree or commit to their places below `root`.
+fn extract_attribute_files(git: &Git, tree: &OsStr, root: &Path) -> Result<()> {
+    // `ls-tree` doesn't accept globs, so this lists the files by comparing the tree with an empty one.
+    let empty_tree = git.empty_tree_like(tree)?;
+    let paths = git
+        .command(["diff-tree", "-r", "-z", "--name-only"])
+        .about([empty_tree.as_ref(), tree])
+        .args(["--", ":(top,glob)**/.gitattributes"])
+        .list_paths()?;
+
+    for path in paths {
+        // A tree can hold a path that leads outside `root`. Git only rejects those when it checks them out.
+        if path.parents().any(|parent| parent.file_name() == "..") {
+            continue;
+        }
+
+        let content = git.read_file(tree, &path)?.unwrap_or_default();
+        let file = path.under(root);
+        std::fs::create_dir_all(file.parent().unwrap_or(root))
+            .and_then(|()| std::fs::write(&file, content))
+            .map_err(GitError::io("write", &file))?;
+    }
+    Ok(())
+}
+
+/// Returns whether a record among `merge-tree`'s messages is the type of a conflict that isn't about a file's lines.
+///
+/// Each message has a stable type, such as `CONFLICT (rename/delete)`, and then a sentence for people. The sentence may
+/// start with the same words, but it has a colon.
+fn is_structural_conflict_type(record: &[u8]) -> bool {
+    let is_conflict_type = record.starts_with(b"CONFLICT") && !record.contains(&b':');
+    is_conflict_type && record != b"CONFLICT (contents)"
+}
+
 impl Git {
     /// Returns the value of an attribute for a path: `set`, `unset`, `unspecified`, or the text it's set to.
     pub fn attribute(&self, name: &str, path: &RepoPath) -> Result<String> {
@@ -133,6 +151,8 @@ impl Git {
             .command(["check-attr", "-z", name, "--"])
             .arg(path_of(path.as_bytes()))
             .run()?;
+
+        // The output has three fields: the path, the attribute's name and its value.
         Ok(String::from_utf8_lossy(split_nul(&output).nth(2).unwrap_or_default()).into_owned())
     }
 }

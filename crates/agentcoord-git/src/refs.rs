@@ -21,8 +21,11 @@ pub fn branch_name(full_ref: &str) -> Option<&str> {
 
 /// Returns the commit that's checked out at `root`, or `None` if there isn't one yet or git can't tell.
 pub fn read_head(root: &Path) -> Option<CommitId> {
-    // Git would find an enclosing checkout.
-    has_dot_git(root).then(|| Git::at(root).find_head().ok()?)?
+    // If `root` isn't a checkout, git would answer for one that encloses it.
+    if !has_dot_git(root) {
+        return None;
+    }
+    Git::at(root).find_head().ok().flatten()
 }
 
 impl Git {

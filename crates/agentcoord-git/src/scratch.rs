@@ -55,10 +55,14 @@ impl ScratchWorktree {
         let entries = std::fs::read_dir(pool).map_err(GitError::io("list", pool))?;
         let mut git_dirs: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
         git_dirs.sort();
-        if let Some(worktree) = git_dirs.iter().find_map(|git_dir| Self::reuse(git_dir, homes)) {
+        if let Some(worktree) = git_dirs
+            .iter()
+            .find_map(|git_dir| Self::reuse_or_delete(git_dir, homes))
+        {
             return Ok(worktree);
         }
 
+        // If no home can be used, the last one's error is reported. This value is for an empty list of homes.
         let mut failure = GitError::io("create a scratch worktree for", &checkout.root)(io::ErrorKind::NotFound.into());
         for home in homes {
             match Self::create(checkout, pool, home) {
@@ -92,12 +96,10 @@ impl ScratchWorktree {
 
     /// Deletes the unused worktrees of a pool that's no longer needed.
     pub fn retire_pool(pool: &Path) {
-        for git_dir in std::fs::read_dir(pool)
-            .into_iter()
-            .flatten()
-            .flatten()
-            .map(|entry| entry.path())
-        {
+        // This only frees disk space, so whatever can't be listed is left alone.
+        let Ok(entries) = std::fs::read_dir(pool) else { return };
+
+        for git_dir in entries.flatten().map(|entry| entry.path()) {
             if std::fs::remove_file(git_dir.join(FREE_FILE)).is_ok() {
                 // The files go when the next worktree is created. Whatever is left is harmless.
                 drop(std::fs::remove_dir_all(git_dir));
@@ -105,43 +107,46 @@ impl ScratchWorktree {
         }
     }
 
-    fn reuse(git_dir: &Path, homes: &[PathBuf]) -> Option<Self> {
+    /// Takes the worktree with this git directory if it's free. If it's broken or was never released, deletes the git
+    /// directory instead.
+    fn reuse_or_delete(git_dir: &Path, homes: &[PathBuf]) -> Option<Self> {
+        // If it can't be locked, another process may be using it.
         let lock = open_lock(git_dir).ok()?;
         locks::try_lock(&lock).ok()?;
 
-        // In a copy of a repository, the pointer still leads to the original's worktree.
-        let is_ours = |root: &PathBuf| git_dir_of(root).is_some_and(|owner| owner == git_dir);
-        let root = files::read_pointer(&git_dir.join(ROOT_POINTER)).ok().filter(is_ours);
-
-        let is_in_home = |root: &Path| {
-            let mut homes = homes.iter().filter_map(|home| files::real(home).ok());
-            homes.any(|home| root.parent() == Some(&home))
-        };
-
-        match root {
+        if let Some(root) = find_own_root(git_dir) {
             // The user has chosen another place, though perhaps only for this command.
-            Some(root) if !is_in_home(&root) => None,
+            if !is_in_any_home(&root, homes) {
+                return None;
+            }
             // A sandbox may not let us write to a worktree that was created outside it.
-            Some(root) if files::check_writable(&root).is_err() => None,
-            Some(root) if std::fs::remove_file(git_dir.join(FREE_FILE)).is_ok() => Some(Self {
-                git: Git::at(&root),
-                root,
-                git_dir: git_dir.to_owned(),
-                _lock: lock,
-            }),
-            _ => {
-                // Without its git directory, a git that's still running there can't commit. If this fails, the next
-                // user tries again.
-                drop(lock);
-                drop(std::fs::remove_dir_all(git_dir));
-                None
+            if files::check_writable(&root).is_err() {
+                return None;
+            }
+
+            let was_free = std::fs::remove_file(git_dir.join(FREE_FILE)).is_ok();
+            if was_free {
+                return Some(Self {
+                    git: Git::at(&root),
+                    root,
+                    git_dir: git_dir.to_owned(),
+                    _lock: lock,
+                });
             }
         }
+
+        // Without its git directory, a git that's still running there can't commit. If this fails, the next user tries
+        // again.
+        drop(lock);
+        drop(std::fs::remove_dir_all(git_dir));
+        None
     }
 
+    /// Creates an empty worktree in `home`, with its git directory in `pool`.
     fn create(checkout: &Checkout, pool: &Path, home: &Path) -> io::Result<Self> {
         files::create_private_directories(home)?;
         let home = files::real(home)?;
+        // A home has to belong to us or to root, whose ID is 0.
         if ![0, machine::user()].contains(&files::owner(&home.metadata()?)) {
             return Err(io::Error::other("it belongs to another user"));
         }
@@ -155,8 +160,8 @@ impl ScratchWorktree {
         }
         let root = builder.prefix("").tempdir_in(&home)?.keep();
 
-        // Git stores refs either as files or as tables.
         let git_dir = pool.join(root.file_name().unwrap_or_default());
+        // The repository may store its refs as files or as a reftable, so this provides for both.
         for dir in ["refs", "info", "reftable"] {
             files::create_private_directories(&git_dir.join(dir))?;
         }
@@ -181,6 +186,18 @@ impl ScratchWorktree {
 
 fn open_lock(dir: &Path) -> io::Result<LockFile> {
     LockFile::open(|| File::create(dir.join(LOCK_FILE)))
+}
+
+/// Returns where the files of the worktree with this git directory are, provided that they point back to it. In a copy
+/// of a repository they don't, because the pointer still leads to the original's worktree.
+fn find_own_root(git_dir: &Path) -> Option<PathBuf> {
+    let root = files::read_pointer(&git_dir.join(ROOT_POINTER)).ok()?;
+    (git_dir_of(&root)? == git_dir).then_some(root)
+}
+
+fn is_in_any_home(root: &Path, homes: &[PathBuf]) -> bool {
+    let mut homes = homes.iter().filter_map(|home| files::real(home).ok());
+    homes.any(|home| root.parent() == Some(&home))
 }
 
 fn git_dir_of(root: &Path) -> Option<PathBuf> {
@@ -210,13 +227,10 @@ fn delete_in_background(roots: &[PathBuf]) {
     let mut shell = Command::new("sh");
     shell.args(["-c", r#"rm -rf -- "$@" &"#, "sh"]).args(&renamed);
     signals::in_background(signals::in_new_group(&mut shell));
-    if shell
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status()
-        .is_err()
-    {
+    shell.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+
+    // Where there's no shell, the caller has to wait.
+    if shell.status().is_err() {
         renamed.iter().for_each(|root| drop(std::fs::remove_dir_all(root)));
     }
 }

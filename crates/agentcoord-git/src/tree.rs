@@ -10,6 +10,16 @@ use crate::id::{CommitId, ObjectId, TreeId};
 use crate::path::RepoPath;
 use crate::path_list::query_in_batches;
 
+/// The command that lists the names of changed files.
+const DIFF_NAMES: [&str; 6] = [
+    "diff-tree",
+    "-r",
+    "-z",
+    "--name-only",
+    "--no-renames",
+    "--ignore-submodules=none",
+];
+
 /// What kind of file a tree entry is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
@@ -80,6 +90,12 @@ fn parse_entry(record: &[u8]) -> Result<TreeEntry> {
     })
 }
 
+/// Takes one blob off the front of what `cat-file --batch=` prints: an empty header line, the content and a newline.
+fn take_blob(output: &mut &[u8], size: usize) -> Option<Vec<u8>> {
+    let with_newlines = output.split_off(..size + 2)?;
+    Some(with_newlines[1..=size].to_vec())
+}
+
 impl Git {
     /// Lists every file of a tree or commit.
     pub fn list_tree(&self, tree: impl AsRef<OsStr>) -> Result<Vec<TreeEntry>> {
@@ -100,28 +116,34 @@ impl Git {
 
     /// Reads the blob of each entry as it's stored, unless it's a submodule or has more than `limit` bytes.
     pub fn read_small_blobs(&self, entries: &[TreeEntry], limit: u64) -> Result<Vec<Option<Vec<u8>>>> {
-        let query = |option, entries: &mut dyn Iterator<Item = &TreeEntry>| {
-            let ids: String = entries.map(|entry| format!("{}\n", entry.id)).collect();
-            self.command(["cat-file", option]).stdin(ids).run()
-        };
         if entries.is_empty() {
             return Ok(Vec::new());
         }
+        let sizes = self.read_sizes_up_to(entries, limit)?;
 
-        // An object that's missing, as a submodule's commit is, has no size.
-        let listing = query("--batch-check=%(objectsize)", &mut entries.iter())?;
-        let parse_size = |line: &str| line.parse().ok().filter(|size: &usize| *size as u64 <= limit);
-        let sizes: Vec<Option<usize>> = String::from_utf8_lossy(&listing).lines().map(parse_size).collect();
-        let mut small = entries
-            .iter()
-            .zip(&sizes)
-            .filter_map(|(entry, size)| size.and(Some(entry)));
+        let small_entries = entries.iter().zip(&sizes).filter(|(_, size)| size.is_some());
+        let output = self.cat_files("--batch=", small_entries.map(|(entry, _)| entry))?;
 
-        // Each blob comes between an empty header line and a line break.
-        let output = query("--batch=", &mut small)?;
         let mut rest = output.as_slice();
-        let mut take = |size: usize| Some(rest.split_off(..size + 2)?[1..=size].to_vec());
-        Ok(sizes.iter().map(|size| take((*size)?)).collect())
+        let mut blobs = Vec::with_capacity(sizes.len());
+        for size in sizes {
+            blobs.push(size.and_then(|size| take_blob(&mut rest, size)));
+        }
+        Ok(blobs)
+    }
+
+    /// Returns the size of each entry's object, or `None` if it's over `limit` or missing, as a submodule's commit is.
+    fn read_sizes_up_to(&self, entries: &[TreeEntry], limit: u64) -> Result<Vec<Option<usize>>> {
+        let listing = self.cat_files("--batch-check=%(objectsize)", entries.iter())?;
+
+        // For a missing object, git prints `ID missing` instead of a number.
+        let parse_size = |line: &str| line.parse().ok().filter(|size: &usize| *size as u64 <= limit);
+        Ok(String::from_utf8_lossy(&listing).lines().map(parse_size).collect())
+    }
+
+    fn cat_files<'a>(&self, batch_option: &str, entries: impl Iterator<Item = &'a TreeEntry>) -> Result<Vec<u8>> {
+        let ids: String = entries.map(|entry| format!("{}\n", entry.id)).collect();
+        self.command(["cat-file", batch_option]).stdin(ids).run()
     }
 
     /// Reads a file as a checkout would write it.
@@ -137,10 +159,12 @@ impl Git {
             .about([tree.as_ref()])
             .paths([path])
             .run()?;
-        split_nul(&listing)
-            .next()
-            .map(|record| ObjectId::parse(split_record(record)?.0[2]))
-            .transpose()
+        let Some(record) = split_nul(&listing).next() else {
+            return Ok(None);
+        };
+
+        let ([_mode, _kind, id], _path) = split_record(record)?;
+        ObjectId::parse(id).map(Some)
     }
 
     /// Reads a blob as it's stored, without filters.
@@ -174,6 +198,8 @@ impl Git {
     pub fn renamed_paths(&self, old: &CommitId, new: &CommitId) -> Result<Vec<[RepoPath; 2]>> {
         let diff = self.command(["diff-tree", "-r", "-z", "--name-status", "-M", "--diff-filter=R"]);
         let fields = diff.args([old, new]).list_paths()?;
+
+        // Each rename has three fields: a status such as `R100`, the old name and the new name.
         let renames = fields.chunks_exact(3);
         Ok(renames.map(|rename| [rename[1].clone(), rename[2].clone()]).collect())
     }
@@ -210,12 +236,3 @@ impl Git {
         TreeId::parse(self.command(["hash-object", "-t", "tree", "--stdin"]).run()?)
     }
 }
-
-const DIFF_NAMES: [&str; 6] = [
-    "diff-tree",
-    "-r",
-    "-z",
-    "--name-only",
-    "--no-renames",
-    "--ignore-submodules=none",
-];

@@ -50,82 +50,143 @@ pub fn find_conflicts(
 
     // In the repository itself, the trial's objects would stay until the next garbage collection.
     let objects = one.temp_dir()?;
-    let snapshot = |checkout: Checkout| -> Result<_> {
-        let git = checkout.git.with_env("GIT_OBJECT_DIRECTORY", objects.path());
-        let git = git.with_env("GIT_ALTERNATE_OBJECT_DIRECTORIES", checkout.common_dir.join("objects"));
-        let checkout = Checkout { git, ..checkout };
+    let trial = redirect_objects(one, objects.path());
+    let ours = commit_snapshot(&trial, &paths)?;
+    let theirs = commit_snapshot(&redirect_objects(other, objects.path()), &paths)?;
 
-        let tree = checkout.tree_with(&TreeChanges {
-            files: paths.clone(),
-            ..TreeChanges::default()
-        })?;
-        let commit = Commit::synthetic(tree, vec![checkout.git.resolve_head()?], "Trial merge");
-        Ok((checkout.git.write_commit(&commit)?, checkout))
-    };
-    let (ours, trial) = snapshot(one)?;
-    let (theirs, _) = snapshot(other)?;
-
-    // `lines` reads the markers, and the other styles put a third section between them.
+    // The other styles put a third section between the markers, which `ConflictSections` doesn't expect.
     let git = trial.git.with_config(&["merge.conflictStyle=merge"]);
     let merge = git.command(["merge-tree", "--write-tree", "--no-messages", "-z"]);
     let output = merge.args([&ours, &theirs]).run_accepting(|code| code <= 1)?.stdout;
+
+    // The merged tree comes first, and then the conflicted files.
     let mut records = split_nul(&output);
     let tree = TreeId::parse(records.next().unwrap_or_default())?;
 
-    let locate = |path: RepoPath| {
+    let mut conflicts = Vec::new();
+    for file in parse_stages(records)? {
+        if !paths.contains(&file.path) || is_resolvable(&trial, [&ours, &theirs], &file) {
+            continue;
+        }
+
         // One side may have deleted the file, or replaced it with something that has no lines.
-        let merged = git.read_file(&tree, &path).ok().flatten().unwrap_or_default();
+        let merged = git.read_file(&tree, &file.path).ok().flatten().unwrap_or_default();
         let merged = String::from_utf8_lossy(&merged);
-        let lines = [0, 1].map(|side| {
-            let text = std::fs::read(path.under(roots[side])).unwrap_or_default();
-            lines(
-                &merged,
-                [ours.as_str(), theirs.as_str()],
-                side,
-                &String::from_utf8_lossy(&text),
-            )
-        });
-        Conflict { path, lines }
-    };
-    Ok(parse_stages(records)?
-        .into_iter()
-        .filter(|file| paths.contains(&file.path) && !is_resolvable(&trial, [&ours, &theirs], file))
-        .map(|file| locate(file.path))
-        .collect())
+        let sections = ConflictSections::parse(&merged, ours.as_str(), theirs.as_str());
+
+        let lines = [
+            locate_sections(&sections.ours, &read_text(roots[0], &file.path)),
+            locate_sections(&sections.theirs, &read_text(roots[1], &file.path)),
+        ];
+        conflicts.push(Conflict { path: file.path, lines });
+    }
+    Ok(conflicts)
 }
 
-/// Returns where the conflicting lines of a side stand in its own file. `merged` has them between markers with the names of the
-/// two commits.
-fn lines(merged: &str, commits: [&str; 2], side: usize, own: &str) -> Vec<String> {
-    let own: Vec<&str> = own.lines().collect();
-    let mut places = Vec::new();
-    let mut after = 0;
-    let mut inside = None;
-    let mut parts: [Vec<&str>; 2] = Default::default();
-    for line in merged.lines() {
-        match inside {
-            None if line.starts_with("<<<<<<< ") && line.contains(commits[0]) => inside = Some(0),
-            Some(0) if line == "=======" => inside = Some(1),
-            Some(1) if line.starts_with(">>>>>>> ") && line.contains(commits[1]) => {
-                let part = &std::mem::take(&mut parts)[side];
-                let found = own[after..]
-                    .windows(part.len().max(1))
-                    .position(|lines| lines == part.as_slice());
-                if let Some(start) = found.map(|at| after + at + 1) {
-                    after = start + part.len() - 1;
-                    places.push(if start == after {
-                        start.to_string()
-                    } else {
-                        format!("{start}-{after}")
-                    });
-                }
-                inside = None;
-            }
-            Some(part) => parts[part].push(line),
-            None => {}
+/// Makes a checkout write new objects to the directory `objects`. It can still read those of its repository.
+fn redirect_objects(checkout: Checkout, objects: &Path) -> Checkout {
+    let git = checkout
+        .git
+        .with_env("GIT_OBJECT_DIRECTORY", objects)
+        .with_env("GIT_ALTERNATE_OBJECT_DIRECTORIES", checkout.common_dir.join("objects"));
+    Checkout { git, ..checkout }
+}
+
+/// Stores a child of `HEAD` that has `paths` as they are on disk.
+fn commit_snapshot(checkout: &Checkout, paths: &[RepoPath]) -> Result<CommitId> {
+    let tree = checkout.tree_with(&TreeChanges {
+        files: paths.to_vec(),
+        ..TreeChanges::default()
+    })?;
+    let commit = Commit::synthetic(tree, vec![checkout.git.resolve_head()?], "Trial merge");
+    checkout.git.write_commit(&commit)
+}
+
+/// Reads a file of a checkout. If that fails, the conflict is still reported, only without line numbers.
+fn read_text(root: &Path, path: &RepoPath) -> String {
+    let bytes = std::fs::read(path.under(root)).unwrap_or_default();
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// The lines that one side has in one conflict.
+type Section<'a> = Vec<&'a str>;
+
+/// What each side has in the conflicts of a merged file, from top to bottom.
+#[derive(Default)]
+struct ConflictSections<'a> {
+    ours: Vec<Section<'a>>,
+    theirs: Vec<Section<'a>>,
+}
+
+impl<'a> ConflictSections<'a> {
+    /// Reads the conflicts of a merged file, each of which looks like this:
+    ///
+    /// ```text
+    /// <<<<<<< OUR_COMMIT
+    /// our lines
+    /// =======
+    /// their lines
+    /// >>>>>>> THEIR_COMMIT
+    /// ```
+    ///
+    /// Markers that don't name these commits are part of the file's own text.
+    fn parse(merged: &'a str, our_commit: &str, their_commit: &str) -> Self {
+        enum Position {
+            Outside,
+            InOurs,
+            InTheirs,
         }
+
+        let mut sections = Self::default();
+        let mut position = Position::Outside;
+        let mut our_lines = Vec::new();
+        let mut their_lines = Vec::new();
+
+        for line in merged.lines() {
+            match position {
+                Position::Outside if line.starts_with("<<<<<<< ") && line.contains(our_commit) => {
+                    position = Position::InOurs;
+                }
+                Position::Outside => {}
+                Position::InOurs if line == "=======" => position = Position::InTheirs,
+                Position::InOurs => our_lines.push(line),
+                Position::InTheirs if line.starts_with(">>>>>>> ") && line.contains(their_commit) => {
+                    sections.ours.push(std::mem::take(&mut our_lines));
+                    sections.theirs.push(std::mem::take(&mut their_lines));
+                    position = Position::Outside;
+                }
+                Position::InTheirs => their_lines.push(line),
+            }
+        }
+        sections
     }
-    places
+}
+
+/// Returns the line numbers that one side's sections have in that side's own file, such as `3` or `3-7`.
+///
+/// The merged file is numbered differently, so each section is searched for, starting below the previous one.
+fn locate_sections(sections: &[Section<'_>], text: &str) -> Vec<String> {
+    let lines: Vec<&str> = text.lines().collect();
+    let mut ranges = Vec::new();
+    let mut lines_passed = 0;
+
+    // A section is empty if this side has deleted the lines.
+    for section in sections.iter().filter(|section| !section.is_empty()) {
+        let mut candidates = lines[lines_passed..].windows(section.len());
+        let Some(offset) = candidates.position(|candidate| candidate == section.as_slice()) else {
+            continue;
+        };
+
+        let first = lines_passed + offset + 1;
+        let last = first + section.len() - 1;
+        ranges.push(if first == last {
+            first.to_string()
+        } else {
+            format!("{first}-{last}")
+        });
+        lines_passed = last;
+    }
+    ranges
 }
 
 #[cfg(test)]
@@ -135,12 +196,14 @@ mod tests {
     #[test]
     fn conflicting_lines_are_those_of_the_own_file() {
         let merged = "new\na\n<<<<<<< 1\nx\ny\n=======\n>>>>>>> 2\nb\n<<<<<<< 1\nx\n=======\nz\n>>>>>>> 2\n";
-        assert_eq!(lines(merged, ["1", "2"], 0, "a\nx\ny\nb\nx\n"), ["2-3", "5"]);
+        let sections = ConflictSections::parse(merged, "1", "2");
+
+        assert_eq!(locate_sections(&sections.ours, "a\nx\ny\nb\nx\n"), ["2-3", "5"]);
         assert_eq!(
-            lines(merged, ["1", "2"], 1, "new\na\nb\nz\n"),
+            locate_sections(&sections.theirs, "new\na\nb\nz\n"),
             ["4"],
             "it has deleted the others"
         );
-        assert!(lines("binary", ["1", "2"], 0, "").is_empty());
+        assert!(ConflictSections::parse("binary", "1", "2").ours.is_empty());
     }
 }

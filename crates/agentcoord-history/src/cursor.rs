@@ -44,32 +44,38 @@ impl Cursor {
     pub async fn before(store: &Store, time: WallMs, lead_in: u64, last: Csn) -> Result<Self> {
         let mut cursor = Self::after(Csn(0));
 
-        // Probing at fixed positions makes the result independent of how far the log has grown. A reader that wants no
-        // lead-in shouldn't have to decode one, since a single event can hold a whole batch of tasks.
+        // Only every `step`th event is probed, so that the result doesn't depend on how far the log has grown. The step
+        // shrinks with the lead-in because surplus events are costly to decode: one can hold a whole batch of tasks.
         let step = lead_in.clamp(1, MAX_SEARCH_STEP);
-        let mut before = 0;
-        let mut after = last.0.div_ceil(step);
 
-        while before + 1 < after {
-            let middle = before.midpoint(after);
+        // These bounds are counted in steps, and `time` lies between them.
+        let mut low = 0;
+        let mut high = last.0.div_ceil(step);
+
+        while low + 1 < high {
+            let middle = low.midpoint(high);
             let next = cursor.fetch(store, Csn(middle * step), 1).await?;
 
             if next.first().is_some_and(|event| event.at < time) {
-                before = middle;
+                low = middle;
             } else {
-                after = middle;
+                high = middle;
             }
         }
-        cursor.position = Csn((before * step).saturating_sub(lead_in));
+        cursor.position = Csn((low * step).saturating_sub(lead_in));
         Ok(cursor)
     }
 
     /// Returns whether the backend has lost events that were read, given its `last` one. The reader has to start over.
     pub async fn is_lost(&mut self, store: &Store, last: Csn) -> Result<bool> {
-        if last < self.position || self.last_request.is_none() {
-            return Ok(last < self.position);
+        if last < self.position {
+            return Ok(true);
+        }
+        if self.last_request.is_none() {
+            return Ok(false);
         }
 
+        // The log may have been cut short and grown again, in which case another request now has our position.
         let last_read = self.fetch(store, Csn(self.position.0 - 1), 1).await?;
         Ok(last_read.first().map(request_of) != self.last_request)
     }

@@ -1,7 +1,7 @@
 //! Works out which tasks and agents an event is about.
 //!
-//! An event also has every other record that its step touched, such as dependent tasks and sessions whose heartbeat was
-//! due for a check, in no useful order.
+//! That isn't obvious, because an event contains every record that its step wrote, in no useful order. These include
+//! bystanders, such as dependent tasks and sessions whose heartbeat was due for a check.
 
 use agentcoord::core::lock::RevokeLock;
 use agentcoord::core::op::Actor;
@@ -43,10 +43,12 @@ pub fn find_task_key(event: &Event) -> Option<String> {
         Some(Outcome::Worked(turn)) => Some(turn.task),
         Some(_) => None,
         None => {
-            let [task] = find_subject_tasks(event, event.verb.strip_prefix("task/")?)
-                .try_into()
-                .ok()?;
-            Some(task.key)
+            let verb = event.verb.strip_prefix("task/")?;
+            let mut tasks = find_subject_tasks(event, verb);
+            if tasks.len() != 1 {
+                return None;
+            }
+            tasks.pop().map(|task| task.key)
         }
     }
 }
@@ -76,18 +78,30 @@ pub(super) fn find_subject_session(event: &Event, verb: &str) -> Option<Keyed<Se
         _ => false,
     };
 
-    // If none stands out, this takes the first.
-    written_records(event).min_by_key(|session| !is_subject(session))
+    // If none stands out, fall back on the first.
+    let mut first = None;
+    for session in written_records::<SessionRecord>(event) {
+        if is_subject(&session) {
+            return Some(session);
+        }
+        first.get_or_insert(session);
+    }
+    first
 }
 
 /// Whether an event happened to the agent called `name`, whoever caused it.
 #[must_use]
 pub fn affects_agent(event: &Event, name: &str) -> bool {
+    is_aimed_at_agent(event, name) || has_side_effect_on_agent(event, name)
+}
+
+/// Whether the request itself was about the agent, or about something of the agent's.
+fn is_aimed_at_agent(event: &Event, name: &str) -> bool {
     let (noun, verb) = event.verb.split_once('/').unwrap_or_default();
     let is_agent = |principal: &str| Principal::parse_agent(principal) == Some(name);
     let is_own_task = |task: &Keyed<TaskRecord>| task.name.as_deref() == Some(name);
 
-    let is_target = match (noun, verb) {
+    match (noun, verb) {
         ("agent", _) => find_subject_session(event, verb).is_some_and(|session| session.name == name),
         ("lock", "revoke") => {
             reply::<RevokeLock>(event).is_some_and(|revoked| revoked.grants.iter().any(|grant| grant.name == name))
@@ -101,10 +115,16 @@ pub fn affects_agent(event: &Event, name: &str) -> bool {
         ("approval", _) => written_records::<ApprovalRecord>(event).any(|approval| is_agent(&approval.requested_by)),
         _ => Record::from_event(event)
             .is_some_and(|record| matches!(record.outcome, Outcome::Refused(refusal) if refusal.holder == name)),
-    };
+    }
+}
 
-    is_target
-        || written_records::<SessionRecord>(event).any(|session| session.name == name && session.ended_at.is_some())
-        || written_records::<LockRecord>(event).any(|lock| lock.name == name && lock.offer.is_some())
-        || written_records::<TaskRecord>(event).any(|task| is_own_task(&task) && task.offer.is_some())
+/// Whether the step also ended the agent's session, or offered it a lock or a task that it was waiting for.
+fn has_side_effect_on_agent(event: &Event, name: &str) -> bool {
+    let has_ended = |session: Keyed<SessionRecord>| session.name == name && session.ended_at.is_some();
+    let is_offered_lock = |lock: Keyed<LockRecord>| lock.name == name && lock.offer.is_some();
+    let is_offered_task = |task: Keyed<TaskRecord>| task.name.as_deref() == Some(name) && task.offer.is_some();
+
+    written_records::<SessionRecord>(event).any(has_ended)
+        || written_records::<LockRecord>(event).any(is_offered_lock)
+        || written_records::<TaskRecord>(event).any(is_offered_task)
 }

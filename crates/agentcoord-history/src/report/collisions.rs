@@ -1,7 +1,6 @@
 //! The collisions that were prevented, and the files that they were about.
 
 use std::cmp::Reverse;
-use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 
 use agentcoord::core::time::WallMs;
@@ -57,75 +56,84 @@ pub struct ContestedFile {
     pub conflicts: u32,
 }
 
+/// Lists the waits for locks and the refusals, oldest first.
 pub(super) fn list(timeline: &Timeline) -> Vec<Collision> {
     let mut collisions: Vec<Collision> = Vec::new();
-    // An agent that does something else and then runs into the same lock again has still only collided once.
-    let mut refusals: HashMap<_, usize> = HashMap::new();
+    let mut index_by_obstacle: HashMap<_, usize> = HashMap::new();
 
     for (who, span) in timeline.spans() {
-        let (paths, kind) = match &span.kind {
-            SpanKind::Wait(Wait::Lock(paths)) if !paths.iter().all(|path| is_internal_lock(path)) => {
+        let new_collision = |paths: &[String], kind: CollisionKind| Collision {
+            at: span.start,
+            who: who.to_owned(),
+            paths: paths.to_vec(),
+            kind,
+        };
+
+        match &span.kind {
+            SpanKind::Wait(Wait::Lock(paths)) if paths.iter().all(|path| is_internal_lock(path)) => {}
+            SpanKind::Wait(Wait::Lock(paths)) => {
                 let millis = span.end - span.start;
-                (paths, CollisionKind::Waited { millis })
+                collisions.push(new_collision(paths, CollisionKind::Waited { millis }));
             }
             SpanKind::Blocked { refusal, attempts } => {
-                match refusals.entry((who, &refusal.paths, &refusal.holder, refusal.lock)) {
-                    Entry::Occupied(first) => {
-                        if let CollisionKind::Refused { attempts: total, .. } = &mut collisions[*first.get()].kind {
-                            *total += attempts;
-                        }
-                        continue;
-                    }
-                    Entry::Vacant(slot) => slot.insert(collisions.len()),
-                };
+                // An agent that does something else and then runs into the same lock again has only collided once.
+                let obstacle = (who, &refusal.paths, &refusal.holder, refusal.lock);
+                if let Some(&index) = index_by_obstacle.get(&obstacle) {
+                    add_attempts(&mut collisions[index], *attempts);
+                    continue;
+                }
 
                 let kind = CollisionKind::Refused {
                     holder: refusal.holder.clone(),
                     command: refusal.command.clone(),
                     attempts: *attempts,
                 };
-                (&refusal.paths, kind)
+                index_by_obstacle.insert(obstacle, collisions.len());
+                collisions.push(new_collision(&refusal.paths, kind));
             }
-            _ => continue,
-        };
-
-        collisions.push(Collision {
-            at: span.start,
-            who: who.to_owned(),
-            paths: paths.clone(),
-            kind,
-        });
+            _ => {}
+        }
     }
 
     collisions.sort_by_key(|collision| collision.at);
     collisions
 }
 
+fn add_attempts(collision: &mut Collision, further_attempts: u32) {
+    if let CollisionKind::Refused { attempts, .. } = &mut collision.kind {
+        *attempts += further_attempts;
+    }
+}
+
+/// Counts the collisions and merge conflicts in each file, and lists the most contested files first.
 pub(super) fn rank_files(collisions: &[Collision], failures: &[ReportedFailure]) -> Vec<ContestedFile> {
     let mut files = BTreeMap::new();
-    let mut tally = |paths: &[String], counter: fn(&mut ContestedFile) -> &mut u32| {
-        for path in paths {
-            let file = files.entry(path.clone()).or_insert_with(|| ContestedFile {
-                path: path.clone(),
-                ..ContestedFile::default()
-            });
-            *counter(file) += 1;
-        }
-    };
 
     for collision in collisions {
-        match collision.kind {
-            CollisionKind::Refused { .. } => tally(&collision.paths, |file| &mut file.refusals),
-            CollisionKind::Waited { .. } => tally(&collision.paths, |file| &mut file.waits),
+        for path in &collision.paths {
+            let file = file_entry(&mut files, path);
+            match collision.kind {
+                CollisionKind::Refused { .. } => file.refusals += 1,
+                CollisionKind::Waited { .. } => file.waits += 1,
+            }
         }
     }
     for failure in failures {
         if let FailureKind::Conflict(paths) = &failure.kind {
-            tally(paths, |file| &mut file.conflicts);
+            for path in paths {
+                file_entry(&mut files, path).conflicts += 1;
+            }
         }
     }
 
     let mut ranked: Vec<_> = files.into_values().collect();
     ranked.sort_by_key(|file| Reverse(file.refusals + file.waits + file.conflicts));
     ranked
+}
+
+fn file_entry<'a>(files: &'a mut BTreeMap<String, ContestedFile>, path: &str) -> &'a mut ContestedFile {
+    files.entry(path.to_owned()).or_insert_with(|| ContestedFile {
+        path: path.to_owned(),
+        ..ContestedFile::default()
+    })
 }

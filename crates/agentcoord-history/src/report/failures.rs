@@ -72,26 +72,27 @@ impl ReportedFailure {
     }
 }
 
+/// Lists the failures of tasks, landings and checks, oldest first.
 pub(super) fn list(timeline: &Timeline, titles: &Titles<'_>) -> Vec<ReportedFailure> {
-    let of_spans = timeline.spans().filter_map(|(who, span)| from_span(who, span, titles));
-    let of_spans: Vec<_> = of_spans.collect();
+    let span_failures: Vec<_> = timeline
+        .spans()
+        .filter_map(|(who, span)| from_span(who, span, titles))
+        .collect();
 
     // If the agent has left by the time its landing fails, the task is retried. That's still only one failure.
-    let failed_delegations = find_failed_delegations(timeline, &of_spans);
+    let failed_delegations = find_failed_delegations(timeline, &span_failures);
     let is_repeat = |task: &TaskOutcome| {
         matches!(task.result, TaskResult::Failed { will_retry: true, .. })
             && failed_delegations.contains(&(task.id.as_str(), task.at))
     };
-    let of_tasks = timeline.tasks.iter().filter(|task| !is_repeat(task));
-    let mut failures: Vec<_> = of_tasks
-        .filter_map(|task| from_task(task, titles))
-        .chain(of_spans)
-        .collect();
+    let task_outcomes = timeline.tasks.iter().filter(|task| !is_repeat(task));
+    let task_failures = task_outcomes.filter_map(|task| from_task(task, titles));
+    let mut failures: Vec<_> = task_failures.chain(span_failures).collect();
 
     let successes = find_latest_successes(timeline);
     for failure in &mut failures {
         let latest = failure.subject().and_then(|subject| successes.get(&subject).copied());
-        failure.succeeded_later = latest >= Some(failure.at);
+        failure.succeeded_later = latest.is_some_and(|succeeded_at| succeeded_at >= failure.at);
     }
 
     failures.sort_by_key(|failure| failure.at);
@@ -157,6 +158,7 @@ fn from_span(who: &str, span: &Span, titles: &Titles<'_>) -> Option<ReportedFail
     })
 }
 
+/// Finds when each subject last succeeded. A branch that lands has passed its check, so it counts for that too.
 fn find_latest_successes(timeline: &Timeline) -> HashMap<Subject<'_>, WallMs> {
     let mut successes = HashMap::new();
     let mut note = |subject, at: WallMs| {

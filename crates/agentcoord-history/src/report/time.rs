@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use agentcoord::core::principal::Principal;
 use agentcoord::core::time::WallMs;
 
-use crate::timeline::{Lane, SpanKind, Timeline, Wait};
+use crate::timeline::{Lane, Span, SpanKind, Timeline, Wait};
 
 /// How an agent spent its time. Working and waiting never overlap, and the rest of the range is neither.
 ///
@@ -85,26 +85,6 @@ pub(super) fn measure_agents(timeline: &Timeline) -> Vec<AgentTime> {
 }
 
 fn measure(lane: &Lane, queued: &QueuedTimes<'_>) -> AgentTime {
-    let mut edges = Vec::new();
-    for span in &lane.spans {
-        let Some(state) = State::from_span(&span.kind) else {
-            continue;
-        };
-        edges.extend([(span.start, state, 1), (span.end, state, -1)]);
-
-        if let SpanKind::Task { id, .. } = &span.kind {
-            // A claim is only queued once, even where its times overlap.
-            let mut counted_until = span.start;
-            for &(start, end) in queued.get(id.as_str()).into_iter().flatten() {
-                let start = start.clamp(counted_until, span.end);
-                let end = end.clamp(start, span.end);
-                counted_until = end;
-                edges.extend([(start, State::Queued, 1), (end, State::Queued, -1)]);
-            }
-        }
-    }
-    edges.sort_unstable_by_key(|&(at, ..)| at);
-
     let mut time = AgentTime {
         who: lane.who.clone(),
         working: 0,
@@ -112,30 +92,85 @@ fn measure(lane: &Lane, queued: &QueuedTimes<'_>) -> AgentTime {
     };
     let mut moment = Moment::default();
 
-    for (&(start, state, change), &(end, ..)) in edges.iter().zip(edges.iter().skip(1)) {
-        *moment.0.entry(state).or_default() += change;
-        if start == end {
+    let edges = list_edges(lane, queued);
+    for (edge, next) in edges.iter().zip(edges.iter().skip(1)) {
+        moment.cross(edge);
+
+        // Nothing changes until the next edge.
+        let millis = next.at - edge.at;
+        if millis == 0 {
             continue;
         }
 
         if let Some(cause) = moment.wait_cause() {
-            *time.waits.entry(cause).or_default() += end - start;
+            *time.waits.entry(cause).or_default() += millis;
         } else if moment.is_working() {
-            time.working += end - start;
+            time.working += millis;
         }
     }
     time
 }
 
+/// The start or the end of a state.
+struct Edge {
+    at: WallMs,
+    state: State,
+    /// 1 at the start, and -1 at the end.
+    change: i64,
+}
+
+impl Edge {
+    fn pair(state: State, start: WallMs, end: WallMs) -> [Self; 2] {
+        [(start, 1), (end, -1)].map(|(at, change)| Self { at, state, change })
+    }
+}
+
+/// Lists the points at which a lane is cut, in order of time.
+fn list_edges(lane: &Lane, queued: &QueuedTimes<'_>) -> Vec<Edge> {
+    let mut edges = Vec::new();
+
+    for span in &lane.spans {
+        let Some(state) = State::from_span(&span.kind) else {
+            continue;
+        };
+        edges.extend(Edge::pair(state, span.start, span.end));
+
+        if let SpanKind::Task { id, .. } = &span.kind
+            && let Some(times) = queued.get(id.as_str())
+        {
+            add_queued_edges(&mut edges, span, times);
+        }
+    }
+
+    edges.sort_unstable_by_key(|edge| edge.at);
+    edges
+}
+
+/// Marks the parts of a claim during which its task was in the merge queue. Where `times` overlap, they're trimmed so
+/// that the claim only counts as queued once.
+fn add_queued_edges(edges: &mut Vec<Edge>, claim: &Span, times: &[(WallMs, WallMs)]) {
+    let mut counted_until = claim.start;
+
+    for &(queued_at, left_at) in times {
+        let start = queued_at.clamp(counted_until, claim.end);
+        let end = left_at.clamp(start, claim.end);
+        edges.extend(Edge::pair(State::Queued, start, end));
+        counted_until = end;
+    }
+}
+
 /// What a span says about its agent.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
+    /// It holds the claim on a task.
     Claim,
     /// The branch for one of its claims is in the merge queue.
     Queued,
+    /// It holds a lock that it asked for.
     Lock,
     /// It's running a build or a check.
     Build,
+    /// It's a coding agent in the middle of a turn.
     Turn,
     Idle,
     Wait(WaitCause),
@@ -165,6 +200,10 @@ impl State {
 struct Moment(BTreeMap<State, i64>);
 
 impl Moment {
+    fn cross(&mut self, edge: &Edge) {
+        *self.0.entry(edge.state).or_default() += edge.change;
+    }
+
     fn count(&self, state: State) -> i64 {
         self.0.get(&state).copied().unwrap_or_default()
     }
@@ -178,6 +217,7 @@ impl Moment {
         self.count(State::Claim) - self.count(State::Queued)
     }
 
+    /// Lists what the agent is waiting for and how many times over, in the order of [`WaitCause`].
     fn waits(&self) -> impl Iterator<Item = (WaitCause, i64)> {
         self.0.iter().filter_map(|(&state, &count)| match state {
             State::Wait(cause) if count > 0 => Some((cause, count)),
@@ -185,6 +225,7 @@ impl Moment {
         })
     }
 
+    /// Returns the cause that gets this time, or `None` if the agent doesn't count as waiting.
     fn wait_cause(&self) -> Option<WaitCause> {
         let (cause, _) = self.waits().next()?;
 
@@ -200,9 +241,16 @@ impl Moment {
     }
 
     fn is_working(&self) -> bool {
-        // A queued task keeps its locks, and the merge queue runs builds for it.
-        let is_occupied = !self.has(State::Queued) && (self.has(State::Lock) || self.has(State::Build));
+        if self.has(State::Idle) {
+            return false;
+        }
+        if self.has(State::Turn) || self.tasks_in_hand() > 0 {
+            return true;
+        }
 
-        !self.has(State::Idle) && (self.has(State::Turn) || self.tasks_in_hand() > 0 || is_occupied)
+        // Locks and builds are signs of work too, unless a task is queued: it keeps its locks, and the merge queue runs
+        // builds for it.
+        let has_lock_or_build = self.has(State::Lock) || self.has(State::Build);
+        has_lock_or_build && !self.has(State::Queued)
     }
 }

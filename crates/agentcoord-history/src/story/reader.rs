@@ -74,7 +74,7 @@ impl Story {
             is_over: false,
             record: None,
             entries: VecDeque::new(),
-            // Seeing the task being created proves otherwise.
+            // A task's history counts as partial until we've seen the event that created the task.
             is_partial: matches!(subject, Subject::Task { .. }),
             microdollars: None,
             subject,
@@ -106,11 +106,13 @@ impl Story {
                     Subject::Task { since, .. } | Subject::Agent { since, .. } if event.at < *since => None,
                     Subject::Task { key, until, .. } => {
                         self.is_over = until.is_some_and(|until| event.at > until);
-                        self.describe_for_task(connection, &mut narrator, event, key).await?
+                        self.follow_task(connection, &mut narrator, event, key).await?
                     }
                     Subject::Agent { name, .. } => describe_for_agent(connection, &mut narrator, event, name).await?,
                 };
-                entry.into_iter().for_each(|entry| self.push(entry));
+                if let Some(entry) = entry {
+                    self.push(entry);
+                }
             }
         }
         Ok(())
@@ -128,7 +130,8 @@ impl Story {
         }
     }
 
-    async fn describe_for_task(
+    /// Describes what an event means for the task `key`, and keeps our copy of the task's record up to date.
+    async fn follow_task(
         &mut self,
         connection: &Connection,
         narrator: &mut Narrator,
@@ -139,12 +142,15 @@ impl Story {
             return Ok(Some(entry));
         }
         if let Some(Record { who, outcome }) = Record::from_event(event) {
-            let is_own = find_task_key(event).as_deref() == Some(key);
-            return Ok(Entry::from_outcome(event.at, &who, outcome).filter(|_| is_own));
+            if find_task_key(event).as_deref() != Some(key) {
+                return Ok(None);
+            }
+            return Ok(Entry::from_outcome(event.at, &who, outcome));
         }
         if event.verb.starts_with("board/") {
             return describe_message(&connection.store().await?, event, key).await;
         }
+        // Most events are about other tasks, whose records needn't be decoded.
         if !event.images.iter().any(|image| image.key == key) {
             return Ok(None);
         }
@@ -154,7 +160,9 @@ impl Story {
         let Some(task) = tasks.find(|task| task.key == key && task.offer.is_none()) else {
             return Ok(None);
         };
-        self.is_partial &= self.record.is_some() || event.verb != "task/create";
+        if self.record.is_none() && event.verb == "task/create" {
+            self.is_partial = false;
+        }
 
         let actor = narrator.describe(connection, event).await?.actor;
         let entry = describe_change(event, &actor, key, self.record.as_ref(), &task);
@@ -169,30 +177,48 @@ impl Story {
         narrator: &mut Narrator,
         event: &Event,
     ) -> Result<Option<Entry>> {
-        let active = self
-            .record
-            .as_ref()
-            .filter(|task| TaskState::of(task) == TaskState::Active);
-        let is_refusal =
-            || Record::from_event(event).is_some_and(|record| matches!(record.outcome, Outcome::Refused(_)));
-        let Some(task) = active.filter(|_| event.verb == "approval/request" || is_refusal()) else {
+        let Some(task) = &self.record else {
+            return Ok(None);
+        };
+        if TaskState::of(task) != TaskState::Active || !is_holdup(event) {
+            return Ok(None);
+        }
+
+        let description = narrator.describe(connection, event).await?;
+        let is_by_claimant = task.name.as_deref() == Some(shorten_principal(&description.actor));
+        if !is_by_claimant {
+            return Ok(None);
+        }
+        let Some(text) = description.predicate() else {
             return Ok(None);
         };
 
-        let description = narrator.describe(connection, event).await?;
-        let is_own = task.name.as_deref() == Some(shorten_principal(&description.actor));
-        let is_new = |text: &&str| self.entries.back().is_none_or(|last| last.text != *text);
-        let text = description.predicate().filter(|text| is_own && is_new(text));
-        Ok(text.map(|text| Entry::new(event.at, &description.actor, Kind::Wait, text)))
+        // An agent that keeps running into the same obstacle only gets one entry for it.
+        if self.entries.back().is_some_and(|last| last.text == text) {
+            return Ok(None);
+        }
+        Ok(Some(Entry::new(event.at, &description.actor, Kind::Wait, text)))
     }
+}
+
+/// Whether an event is a request for approval or a refusal.
+fn is_holdup(event: &Event) -> bool {
+    event.verb == "approval/request"
+        || Record::from_event(event).is_some_and(|record| matches!(record.outcome, Outcome::Refused(_)))
 }
 
 /// Describes a message in a thread that links to the task.
 async fn describe_message(store: &Store, event: &Event, key: &str) -> Result<Option<Entry>> {
-    let thread = written_records::<ThreadRecord>(event).find(|thread| thread.link.as_deref() == Some(key));
-    let Some((thread, _)) = thread.zip(written_records::<MessageRecord>(event).next()) else {
+    let mut threads = written_records::<ThreadRecord>(event);
+    let Some(thread) = threads.find(|thread| thread.link.as_deref() == Some(key)) else {
         return Ok(None);
     };
+    let has_new_message = written_records::<MessageRecord>(event).next().is_some();
+    if !has_new_message {
+        return Ok(None);
+    }
+
+    // The new message is the last one that the thread had at the time.
     let Some(message) = store.board().messages(&thread, thread.count - 1, 1).await?.pop() else {
         return Ok(None);
     };
@@ -208,6 +234,7 @@ async fn describe_message(store: &Store, event: &Event, key: &str) -> Result<Opt
     ))
 }
 
+/// Describes an event that the agent caused, or that happened to it.
 async fn describe_for_agent(
     connection: &Connection,
     narrator: &mut Narrator,
@@ -219,18 +246,15 @@ async fn describe_for_agent(
         return Ok(None);
     }
 
-    let outcome =
+    // The entry for a landing or a turn has more details than its sentence.
+    let detailed =
         Record::from_event(event).and_then(|record| Entry::from_outcome(event.at, &record.who, record.outcome));
-    let other = || {
-        Some(Entry::new(
-            event.at,
-            &description.actor,
-            Kind::Routine,
-            description.predicate()?,
-        ))
+    let mut entry = match (detailed, description.predicate()) {
+        (Some(entry), _) => entry,
+        (None, Some(text)) => Entry::new(event.at, &description.actor, Kind::Routine, text),
+        (None, None) => return Ok(None),
     };
-    Ok(outcome.or_else(other).map(|entry| Entry {
-        task: find_task_key(event),
-        ..entry
-    }))
+
+    entry.task = find_task_key(event);
+    Ok(Some(entry))
 }

@@ -1,15 +1,20 @@
-//! Describes how a task's record has changed. That works whichever request or timeout was the cause.
+//! Describes what happened to a task by comparing its record before and after an event. That works whichever request or
+//! timeout caused the change.
 
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::{Event, FailedAttemptRecord, TaskRecord};
 use agentcoord::core::task::TaskStatus;
-use agentcoord::task_state::TaskState;
-use agentcoord::task_state::is_holder_name;
+use agentcoord::task_state::{TaskState, is_holder_name};
 
 use super::entry::{Entry, Kind};
 use crate::records::written_records;
 
-/// `before` is `None` if this is the first that the log has of the task.
+/// The author of an entry that no agent or person caused.
+const NOBODY: &str = "";
+
+/// Describes an event that wrote the record of the task `key`, unless nothing worth mentioning has changed.
+///
+/// `before` is `None` if no earlier event has shown the task.
 pub(super) fn describe_change(
     event: &Event,
     actor: &str,
@@ -17,63 +22,128 @@ pub(super) fn describe_change(
     before: Option<&TaskRecord>,
     task: &TaskRecord,
 ) -> Option<Entry> {
-    let entry = |by: &str, kind, text: &str| Entry::new(event.at, by, kind, text);
-    let routine = |by: &str, text: &str| Some(entry(by, Kind::Routine, text));
-    let agent = |name: Option<&str>| name.map(|name| Principal::Agent(name).to_string()).unwrap_or_default();
-    let is_by_queue = Principal::parse_agent(actor).is_some_and(is_holder_name);
-    let actor = if is_by_queue || actor == "system" { "" } else { actor };
+    let is_automatic = actor == "system" || Principal::parse_agent(actor).is_some_and(is_holder_name);
+    let change = TaskChange {
+        event,
+        actor: if is_automatic { NOBODY } else { actor },
+        task,
+    };
 
-    let mut failures = written_records::<FailedAttemptRecord>(event);
-    let latest = FailedAttemptRecord::key(key, task.failed_attempts.unwrap_or_default());
-    if let Some(failure) = failures.find(|failure| failure.key == latest) {
+    if let Some(entry) = change.describe_failed_attempt(key) {
+        return Some(entry);
+    }
+    let Some(before) = before else {
+        return (event.verb == "task/create").then(|| change.routine_entry("added it"));
+    };
+
+    let state = TaskState::of(task);
+    if state == TaskState::Active
+        && let Some(entry) = change.describe_claim_or_progress(before)
+    {
+        return Some(entry);
+    }
+    if state == TaskState::of(before) {
+        return (before.title != task.title).then(|| change.routine_entry("edited it"));
+    }
+    change.describe_new_state(before)
+}
+
+/// An event that wrote a task's record.
+struct TaskChange<'a> {
+    event: &'a Event,
+    /// Who caused it. That's [`NOBODY`] for the system and the merge queue.
+    actor: &'a str,
+    /// The record that it wrote.
+    task: &'a TaskRecord,
+}
+
+impl TaskChange<'_> {
+    /// Describes the task's latest failed attempt, if this is the event that recorded it.
+    fn describe_failed_attempt(&self, key: &str) -> Option<Entry> {
+        let latest = FailedAttemptRecord::key(key, self.task.failed_attempts.unwrap_or_default());
+        let failure = written_records::<FailedAttemptRecord>(self.event).find(|failure| failure.key == latest)?;
+
         let how = if failure.crashed == Some(true) {
             "was lost"
         } else {
             "failed"
         };
-        let outlook = match task.status {
+        let outlook = match self.task.status {
             TaskStatus::Dead => "and the task is dead: it has run out of attempts",
             TaskStatus::Failed => "and gave up",
             _ => "so the task will be tried again",
         };
-        let failed = entry(
-            &agent(failure.name.as_deref()),
-            Kind::Failure,
-            &format!("{how}, {outlook}"),
-        );
-        return Some(failed.quoting(Some(&failure.reason)));
+
+        let agent = format_agent(failure.name.as_deref());
+        let entry = Entry::new(self.event.at, &agent, Kind::Failure, format!("{how}, {outlook}"));
+        Some(entry.quoting(Some(&failure.reason)))
     }
 
-    let Some(before) = before else {
-        return routine(actor, "added it").filter(|_| event.verb == "task/create");
-    };
-    let was = TaskState::of(before);
-    let is = TaskState::of(task);
+    /// Describes how an active task got its agent, or what that agent has reported.
+    fn describe_claim_or_progress(&self, before: &TaskRecord) -> Option<Entry> {
+        let task = self.task;
 
-    match is {
-        TaskState::Active if event.verb == "task/assign" => routine(
-            actor,
-            &format!("assigned it to {}", task.name.as_deref().unwrap_or_default()),
-        ),
-        TaskState::Active if before.token != task.token => routine(&agent(task.name.as_deref()), "claimed it"),
-        TaskState::Active if event.verb == "task/progress" => {
+        if self.event.verb == "task/assign" {
+            let assignee = task.name.as_deref().unwrap_or_default();
+            return Some(self.routine_entry(&format!("assigned it to {assignee}")));
+        }
+        // Each claim has a token of its own.
+        if before.token != task.token {
+            let claimant = format_agent(task.name.as_deref());
+            return Some(Entry::new(self.event.at, &claimant, Kind::Routine, "claimed it"));
+        }
+        if self.event.verb == "task/progress" {
             let percent = task.percent.map(|percent| format!(" ({percent}%)")).unwrap_or_default();
-            Some(routine(actor, &format!("reported progress{percent}"))?.quoting(task.note.as_deref()))
+            let entry = self.routine_entry(&format!("reported progress{percent}"));
+            return Some(entry.quoting(task.note.as_deref()));
         }
-        _ if was == is => routine(actor, "edited it").filter(|_| before.title != task.title),
-        // The landing and the question have entries of their own.
-        TaskState::Active | TaskState::Landing | TaskState::Waiting => None,
-        TaskState::Done if was == TaskState::Landing => None,
-        TaskState::Done => Some(entry(actor, Kind::Success, "completed it")),
-        TaskState::Cancelled => Some(entry(actor, Kind::Failure, "cancelled it").quoting(task.error.as_deref())),
-        TaskState::Failed | TaskState::Dead => {
-            Some(entry(actor, Kind::Failure, "gave up").quoting(task.error.as_deref()))
-        }
-        _ if before.status.is_final() => routine(actor, "retried it"),
-        TaskState::Scheduled => Some(routine(actor, "snoozed it")?.quoting(task.note.as_deref())),
-        TaskState::Blocked => routine("", "It waits for other tasks"),
-        TaskState::Ready if was == TaskState::Blocked => routine("", "Its dependencies are done, so it's ready"),
-        TaskState::Ready if before.status == TaskStatus::Scheduled => None,
-        TaskState::Ready => routine(actor, "put it back in the queue"),
+        None
+    }
+
+    /// Describes the task's move from one state to another.
+    fn describe_new_state(&self, before: &TaskRecord) -> Option<Entry> {
+        let previous = TaskState::of(before);
+        let error = self.task.error.as_deref();
+
+        Some(match TaskState::of(self.task) {
+            // Claims, landings and questions have entries of their own.
+            TaskState::Active | TaskState::Landing | TaskState::Waiting => return None,
+            TaskState::Done if previous == TaskState::Landing => return None,
+
+            TaskState::Done => self.entry(Kind::Success, "completed it"),
+            TaskState::Cancelled => self.entry(Kind::Failure, "cancelled it").quoting(error),
+            TaskState::Failed | TaskState::Dead => self.entry(Kind::Failure, "gave up").quoting(error),
+
+            // In the remaining states, the task is waiting for its next attempt.
+            _ if before.status.is_final() => self.routine_entry("retried it"),
+            TaskState::Scheduled => self.routine_entry("snoozed it").quoting(self.task.note.as_deref()),
+            TaskState::Blocked => self.impersonal_entry("It waits for other tasks"),
+            TaskState::Ready if previous == TaskState::Blocked => {
+                self.impersonal_entry("Its dependencies are done, so it's ready")
+            }
+            // Reaching its start time isn't news.
+            TaskState::Ready if before.status == TaskStatus::Scheduled => return None,
+            TaskState::Ready => self.routine_entry("put it back in the queue"),
+        })
+    }
+
+    fn entry(&self, kind: Kind, text: &str) -> Entry {
+        Entry::new(self.event.at, self.actor, kind, text)
+    }
+
+    fn routine_entry(&self, text: &str) -> Entry {
+        self.entry(Kind::Routine, text)
+    }
+
+    fn impersonal_entry(&self, sentence: &str) -> Entry {
+        Entry::new(self.event.at, NOBODY, Kind::Routine, sentence)
+    }
+}
+
+/// Turns a name such as `finch` into an entry's author, `agent:finch`.
+fn format_agent(name: Option<&str>) -> String {
+    match name {
+        Some(name) => Principal::Agent(name).to_string(),
+        None => NOBODY.to_owned(),
     }
 }

@@ -30,6 +30,15 @@ struct Session {
     record: Option<SessionRecord>,
 }
 
+/// How a session came to an end.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ending {
+    /// The agent ended it itself.
+    Left,
+    /// Someone else did, for example because it had expired.
+    Removed,
+}
+
 impl Sessions {
     /// Applies an event. `earliest` is the time since which every event has been seen.
     pub(super) fn apply(&mut self, spans: &mut Spans, event: &Event, at: WallMs, earliest: WallMs) {
@@ -46,14 +55,17 @@ impl Sessions {
             if written.ended_at.is_some() {
                 // Releasing what an ended session held can take several steps, each of which writes it again.
                 if written.ended_at == Some(event.at) {
-                    self.end(spans, id, written.record, at, earliest, actor == Some(id));
+                    let ending = if actor == Some(id) {
+                        Ending::Left
+                    } else {
+                        Ending::Removed
+                    };
+                    self.end(spans, id, written.record, at, earliest, ending);
                 }
                 continue;
             }
 
-            // Heartbeats aren't events, but the periodic check for them is.
-            let was_found_silent = written.doubt.as_ref().is_some_and(|doubt| doubt.wall == event.at);
-            if written.started_at == event.at || (written.kind == SessionKind::Process && !was_found_silent) {
+            if is_sign_of_life(&written.record, event) {
                 self.hear(spans, id, at);
             }
             self.update(spans, id, written.record, earliest);
@@ -88,32 +100,38 @@ impl Sessions {
         }
     }
 
-    /// A subagent's work is also its parent's.
+    /// Notes that a session and its ancestors were heard from, since a subagent's work is also its parent's.
     fn hear_with_ancestors(&mut self, spans: &mut Spans, id: &str, at: WallMs) {
         self.hear(spans, id, at);
 
-        // An owner's path also names claims and lanes, which aren't sessions.
-        let parent = self
-            .by_id
-            .get(id)
-            .and_then(|session| session.live_record()?.parent.clone());
-        for part in parent.iter().flat_map(|parent| parent.split('/')) {
+        let record = self.by_id.get(id).and_then(Session::live_record);
+        let Some(parent_path) = record.and_then(|record| record.parent.clone()) else {
+            return;
+        };
+
+        // Besides the IDs of the ancestors' sessions, the path has parts for claims and lanes.
+        for part in parent_path.split('/') {
             if self.by_id.contains_key(part) {
                 self.hear(spans, part, at);
             }
         }
     }
 
+    /// Notes that a session was heard from. If its turn had been interrupted, the silence is marked as idle, and its
+    /// activity resumes.
     fn hear(&mut self, spans: &mut Spans, id: &str, at: WallMs) {
         let session = self.entry(id, at);
 
-        if let Some(record) = session.live_record().filter(|_| session.was_interrupted(at)) {
+        if session.was_interrupted(at)
+            && let Some(record) = session.live_record()
+        {
             mark_idle(spans, id, record, session.last_heard, at);
             follow_activity(spans, id, record, at);
         }
         session.last_heard = at;
     }
 
+    /// Closes the spans of a session that has ended, unless that has already been done.
     fn end(
         &mut self,
         spans: &mut Spans,
@@ -121,20 +139,21 @@ impl Sessions {
         record: SessionRecord,
         at: WallMs,
         earliest: WallMs,
-        has_left: bool,
+        ending: Ending,
     ) {
         let session = self.entry(id, earliest);
         if session.record.as_ref().is_some_and(|known| known.ended_at.is_some()) {
             return;
         }
 
-        if !has_left {
+        if ending == Ending::Removed {
             mark_idle(spans, id, &record, session.last_heard, at);
         }
         close_spans(spans, id, at.min(expiry(&record, session.last_heard)));
         session.record = Some(record);
     }
 
+    /// Returns a session, first adding it with `last_heard` if it's unknown.
     fn entry(&mut self, id: &str, last_heard: WallMs) -> &mut Session {
         let unknown = Session {
             last_heard,
@@ -156,6 +175,18 @@ impl Session {
     }
 }
 
+/// Whether the event that wrote a live session's record shows that its agent is still there.
+fn is_sign_of_life(record: &SessionRecord, event: &Event) -> bool {
+    if record.started_at == event.at {
+        return true;
+    }
+
+    // A process's heartbeats aren't events, but the periodic check for them is. If the check finds none, it records a
+    // doubt.
+    let was_found_silent = record.doubt.as_ref().is_some_and(|doubt| doubt.wall == event.at);
+    record.kind == SessionKind::Process && !was_found_silent
+}
+
 /// Returns the time by which a session must have expired, unless it's heard from again.
 fn expiry(record: &SessionRecord, last_heard: WallMs) -> WallMs {
     match record.kind {
@@ -169,6 +200,7 @@ fn close_spans(spans: &mut Spans, id: &str, end: WallMs) {
     spans.close_where(end, |span| span.session.as_deref() == Some(id));
 }
 
+/// Marks the time from `start` to `end` as idle, and ends the session's turn where that time begins.
 fn mark_idle(spans: &mut Spans, id: &str, record: &SessionRecord, start: WallMs, end: WallMs) {
     // A command that dies doesn't take its agent with it.
     if record.kind == SessionKind::Process && record.parent.is_some() {
@@ -185,12 +217,16 @@ fn mark_idle(spans: &mut Spans, id: &str, record: &SessionRecord, start: WallMs,
     spans.add(&agent_lane(&record.name), start, end, SpanKind::Idle);
 }
 
-/// Any other status is one that the agent set itself, which doesn't change what it's doing.
+/// Returns the activity that a coding agent's hooks have put in its status. A status that the agent wrote itself says
+/// nothing about that.
 fn activity(record: &SessionRecord) -> Option<Activity<'_>> {
-    let status = record.status.as_deref().filter(|_| record.kind == SessionKind::Shell)?;
-    Activity::from_status(status)
+    if record.kind != SessionKind::Shell {
+        return None;
+    }
+    Activity::from_status(record.status.as_deref()?)
 }
 
+/// Starts a new span if the session's activity has changed.
 fn follow_activity(spans: &mut Spans, id: &str, record: &SessionRecord, at: WallMs) {
     let kind = match activity(record) {
         Some(Activity::Working | Activity::Running(_) | Activity::WaitingForSlot(_)) => SpanKind::Active,

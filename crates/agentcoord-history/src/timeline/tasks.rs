@@ -31,35 +31,40 @@ impl Tasks {
         let failures: Vec<_> = written_records::<FailedAttemptRecord>(event).collect();
 
         for task in written_records::<TaskRecord>(event) {
-            let is_repeat = if matches!(task.status, TaskStatus::Completed | TaskStatus::Cancelled) {
-                !self.finished.insert(task.key.clone())
-            } else {
+            if !matches!(task.status, TaskStatus::Completed | TaskStatus::Cancelled) {
                 self.finished.remove(&task.key);
-                false
-            };
-            if is_repeat {
+            } else if self.finished.contains(&task.key) {
                 continue;
+            } else {
+                self.finished.insert(task.key.clone());
             }
 
             self.delegations.follow(&task, event, at, spans.since());
 
             let mut outcome = find_outcome(&task, &failures, event, at);
             follow_claim(spans, &task, outcome.as_mut(), at, earliest);
-            self.outcomes.extend(outcome.filter(|_| at >= spans.since()));
+            if at >= spans.since() {
+                self.outcomes.extend(outcome);
+            }
         }
 
-        for ticket in written_records::<TaskTicketRecord>(event) {
-            let wait = OpenSpan {
-                who: agent_lane(&ticket.name),
-                start: ticket.since,
-                kind: SpanKind::Wait(Wait::Task),
-                session: Some(ticket.session.to_string()),
-            };
-            spans.open(Cause::TaskTicket(ticket.key), wait);
-        }
-        for ticket in deleted_keys::<TaskTicketRecord>(event) {
-            spans.close(&Cause::TaskTicket(ticket.to_owned()), at);
-        }
+        follow_waits(spans, event, at);
+    }
+}
+
+/// Opens a span for each agent that starts waiting for a task, and closes it when the agent stops.
+fn follow_waits(spans: &mut Spans, event: &Event, at: WallMs) {
+    for ticket in written_records::<TaskTicketRecord>(event) {
+        let wait = OpenSpan {
+            who: agent_lane(&ticket.name),
+            start: ticket.since,
+            kind: SpanKind::Wait(Wait::Task),
+            session: Some(ticket.session.to_string()),
+        };
+        spans.open(Cause::TaskTicket(ticket.key), wait);
+    }
+    for ticket in deleted_keys::<TaskTicketRecord>(event) {
+        spans.close(&Cause::TaskTicket(ticket.to_owned()), at);
     }
 }
 
@@ -76,6 +81,7 @@ pub(super) fn open_claim(spans: &mut Spans, task: &Keyed<TaskRecord>) {
     }
 }
 
+/// Brings the span of a task's claim up to date. If the claim ends with `outcome`, fills in when it began.
 fn follow_claim(
     spans: &mut Spans,
     task: &Keyed<TaskRecord>,
@@ -84,33 +90,30 @@ fn follow_claim(
     earliest: WallMs,
 ) {
     let cause = Cause::Claim(task.key.clone());
-    let is_held = task.claimed_at.is_some() && task.offer.is_none();
-    let holder = task.name.as_deref().filter(|_| is_held).map(agent_lane);
+    let holder = find_holder(task);
 
-    let ended_claim = match (spans.take(&cause), outcome) {
-        (Some(mut claim), None) if holder.as_ref() == Some(&claim.who) => {
-            // The title may have been edited.
+    match spans.take(&cause) {
+        // The claim continues, but the title may have been edited.
+        Some(mut claim) if outcome.is_none() && holder.as_ref() == Some(&claim.who) => {
             claim.kind = task_span(task, None);
             spans.open(cause, claim);
             return;
         }
-        (Some(claim), None) => Some((claim.who, claim.start, None)),
-        (Some(claim), Some(outcome)) => {
-            outcome.claimed_at = Some(claim.start);
-            Some((claim.who, claim.start, Some(outcome.result.clone())))
-        }
-        // Only a claimed task can be completed or fail, but any task can be cancelled.
-        (None, Some(outcome)) if !matches!(outcome.result, TaskResult::Cancelled { .. }) => {
-            let start = earliest.max(task.created_at);
-            let result = Some(outcome.result.clone());
-            outcome.who.clone().map(|who| (who, start, result))
-        }
-        (None, _) => None,
-    };
+        Some(claim) => {
+            // Without an outcome, the task was handed back.
+            let result = outcome.as_ref().map(|outcome| outcome.result.clone());
+            spans.add(&claim.who, claim.start, at, task_span(task, result));
+            spans.note_progress(&claim.who, at);
 
-    if let Some((who, start, result)) = ended_claim {
-        spans.add(&who, start, at, task_span(task, result));
-        spans.note_progress(&who, at);
+            if let Some(outcome) = outcome {
+                outcome.claimed_at = Some(claim.start);
+            }
+        }
+        None => {
+            if let Some(outcome) = outcome {
+                add_unseen_claim(spans, task, outcome, earliest);
+            }
+        }
     }
 
     // One step can end a claim and hand the task to the next agent.
@@ -120,6 +123,28 @@ fn follow_claim(
     }
 }
 
+/// Returns the lane of the agent that has a confirmed claim on the task.
+fn find_holder(task: &TaskRecord) -> Option<String> {
+    if task.claimed_at.is_none() || task.offer.is_some() {
+        return None;
+    }
+    task.name.as_deref().map(agent_lane)
+}
+
+/// Adds the claim that an outcome implies, when it began before the first event that we've seen.
+fn add_unseen_claim(spans: &mut Spans, task: &Keyed<TaskRecord>, outcome: &TaskOutcome, earliest: WallMs) {
+    // Only a claimed task can be completed or fail, but any task can be cancelled.
+    if matches!(outcome.result, TaskResult::Cancelled { .. }) {
+        return;
+    }
+    let Some(who) = &outcome.who else { return };
+
+    let start = earliest.max(task.created_at);
+    spans.add(who, start, outcome.at, task_span(task, Some(outcome.result.clone())));
+    spans.note_progress(who, outcome.at);
+}
+
+/// Returns how the event ended the task or an attempt at it, if it did.
 fn find_outcome(
     task: &Keyed<TaskRecord>,
     failures: &[Keyed<FailedAttemptRecord>],

@@ -127,7 +127,8 @@ pub(crate) async fn identify_agent(
     let (mut owner, mut name) = identify_main_agent(invocation, &conversation.name).await?;
     let lead = (name.clone(), owner.lane.as_str().to_owned());
 
-    // That command may start several coding agents, which have to exclude each other too. `team` gives each a session.
+    // A command such as `agentcoord run` may start several coding agents, whose locks have to exclude each other, so
+    // each becomes a subagent. `agentcoord team` already gives each one a session of its own.
     let environment = invocation.environment();
     if is_inside_agentcoord_command(environment) && environment.variable(TEAM).is_none() {
         let coding_agent = Subagent {

@@ -1,6 +1,8 @@
 //! Handles the events before and after a tool runs, and the permission prompt in between.
 
+use agentcoord::Store;
 use agentcoord::activity::Activity;
+use agentcoord::core::lock::Lock;
 use agentcoord::core::redact;
 use agentcoord::outcome::{Outcome, Refusal};
 use agentcoord::settings::HookMode;
@@ -26,6 +28,7 @@ use crate::guard::trial_merge::start_trial_merges;
 use crate::integrations::Reply;
 use crate::permission::prompt::{approval_wait, request_permission};
 use crate::permission::request::build_approval_request;
+use crate::state::commands::FinishedCall;
 
 impl EventHandler {
     /// Locks the files that the tool is about to change, or refuses to let it run.
@@ -45,16 +48,11 @@ impl EventHandler {
         }
 
         // Files that have been committed are no reason to refuse a command such as `git switch`.
-        if self
-            .changes
-            .checkouts
-            .values()
-            .any(|changes| !changes.tree_wide_commands.is_empty())
-        {
+        if self.has_tree_wide_command() {
             self.committed_locks(&agent).release_all().await?;
         }
 
-        // These come before any lock is taken, so that a command that they refuse holds nothing.
+        // These checks come before any lock is taken, so that a refused command holds nothing.
         let mut warnings = Vec::new();
         let objections = [
             check_tree_wide(&agent, self.checkouts()).await?,
@@ -81,6 +79,11 @@ impl EventHandler {
         }
         self.authorship(&agent).begin();
         Ok(Reply::from_lines(&warnings))
+    }
+
+    fn has_tree_wide_command(&self) -> bool {
+        let mut checkouts = self.changes.checkouts.values();
+        checkouts.any(|changes| !changes.tree_wide_commands.is_empty())
     }
 
     /// Refuses the tool call because of another agent's work. Every guard's refusal passes through here, so that all of
@@ -142,63 +145,98 @@ impl EventHandler {
     /// Renews the agent's locks, records what the tool did, and tells the model what has happened in the meantime.
     pub(super) async fn on_post_tool_use(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
-        let state_dir = &self.settings().state_dir;
-        let command = self.event.change.as_shell();
         let running = self.running_commands(&agent);
 
-        // No event reports the user's answer, but the tool has run, so there was one.
-        if self.state.update(|state| std::mem::take(&mut state.is_asking_user)) {
-            set_activity(&agent, &self.event, Activity::Working).await?;
-        }
-
+        self.clear_answered_question(&agent).await?;
         let call = running.finish_tool_call().await?;
         let changed = self.authorship(&agent).finish();
         self.locker(&agent).lock_new_directories(&changed).await?;
 
         let store = agent.store().await?;
         let locks = agent.held_locks(&store).await?;
-        let renewal = renew_locks(&agent, &locks).await?;
+        self.renew_locks_or_send_heartbeat(&agent, &locks, &call).await?;
 
-        // Renewing a lock and finishing the last command already count as progress.
-        if renewal == Renewal::NotDue && (command.is_none() || call.is_waiting) {
-            send_heartbeat(&agent).await?;
-        }
-
-        let foreign_changes = self.foreign_changes(&agent);
-        for (root, changes) in &self.changes.checkouts {
-            foreign_changes.record_finished_changes(root, &changes.paths)?;
-            start_trial_merges(state_dir, root, &changes.paths, self.options.executable.as_deref());
-        }
-
+        self.follow_up_on_changed_files(&agent)?;
         let unchecked_since = running.take_unchecked_command_time(&call);
-        running.credit_commits(&call, state_dir);
-        if let Some((shell, since)) = command.zip(unchecked_since) {
-            record_git_ownership(&agent, state_dir, &shell.command, &self.event.tool_dir(), since);
-        }
+        self.record_git_activity(&agent, &call, unchecked_since);
         release_build_slot(&self.event, self.settings());
 
         let mut lines = Vec::new();
         if let Some(since) = unchecked_since {
-            let changes = CommandChanges {
-                agent: &agent,
-                state: &self.state,
-                checkouts: self.checkouts(),
-            };
-            let findings = changes.report(&store, since).await?;
-            self.authorship(&agent).adopt(&findings.own_files);
-            lines.extend(findings.warnings);
+            lines.extend(self.account_for_command_changes(&agent, &store, since).await?);
         }
         // By now the agent's own commands are accounted for, so any other change came from someone else.
-        lines.extend(foreign_changes.report(&locks)?);
+        lines.extend(self.foreign_changes(&agent).report(&locks)?);
 
         if running.may_have_committed(&call) {
             self.committed_locks(&agent).release_all().await?;
             self.authorship(&agent).tidy_up(true);
         }
-        lines.extend(announce_freed_files(&agent, &self.state, state_dir).await?);
+
+        lines.extend(announce_freed_files(&agent, &self.state, &self.settings().state_dir).await?);
         lines.extend(peek_urgent_messages(&agent, &self.invocation, &self.state).await?);
         lines.extend(announce_landings(&agent, &self.event, &self.invocation));
         lines.extend(announce_reinstalls(&agent, self.checkouts()));
         Ok(Reply::from_lines(&lines))
+    }
+
+    /// Takes a permission prompt out of the agent's status. No event reports the user's answer, but the tool has run,
+    /// so there was one.
+    async fn clear_answered_question(&self, agent: &Agent) -> Result<()> {
+        let was_asking = self.state.update(|state| std::mem::take(&mut state.is_asking_user));
+        if was_asking {
+            set_activity(agent, &self.event, Activity::Working).await?;
+        }
+        Ok(())
+    }
+
+    /// Renews the agent's locks if that's due, and makes sure that the backend sees some progress either way.
+    async fn renew_locks_or_send_heartbeat(&self, agent: &Agent, locks: &[Lock], call: &FinishedCall) -> Result<()> {
+        let renewal = renew_locks(agent, locks).await?;
+
+        // Renewing a lock and finishing the last command already count as progress.
+        let has_finished_last_command = self.event.change.as_shell().is_some() && !call.is_waiting;
+        if renewal == Renewal::NotDue && !has_finished_last_command {
+            send_heartbeat(agent).await?;
+        }
+        Ok(())
+    }
+
+    /// Records how the tool has left its files, and starts trying to merge them with other checkouts.
+    fn follow_up_on_changed_files(&self, agent: &Agent) -> Result<()> {
+        let state_dir = &self.settings().state_dir;
+        let foreign_changes = self.foreign_changes(agent);
+
+        for (root, changes) in &self.changes.checkouts {
+            foreign_changes.record_finished_changes(root, &changes.paths)?;
+            start_trial_merges(state_dir, root, &changes.paths, self.options.executable.as_deref());
+        }
+        Ok(())
+    }
+
+    /// Records whose commits, stash entries and open git operations a command has left behind.
+    fn record_git_activity(&self, agent: &Agent, call: &FinishedCall, unchecked_since: Option<u64>) {
+        let state_dir = &self.settings().state_dir;
+
+        self.running_commands(agent).credit_commits(call, state_dir);
+        if let Some(shell) = self.event.change.as_shell()
+            && let Some(since) = unchecked_since
+        {
+            record_git_ownership(agent, state_dir, &shell.command, &self.event.tool_dir(), since);
+        }
+    }
+
+    /// Looks for files that have changed while the agent's commands ran. It records the agent as the author of its own
+    /// files, and returns any warnings for the model.
+    async fn account_for_command_changes(&self, agent: &Agent, store: &Store, since: u64) -> Result<Vec<String>> {
+        let changes = CommandChanges {
+            agent,
+            state: &self.state,
+            checkouts: self.checkouts(),
+        };
+        let findings = changes.report(store, since).await?;
+
+        self.authorship(agent).adopt(&findings.own_files);
+        Ok(findings.warnings)
     }
 }

@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Read};
 use std::path::PathBuf;
 
-use agentcoord::core::redact;
+use agentcoord::core::redact::{self, Redacted};
 use agentcoord_caller::session_id_from_process;
 use serde::Deserialize;
 use serde_json::Value;
@@ -50,7 +50,7 @@ impl Event {
     pub fn read(integration: &'static Integration, source: impl Read) -> Result<Option<Self>, EventError> {
         let mut source = BufReader::new(source.take(MAX_EVENT_BYTES));
 
-        // Coding agents on Windows may start with one.
+        // Coding agents on Windows may send a byte order mark first.
         if source.fill_buf().is_ok_and(|start| start.starts_with(BYTE_ORDER_MARK)) {
             source.consume(BYTE_ORDER_MARK.len());
         }
@@ -80,25 +80,17 @@ impl Event {
         let subagent_session_id = parent_session_id.is_some().then_some(reported_session_id.as_str());
         let subagent = find_subagent(json, subagent_session_id);
 
-        let tool = find_text(json, fields.tool);
-        let input = fields.input.iter().find_map(|pointer| json.pointer(pointer));
-        let mut change = Change::Nothing;
-        let mut permission_request = None;
-
-        if let Some((tool, input)) = tool.zip(input) {
-            if let Some(tool_kind) = integration.tool_kind(sender, &tool) {
-                change = Change::from_tool_input(tool_kind, input);
+        let tool_use = ToolUse::find(json, integration);
+        let change = match &tool_use {
+            Some(tool_use) => tool_use.to_change(integration, sender),
+            None => Change::Nothing,
+        };
+        let permission_request = match tool_use {
+            Some(tool_use) if kind == EventKind::PermissionRequest => {
+                tool_use.into_permission_request(integration, sender)
             }
-
-            // We don't know how a coding agent that borrows another one's hooks would read a verdict.
-            if kind == EventKind::PermissionRequest
-                && sender == integration.short_name
-                && !integration.is_question_tool(&tool)
-            {
-                let input = input.clone();
-                permission_request = Some(ToolCall { tool, input });
-            }
-        }
+            _ => None,
+        };
 
         Ok(Some(Self {
             integration,
@@ -109,15 +101,56 @@ impl Event {
             reported_session_id,
             subagent,
             cwd: find_text(json, fields.cwd).map_or_else(|| PathBuf::from("."), PathBuf::from),
-            prompt: find_text(json, &["/prompt"])
-                .filter(|prompt| !prompt.starts_with('/'))
-                .map(|prompt| redact::prose(&prompt)),
+            prompt: find_prompt(json),
             change,
             tool_call_id: find_text(json, &TOOL_CALL_ID_POINTERS),
             permission_request,
             is_stop_hook_active: json["stop_hook_active"] == true,
         }))
     }
+}
+
+/// The tool call that an event is about.
+struct ToolUse<'a> {
+    tool: String,
+    input: &'a Value,
+}
+
+impl<'a> ToolUse<'a> {
+    fn find(json: &'a Value, integration: &Integration) -> Option<Self> {
+        let fields = &integration.fields;
+        Some(Self {
+            tool: find_text(json, fields.tool)?,
+            input: fields.input.iter().find_map(|pointer| json.pointer(pointer))?,
+        })
+    }
+
+    fn to_change(&self, integration: &Integration, sender: &str) -> Change {
+        match integration.tool_kind(sender, &self.tool) {
+            Some(tool_kind) => Change::from_tool_input(tool_kind, self.input),
+            None => Change::Nothing,
+        }
+    }
+
+    /// Returns the call that a permission prompt is about, unless only the user at the terminal can answer it.
+    fn into_permission_request(self, integration: &Integration, sender: &str) -> Option<ToolCall> {
+        // We don't know how a coding agent that borrows another one's hooks would read a verdict.
+        let has_borrowed_hooks = sender != integration.short_name;
+        if has_borrowed_hooks || integration.is_question_tool(&self.tool) {
+            return None;
+        }
+
+        Some(ToolCall {
+            tool: self.tool,
+            input: self.input.clone(),
+        })
+    }
+}
+
+/// Returns what the user typed, unless it's a slash command.
+fn find_prompt(json: &Value) -> Option<Redacted> {
+    let prompt = find_text(json, &["/prompt"])?;
+    (!prompt.starts_with('/')).then(|| redact::prose(&prompt))
 }
 
 /// Returns the first non-empty string that one of the JSON pointers leads to.
@@ -135,7 +168,8 @@ fn is_in_any_known_format(json: &Value) -> bool {
         .any(|integration| find_text(json, integration.fields.event).is_some())
 }
 
-/// An empty id is a bug in the coding agent. If there's no such field at all, each process is one conversation.
+/// Finds the ID of the event's session. If the event has no such field at all, each process counts as one conversation.
+/// A field that's empty is a bug in the coding agent, and gives `None`.
 fn find_session_id(json: &Value, pointers: &[&str]) -> Option<String> {
     if pointers.iter().any(|pointer| json.pointer(pointer).is_some()) {
         find_text(json, pointers)

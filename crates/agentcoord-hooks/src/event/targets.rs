@@ -29,8 +29,9 @@ pub(crate) struct RepoChanges {
     pub(crate) checkouts: BTreeMap<PathBuf, CheckoutChanges>,
     /// The same files and directories, along with those that can't be locked and the links that lead to them.
     pub(crate) files: BTreeSet<PathBuf>,
-    /// See [`Effects::index_only`]. This and the next may have other repositories' paths too.
+    /// See [`Effects::index_only`]. It may include paths in other repositories.
     pub(crate) index_only: Vec<PathBuf>,
+    /// See [`Effects::removed_by_git`]. It may include paths in other repositories.
     pub(crate) removed_by_git: Vec<PathBuf>,
     pub(crate) stash_uses: Vec<StashUse>,
     pub(crate) commits: Vec<RepoCommand>,
@@ -45,7 +46,7 @@ pub(crate) struct RepoChanges {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Effort {
     Full,
-    /// Only what it spells out counts, because there's no time for more.
+    /// Only what the command spells out counts, because there's no time for more.
     LiteralOnly,
 }
 
@@ -93,6 +94,7 @@ pub(crate) fn group_by_repo(
         Change::Nothing | Change::UnknownFiles => {}
     }
 
+    // An event that changes nothing is handled in the conversation's own repository.
     if grouper.repos.is_empty() {
         grouper.repo_changes(&event.cwd);
     }
@@ -113,8 +115,9 @@ impl Grouper {
     fn new(cwd: &Path, home: Option<Workspace>) -> Self {
         let mut workspace_cache = HashMap::new();
 
-        // Most edits are in this directory, and each discovery reads a dozen files. A state directory outside the
-        // repository only applies to the conversation itself, though.
+        // Discovering a workspace reads a dozen files, so reuse the one that we already know for the conversation's
+        // directory. That isn't possible if its state directory is outside the repository, since discovery would find
+        // a different one.
         if let Some(home) = &home
             && let Some(git_dir) = &home.git_dir
             && home.state_dir.starts_with(git_dir)
@@ -147,8 +150,7 @@ impl Grouper {
 
         for tree_wide in effects.tree_wide {
             if let Some(workspace) = self.find_workspace(&tree_wide.dir) {
-                let changes = self.checkout_changes(&workspace);
-                changes.tree_wide_commands.push(tree_wide.command);
+                self.add_tree_wide_command(&workspace, tree_wide.command);
             }
         }
 
@@ -174,19 +176,20 @@ impl Grouper {
             return;
         }
 
-        // Writing to a link changes its target. If that's outside every checkout, lock the link instead.
+        // Writing to a link changes its target, so try that first. If it can't be locked, for example because it's
+        // outside every checkout, try the path as it was given.
         let target = real(path).ok();
         for candidate in target.as_deref().into_iter().chain([path]) {
-            let closest_dir = candidate.ancestors().find(|ancestor| ancestor.is_dir());
-            let Some(workspace) = closest_dir.and_then(|dir| self.find_workspace(dir)) else {
+            let Some(workspace) = self.find_enclosing_workspace(candidate) else {
                 continue;
             };
 
-            if target.as_ref() == Some(&workspace.root) {
-                let changes = self.checkout_changes(&workspace);
-                changes.tree_wide_commands.push(cause.to_owned());
+            let is_whole_checkout = target.as_ref() == Some(&workspace.root);
+            if is_whole_checkout {
+                self.add_tree_wide_command(&workspace, cause.to_owned());
                 return;
             }
+
             self.repo_changes(&workspace.root).files.insert(candidate.to_owned());
             if let Some(lock_path) = to_lock_path(&workspace.root, candidate) {
                 self.checkout_changes(&workspace).paths.insert(lock_path);
@@ -203,23 +206,30 @@ impl Grouper {
         // A directory that can't be resolved can't be removed either.
         let dirs: Vec<PathBuf> = dirs.iter().filter_map(|dir| real(dir).ok()).collect();
 
-        // The search is limited, but git lists the worktrees of the repositories involved however deep they are.
-        let involved = self.workspace_cache.values().flatten().chain(&self.home);
-        let git_dirs: BTreeSet<&PathBuf> = involved.filter_map(|workspace| workspace.git_dir.as_ref()).collect();
-        let mut roots: BTreeSet<PathBuf> = git_dirs.into_iter().flat_map(|dir| checkout_roots(dir)).collect();
+        // Searching the disk stops after a while, so also ask git, which knows its worktrees however deep they are.
+        let mut roots = self.list_known_checkouts();
         roots.retain(|root| dirs.iter().any(|dir| root.starts_with(dir)));
         roots.extend(search_for_checkouts(&dirs));
 
         for root in roots {
             // Nobody holds anything in a repository without state, such as a dependency that a build has cloned.
-            if let Some(workspace) = self
-                .find_workspace(&root)
-                .filter(|workspace| workspace.state_dir.exists())
+            if let Some(workspace) = self.find_workspace(&root)
+                && workspace.state_dir.exists()
             {
-                let changes = self.checkout_changes(&workspace);
-                changes.tree_wide_commands.push(cause.to_owned());
+                self.add_tree_wide_command(&workspace, cause.to_owned());
             }
         }
+    }
+
+    /// Lists the roots of all worktrees of the repositories that have come up so far.
+    fn list_known_checkouts(&self) -> BTreeSet<PathBuf> {
+        let workspaces = self.workspace_cache.values().flatten().chain(&self.home);
+        let git_dirs: BTreeSet<&PathBuf> = workspaces.filter_map(|workspace| workspace.git_dir.as_ref()).collect();
+        git_dirs.into_iter().flat_map(|dir| checkout_roots(dir)).collect()
+    }
+
+    fn add_tree_wide_command(&mut self, workspace: &Workspace, command: String) {
+        self.checkout_changes(workspace).tree_wide_commands.push(command);
     }
 
     fn checkout_changes(&mut self, workspace: &Workspace) -> &mut CheckoutChanges {
@@ -235,6 +245,12 @@ impl Grouper {
             directory: directory.to_owned(),
             ..RepoChanges::default()
         })
+    }
+
+    /// Finds the workspace of a file or directory that may not exist yet.
+    fn find_enclosing_workspace(&mut self, path: &Path) -> Option<Workspace> {
+        let closest_dir = path.ancestors().find(|ancestor| ancestor.is_dir())?;
+        self.find_workspace(closest_dir)
     }
 
     fn find_workspace(&mut self, directory: &Path) -> Option<Workspace> {

@@ -27,27 +27,28 @@ pub(crate) struct Authorship<'a> {
 }
 
 impl Authorship<'_> {
-    /// Records what the event's tool finds.
+    /// Records the state of the files that the event's tool is about to change.
     pub(crate) fn begin(&self) {
         let id = self.call_id();
         let author = self.author();
 
-        for (root, paths) in &group(&self.changes.files) {
+        for (root, paths) in &group_by_checkout(&self.changes.files) {
             log_failure(Journal::of(root).begin(self.tool_call(&id, &author, paths)));
         }
     }
 
-    /// Records what the event's tool has left. Returns the files that it has changed in the workspace's checkout.
+    /// Records the state in which the event's tool has left its files. Returns the ones that it has changed in the
+    /// workspace's checkout.
     pub(crate) fn finish(&self) -> BTreeSet<RepoPath> {
-        // It's still at work, so this has to wait until the turn ends.
+        // A background command is still running, so its changes are recorded when the turn ends.
         if self.changes.runs_in_background {
             return BTreeSet::new();
         }
         let id = self.call_id();
         let author = self.author();
 
-        // Once a command has run, its patterns may not match anything.
-        let mut groups = group(&self.changes.files);
+        // After a command such as `rm *.log`, its patterns match nothing, but the journal must still record its end.
+        let mut groups = group_by_checkout(&self.changes.files);
         for root in self.list_own_roots() {
             groups.entry(root).or_default();
         }
@@ -55,7 +56,11 @@ impl Authorship<'_> {
         let mut changed = BTreeSet::new();
         for (root, paths) in &groups {
             let finished = Journal::of(root).finish(Ending::Returned(self.tool_call(&id, &author, paths)));
-            changed.extend(log_failure(finished).filter(|_| root == self.root).unwrap_or_default());
+            if let Some(files) = log_failure(finished)
+                && root == self.root
+            {
+                changed.extend(files);
+            }
         }
         changed
     }
@@ -71,7 +76,7 @@ impl Authorship<'_> {
     pub(crate) fn adopt(&self, files: &[(PathBuf, LockPath)]) {
         let files: BTreeSet<PathBuf> = files.iter().map(|(root, path)| root.join(path.as_str())).collect();
 
-        for (root, paths) in &group(&files) {
+        for (root, paths) in &group_by_checkout(&files) {
             log_failure(Journal::of(root).adopt(&self.author(), paths));
         }
     }
@@ -100,7 +105,7 @@ impl Authorship<'_> {
         }
     }
 
-    /// Some coding agents don't identify their edits, but their files do.
+    /// Identifies the tool call. If the coding agent gives an edit no ID, the names of its files serve as one.
     fn call_id(&self) -> String {
         self.event.command_key().unwrap_or_else(|| match &self.event.change {
             Change::Files(files) => files.join(" "),
@@ -120,7 +125,7 @@ impl Authorship<'_> {
     }
 }
 
-fn group(files: &BTreeSet<PathBuf>) -> Paths {
+fn group_by_checkout(files: &BTreeSet<PathBuf>) -> Paths {
     let mut groups = Paths::new();
     for (root, path) in files.iter().filter_map(|file| Journal::locate(file)) {
         groups.entry(root).or_default().insert(path);
