@@ -30,7 +30,7 @@ const INSTRUCTIONS: &str = "\
     `agentcoord locks acquire`, call the matching tool.";
 
 /// The metadata field in which Codex says which conversation a call belongs to.
-const CODEX: &str = "x-codex-turn-metadata";
+const CODEX_METADATA_KEY: &str = "x-codex-turn-metadata";
 
 /// How a client identifies the calling agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -154,25 +154,33 @@ impl ServerHandler for Server {
             Ok(commands) => commands,
             // Clients may hide protocol errors, so return a tool error. The model needs the reason to fix its call.
             Err(reason) => {
-                return Ok(answer(Output {
+                return Ok(to_response(Output {
                     text: format!("{}: {reason}", tool.name),
                     is_error: true,
                 }));
             }
         };
-        let caller = match context.extensions.get::<Parts>() {
-            Some(request) => Caller::Name(request.uri.path().trim_matches('/').to_owned()),
-            None => Caller::Session(context.meta.0.0.get(CODEX).and_then(session)),
-        };
+
+        let caller = identify_caller(&context);
         tokio::select! {
-            output = runner.run(commands, caller) => Ok(answer(output)),
+            output = runner.run(commands, caller) => Ok(to_response(output)),
             // This drops the other future, which interrupts the command.
             () = context.ct.cancelled() => Err(ErrorData::internal_error("cancelled", None)),
         }
     }
 }
 
-fn answer(output: Output) -> CallToolResponse {
+/// Over HTTP, the path of the URL names the agent. Over stdio, only Codex says which session is calling.
+fn identify_caller(context: &RequestContext<RoleServer>) -> Caller {
+    if let Some(http_request) = context.extensions.get::<Parts>() {
+        return Caller::Name(http_request.uri.path().trim_matches('/').to_owned());
+    }
+
+    let metadata = &context.meta.0.0;
+    Caller::Session(metadata.get(CODEX_METADATA_KEY).and_then(parse_session_id))
+}
+
+fn to_response(output: Output) -> CallToolResponse {
     let content = vec![ContentBlock::text(output.text)];
     let result = if output.is_error {
         CallToolResult::error(content)
@@ -183,7 +191,7 @@ fn answer(output: Output) -> CallToolResponse {
 }
 
 /// Extracts the session ID from Codex's metadata, which is either an object or a string that contains one as JSON.
-fn session(metadata: &Value) -> Option<String> {
+fn parse_session_id(metadata: &Value) -> Option<String> {
     let parsed: Option<Value> = metadata.as_str().and_then(|text| serde_json::from_str(text).ok());
     let id = parsed.as_ref().unwrap_or(metadata).get("session_id")?.as_str()?;
     Some(id.to_owned())

@@ -12,15 +12,16 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use self::arguments::{Arguments, WAIT, at_most};
+use self::arguments::{Arguments, WAIT, limit_wait};
 use self::tasks::{TaskClaim, TaskCreate, TaskList, TaskUpdate, TaskWait};
 use crate::command::Command;
 
+/// A tool. The two functions stand in for its [`Arguments`] type, so that all tools fit in one table.
 pub(crate) struct Entry {
     pub(crate) name: &'static str,
     kind: Kind,
-    describe: fn() -> Value,
-    read: fn(JsonObject) -> Result<Vec<Command>, String>,
+    build_schema: fn() -> Value,
+    build_commands: fn(JsonObject) -> Result<Vec<Command>, String>,
 }
 
 /// What a client needs to know before it lets a model call a tool.
@@ -34,8 +35,21 @@ enum Kind {
     Runs,
 }
 
+impl Kind {
+    /// Returns the hints for clients. Codex asks before running a tool unless all of them are set.
+    fn annotations(self) -> ToolAnnotations {
+        let hints = ToolAnnotations::new();
+
+        match self {
+            Self::Reads => hints.read_only(true).open_world(false),
+            Self::Writes => hints.read_only(false).destructive(false).open_world(false),
+            Self::Runs => hints.read_only(false).destructive(true).open_world(true),
+        }
+    }
+}
+
 /// The tools that Claude Code loads up front. The model has to search for the others.
-const FIRST: [&str; 3] = ["status", "lock_acquire", "task_claim"];
+const PRELOADED_TOOLS: [&str; 3] = ["status", "lock_acquire", "task_claim"];
 
 pub(crate) static TOOLS: [Entry; 15] = [
     entry::<Status>("status", Kind::Reads),
@@ -59,8 +73,8 @@ const fn entry<T: Arguments>(name: &'static str, kind: Kind) -> Entry {
     Entry {
         name,
         kind,
-        describe: schema::<T>,
-        read: read::<T>,
+        build_schema: build_schema::<T>,
+        build_commands: build_commands::<T>,
     }
 }
 
@@ -75,33 +89,22 @@ impl Entry {
     /// # Errors
     /// Returns a message that says which argument is invalid and what was expected.
     pub(crate) fn commands(&self, arguments: Option<JsonObject>) -> Result<Vec<Command>, String> {
-        (self.read)(arguments.unwrap_or_default())
+        (self.build_commands)(arguments.unwrap_or_default())
     }
 
     /// Builds the tool's definition for `tools/list`.
     pub(crate) fn tool(&self) -> Tool {
-        let mut schema = (self.describe)();
-        let description = schema.as_object_mut().and_then(|schema| schema.remove("description"));
-        let description = description
-            .as_ref()
-            .and_then(Value::as_str)
-            .unwrap_or_default()
-            .to_owned();
-        let schema: JsonObject = serde_json::from_value(schema).unwrap_or_default();
-        // Codex asks before running a tool unless all of these hints are set.
-        let annotations = match self.kind {
-            Kind::Reads => ToolAnnotations::new().read_only(true).open_world(false),
-            Kind::Writes => ToolAnnotations::new()
-                .read_only(false)
-                .destructive(false)
-                .open_world(false),
-            Kind::Runs => ToolAnnotations::new()
-                .read_only(false)
-                .destructive(true)
-                .open_world(true),
+        // Every tool's arguments are a struct, so the schema is always an object.
+        let mut schema: JsonObject = serde_json::from_value((self.build_schema)()).unwrap_or_default();
+
+        // The struct's doc comment describes the whole tool, so it moves out of the schema.
+        let description = match schema.remove("description") {
+            Some(Value::String(text)) => text,
+            _ => String::new(),
         };
-        let tool = Tool::new(self.name, description, schema).with_annotations(annotations);
-        if !FIRST.contains(&self.name) {
+
+        let tool = Tool::new(self.name, description, schema).with_annotations(self.kind.annotations());
+        if !PRELOADED_TOOLS.contains(&self.name) {
             return tool;
         }
         let mut meta = MetaObject::default();
@@ -110,11 +113,13 @@ impl Entry {
     }
 }
 
-fn read<T: Arguments>(arguments: JsonObject) -> Result<Vec<Command>, String> {
+/// Parses a call's arguments and builds its commands. An error starts with the argument at fault, if there is one.
+fn build_commands<T: Arguments>(arguments: JsonObject) -> Result<Vec<Command>, String> {
     let arguments: Result<T, _> = serde_path_to_error::deserialize(Value::Object(arguments));
     arguments
         .map(T::commands)
         .map_err(|error| match error.path().to_string().as_str() {
+            // The path is a dot if the problem is with the arguments as a whole, as when one is missing.
             "." => error.into_inner().to_string(),
             path => format!("{path}: {}", error.inner()),
         })
@@ -122,17 +127,17 @@ fn read<T: Arguments>(arguments: JsonObject) -> Result<Vec<Command>, String> {
 
 /// Builds the schema for a tool's arguments. It omits whatever a model doesn't need, because every word costs tokens in
 /// every conversation.
-fn schema<T: JsonSchema>() -> Value {
+fn build_schema<T: JsonSchema>() -> Value {
     let settings = SchemaSettings::draft2020_12().with(|settings| {
         settings.meta_schema = None;
         settings.inline_subschemas = true;
     });
     let mut schema = settings.into_generator().into_root_schema_for::<T>().to_value();
-    shorten(&mut schema);
+    trim_schema(&mut schema);
     schema
 }
 
-fn shorten(schema: &mut Value) {
+fn trim_schema(schema: &mut Value) {
     let Some(object) = schema.as_object_mut() else { return };
     for key in [
         "title",
@@ -148,16 +153,16 @@ fn shorten(schema: &mut Value) {
     if let Some(Value::String(text)) = object.get_mut("description") {
         *text = text.replace('\n', " ");
     }
-    // Optional arguments should be omitted rather than null.
+    // Optional arguments should be omitted rather than null, so `["string", "null"]` becomes `"string"`.
     if let Some(Value::Array(types)) = object.get("type") {
         let first = types.first().cloned().unwrap_or_default();
         object.insert("type".to_owned(), first);
     }
     if let Some(items) = object.get_mut("items") {
-        shorten(items);
+        trim_schema(items);
     }
     if let Some(Value::Object(properties)) = object.get_mut("properties") {
-        properties.values_mut().for_each(shorten);
+        properties.values_mut().for_each(trim_schema);
     }
 }
 
@@ -221,7 +226,9 @@ impl Arguments for LockAcquire {
     fn commands(self) -> Vec<Command> {
         let command = Command::new("locks acquire").option("intent", Some(self.intent));
         let command = command.switch("any", self.any).switch("shared", self.shared);
-        let command = command.seconds("ttl", self.ttl_s).seconds("wait", at_most(self.wait_s));
+        let command = command
+            .seconds("ttl", self.ttl_s)
+            .seconds("wait", limit_wait(self.wait_s));
         vec![command.operands(self.paths)]
     }
 }
@@ -261,14 +268,18 @@ struct BoardPost {
 
 impl Arguments for BoardPost {
     fn commands(self) -> Vec<Command> {
-        let (command, first) = match self.thread {
+        let (command, thread_or_title) = match self.thread {
             Some(thread) => (Command::new("board reply"), thread),
             None => (
                 Command::new("board post"),
-                self.title.unwrap_or_else(|| title(&self.message)),
+                self.title.unwrap_or_else(|| derive_title(&self.message)),
             ),
         };
-        let mut command = command.option("to", self.to).operands([first, "-".to_owned()]);
+
+        // A dash makes the command read the message from stdin.
+        let mut command = command
+            .option("to", self.to)
+            .operands([thread_or_title, "-".to_owned()]);
         command.input = Some(self.message);
         vec![command]
     }
@@ -287,7 +298,7 @@ impl Arguments for BoardRead {
     fn commands(self) -> Vec<Command> {
         vec![match self.thread {
             Some(thread) => Command::new("board show").operands([thread]),
-            None => Command::new("board read").seconds("wait", at_most(self.wait_s)),
+            None => Command::new("board read").seconds("wait", limit_wait(self.wait_s)),
         }]
     }
 }
@@ -330,7 +341,7 @@ struct ApprovalWait {
 impl Arguments for ApprovalWait {
     fn commands(self) -> Vec<Command> {
         // Without a timeout, the command would block until there's a decision, and the client would abandon the call.
-        let wait = at_most(self.wait_s.or(Some(0)));
+        let wait = limit_wait(self.wait_s.or(Some(0)));
         vec![
             Command::new("approvals wait")
                 .seconds("timeout", wait)
@@ -384,7 +395,7 @@ impl Arguments for Land {
 }
 
 /// Derives a thread title from the first line of a message.
-fn title(message: &str) -> String {
+fn derive_title(message: &str) -> String {
     message
         .trim()
         .lines()

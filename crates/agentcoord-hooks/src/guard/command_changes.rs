@@ -36,6 +36,26 @@ enum FileChange {
     },
 }
 
+/// A locked file that has changed, or may have been removed, while a command was running.
+struct TouchedFile<'a> {
+    path: &'a LockPath,
+    checkout: &'a Id,
+    root: &'a Path,
+    lock: &'a Lock,
+    /// All locks on the path, in any checkout.
+    path_state: &'a PathState,
+    /// When the file last changed, or `None` if it's missing.
+    changed_at: Option<u64>,
+    /// When the file last changed, or if it's missing, when its directory did.
+    touched_at: u64,
+}
+
+impl TouchedFile<'_> {
+    fn key(&self) -> FileKey {
+        FileKey::new(self.checkout, self.path)
+    }
+}
+
 /// Records which explicitly locked files exist before a command runs. Their holders may have no hooks to do that.
 pub(crate) async fn record_locked_files(store: &Store, root: &Path, state: &StateFile) -> Result<()> {
     let mut files = Vec::new();
@@ -76,8 +96,8 @@ impl CommandChanges<'_> {
         let own_checkout = self.checkouts.id(self.checkouts.own_root)?;
         let mut findings = Findings::default();
 
-        for (path, state) in store.locks().list().await? {
-            for lock in state.holders.iter().filter(|lock| is_on_file(lock, &path)) {
+        for (path, path_state) in store.locks().list().await? {
+            for lock in path_state.holders.iter().filter(|lock| is_on_file(lock, &path)) {
                 // An explicit lock applies to every checkout, including ours.
                 let checkout = lock.checkout.as_ref().unwrap_or(&own_checkout);
                 let Some(root) = self.checkouts.find_current_or_deleted_root(&roots, checkout, &path) else {
@@ -90,41 +110,86 @@ impl CommandChanges<'_> {
                     continue;
                 };
 
-                let file = FileKey::new(checkout, &path);
+                let file = TouchedFile {
+                    path: &path,
+                    checkout,
+                    root: &root,
+                    lock,
+                    path_state: &path_state,
+                    changed_at,
+                    touched_at,
+                };
+
                 if lock.owner == own_path {
-                    self.accept_own_change(&file, changed_at);
+                    self.accept_own_change(&file.key(), changed_at);
                     findings.own_files.push((root, path.clone()));
                     continue;
                 }
-                if is_in_owner_chain(lock, &own_path) || was_changed_by_landing(&root, touched_at) {
+                if self.is_expected(&file, &own_path) {
                     continue;
                 }
-
-                // A team's agents keep to their own worktrees, and run commands there all the time.
-                if root != self.checkouts.own_root && (self.agent.is_in_team() || is_team_worktree(&root)) {
+                let Some(change) = self.identify_change(&file, since) else {
                     continue;
-                }
-
-                let record = self.find_holder_record(lock, &state, checkout, &path);
-                let change = match changed_at {
-                    // The holder is free to edit its file while this agent's command is running.
-                    Some(at) if record.as_ref().is_some_and(|record| record.edited_at >= at) => None,
-                    Some(at) => Some(FileChange::Modified { at }),
-                    None => identify_removal(lock, record.as_ref(), &root, &path, since)
-                        .or_else(|| self.state.read().locked_files.contains(&path).then_some(lock.number.0))
-                        // Each later change to the directory looks like another removal, so only the first counts.
-                        .filter(|&version| self.state.mark_told(Topic::RemovedFile { file: &file, version }))
-                        .map(|version| FileChange::Removed { version }),
                 };
 
-                if let Some(change) = change {
-                    let warning = self.warn_both_agents(&lock.name, &root, &path, change).await?;
-                    findings.warnings.push(warning);
+                // Each later change to the directory looks like another removal, so only the first counts.
+                if let FileChange::Removed { version } = change {
+                    let is_news = self.state.mark_told(Topic::RemovedFile {
+                        file: &file.key(),
+                        version,
+                    });
+                    if !is_news {
+                        continue;
+                    }
                 }
+
+                let warning = self.warn_both_agents(&lock.name, &root, &path, change).await?;
+                findings.warnings.push(warning);
             }
         }
 
         Ok(findings)
+    }
+
+    /// Whether a change to another agent's file has a harmless explanation.
+    fn is_expected(&self, file: &TouchedFile<'_>, own_path: &str) -> bool {
+        // An agent and its subagents share their files.
+        if is_in_owner_chain(file.lock, own_path) {
+            return true;
+        }
+        if was_changed_by_landing(file.root, file.touched_at) {
+            return true;
+        }
+        if file.root == self.checkouts.own_root {
+            return false;
+        }
+
+        // A team's agents keep to their own worktrees, and run commands there all the time.
+        self.agent.is_in_team() || is_team_worktree(file.root)
+    }
+
+    /// Works out what happened to another agent's file. Returns `None` if its holder made the change, or if it was
+    /// already missing at `since`.
+    fn identify_change(&self, file: &TouchedFile<'_>, since: u64) -> Option<FileChange> {
+        let record = self.find_holder_record(file.lock, file.path_state, file.checkout, file.path);
+
+        if let Some(at) = file.changed_at {
+            // The holder is free to edit its file while this agent's command is running.
+            if record.is_some_and(|record| record.edited_at >= at) {
+                return None;
+            }
+            return Some(FileChange::Modified { at });
+        }
+
+        if let Some(version) = identify_removal(file.lock, record.as_ref(), file.root, file.path, since) {
+            return Some(FileChange::Removed { version });
+        }
+
+        // Neither the holder nor git knows that the file was there, but `record_locked_files` may have seen it.
+        let existed_before_command = self.state.read().locked_files.contains(file.path);
+        existed_before_command.then_some(FileChange::Removed {
+            version: file.lock.number.0,
+        })
     }
 
     /// Attributes a change to the agent's own command, so that it isn't reported as a foreign change.

@@ -164,7 +164,7 @@ impl<'a> CommittedLocks<'a> {
             paths
         });
 
-        // A request without paths would release the whole lock.
+        // The state file stays locked until the release is done. A request without paths would release the whole lock.
         let Some((paths, _state_file)) = held.filter(|(paths, _)| !paths.is_empty()) else {
             return Ok(false);
         };
@@ -199,17 +199,7 @@ fn retain_committed(root: &Path, base: Option<&CommitId>, candidates: &mut Vec<C
         None => git.changed_paths(git.empty_tree()?, &head)?,
     };
 
-    // Git may spell a file differently from its lock.
-    let spelling = Spelling::of(root);
-    for candidate in candidates
-        .iter_mut()
-        .filter(|candidate| !committed.contains(&candidate.repo_path))
-    {
-        let name = candidate.repo_path.to_string();
-        if let Some(path) = committed.iter().find(|path| spelling.is_same(&path.to_string(), &name)) {
-            candidate.repo_path = path.clone();
-        }
-    }
+    adopt_git_spelling(root, &committed, candidates);
     candidates.retain(|candidate| committed.contains(&candidate.repo_path));
 
     let Some(locked_at) = candidates.iter().map(|candidate| candidate.lock.since).min() else {
@@ -235,6 +225,22 @@ fn retain_committed(root: &Path, base: Option<&CommitId>, candidates: &mut Vec<C
     Ok(())
 }
 
+/// Renames the candidates that git spells differently from their locks, as it may on a case-insensitive file system.
+fn adopt_git_spelling(root: &Path, committed: &[RepoPath], candidates: &mut [Candidate<'_>]) {
+    let spelling = Spelling::of(root);
+
+    for candidate in candidates {
+        if committed.contains(&candidate.repo_path) {
+            continue;
+        }
+
+        let name = candidate.repo_path.to_string();
+        if let Some(path) = committed.iter().find(|path| spelling.is_same(&path.to_string(), &name)) {
+            candidate.repo_path = path.clone();
+        }
+    }
+}
+
 /// Reads the `HEAD` of each repository only once.
 #[derive(Debug, Default)]
 pub(super) struct Heads(BTreeMap<PathBuf, Option<CommitId>>);
@@ -253,6 +259,7 @@ fn locate(checkout_root: &Path, path: &LockPath) -> Option<(PathBuf, RepoPath)> 
     let file = checkout_root.join(path.as_str());
     let root = find_root(file.parent()?).filter(|root| root.starts_with(checkout_root))?;
 
+    // Drop the directories that lead to the submodule. In one at `vendor/lib`, `vendor/lib/src/a.rs` is `src/a.rs`.
     let submodule_depth = root.components().count() - checkout_root.components().count();
     let name = path.as_str().splitn(submodule_depth + 1, '/').last()?;
     Some((root.to_owned(), RepoPath::new(name)))

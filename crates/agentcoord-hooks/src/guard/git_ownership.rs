@@ -100,12 +100,15 @@ pub(crate) fn record_git_ownership(agent: &Agent, state_dir: &Path, command: &st
         name: agent.name.clone(),
         conversation: agent.conversation.clone(),
     };
+
+    // Leave out the commits that are known to be another agent's.
     let credits = CommitCredits::read(state_dir);
     let is_own = |name: &str| name == agent.name || name == agent.lead.0;
     commits.retain(|commit| credits.find_by_id(&commit.id).is_none_or(is_own));
 
     ownership_file(state_dir).update(|ownership| {
-        // A command that overlapped with this one may have seen its commit first.
+        // Another agent's command that ran at the same time may have seen our commit first, and recorded it as its own.
+        // The commits that still have a credit are known to be ours, so drop any such record.
         for id in made_since(&commits, started_at).filter(|id| credits.find_by_id(id).is_some()) {
             ownership.commits.retain(|(known, _)| known != id);
         }

@@ -52,6 +52,7 @@ enum Attempt {
         grant: Grant,
         warnings: Vec<String>,
     },
+    /// Another agent is in the way of `paths`.
     Blocked {
         reason: String,
         paths: Vec<LockPath>,
@@ -87,14 +88,9 @@ impl Locker<'_> {
 
             // `rm *.rs` can name more files than fit in one request.
             for batch in paths.chunks(limits::PATHS) {
-                let mut attempt = self.try_lock(root, &checkout, batch).await?;
-                if let Attempt::Unconfirmed { warnings: more, .. } = attempt {
-                    warnings.extend(more);
-                    attempt = self.try_lock(root, &checkout, batch).await?;
-                }
-
-                match attempt {
-                    // If the records are still missing, the state file can't be written, and nothing gets released.
+                match self.lock_and_confirm(root, &checkout, batch, warnings).await? {
+                    // A lock only stays unconfirmed if the state file can't be written. Committed files aren't
+                    // released in that case, so the agent does hold it.
                     Attempt::Granted { grant, warnings: more } | Attempt::Unconfirmed { grant, warnings: more } => {
                         grants.push(grant);
                         warnings.extend(more);
@@ -122,6 +118,21 @@ impl Locker<'_> {
         Ok(LockOutcome::Locked)
     }
 
+    /// Requests a lock, and repeats the request once if the lock may have been released at the same moment.
+    async fn lock_and_confirm(
+        &self,
+        root: &Path,
+        checkout: &Id,
+        paths: &[LockPath],
+        warnings: &mut Vec<String>,
+    ) -> Result<Attempt> {
+        match self.try_lock(root, checkout, paths).await? {
+            Attempt::Unconfirmed { warnings: more, .. } => warnings.extend(more),
+            attempt => return Ok(attempt),
+        }
+        self.try_lock(root, checkout, paths).await
+    }
+
     /// Swaps the lock on a path that a command has turned into a directory for locks on the `changed` files there.
     /// Those that don't fit in one request stay unlocked, but they're still recorded as the agent's work.
     pub(crate) async fn lock_new_directories(&self, changed: &BTreeSet<RepoPath>) -> Result<()> {
@@ -130,40 +141,62 @@ impl Locker<'_> {
         }
         let root = self.checkouts.own_root;
         let checkout = self.checkouts.id(root)?;
+        let directories = self.release_new_directories(&checkout, changed).await?;
+
+        let files: Vec<LockPath> = changed
+            .iter()
+            .filter(|file| directories.iter().any(|dir| file.starts_with(dir)))
+            // A file whose name isn't a valid lock path can't be locked by anyone.
+            .filter_map(|file| LockPath::parse(&file.to_string()).ok())
+            .take(limits::PATHS)
+            .collect();
+        if files.is_empty() {
+            return Ok(());
+        }
+
+        // The command has already run, so it's too late to refuse it if another agent holds one of the files.
+        self.try_lock(root, &checkout, &files).await?;
+        self.foreign_changes()
+            .record_finished_changes(root, &files.into_iter().collect())
+    }
+
+    /// Releases the paths that were locked as files in the agent's own checkout, but are now directories with `changed`
+    /// files in them. Returns those paths.
+    async fn release_new_directories(&self, checkout: &Id, changed: &BTreeSet<RepoPath>) -> Result<Vec<RepoPath>> {
+        let root = self.checkouts.own_root;
         let parents: BTreeSet<RepoPath> = changed.iter().flat_map(RepoPath::parents).collect();
         let is_new_directory = |path: &LockPath| {
-            !path.is_subtree() && parents.contains(&RepoPath::new(path.as_str())) && root.join(path.as_str()).is_dir()
+            if path.is_subtree() {
+                return false;
+            }
+            parents.contains(&RepoPath::new(path.as_str())) && root.join(path.as_str()).is_dir()
         };
 
         let mut directories = Vec::new();
         for lock in self.agent.held_locks(&self.agent.store().await?).await? {
+            if lock.checkout.as_ref() != Some(checkout) {
+                continue;
+            }
+
+            // A request without paths would release the whole lock.
             let paths: Vec<LockPath> = lock
                 .paths
                 .iter()
                 .filter(|path| is_new_directory(path))
                 .cloned()
                 .collect();
-            if lock.checkout.as_ref() == Some(&checkout) && !paths.is_empty() {
-                directories.extend(paths.iter().map(|path| RepoPath::new(path.as_str())));
-                let number = lock.number;
-                self.agent
-                    .connection
-                    .run(&self.agent.actor(), ReleaseLock { number, paths })
-                    .await?;
+            if paths.is_empty() {
+                continue;
             }
-        }
 
-        let inside = changed
-            .iter()
-            .filter(|file| directories.iter().any(|dir| file.starts_with(dir)));
-        let files = inside.filter_map(|file| LockPath::parse(&file.to_string()).ok());
-        let files: Vec<LockPath> = files.take(limits::PATHS).collect();
-        if !files.is_empty() {
-            self.try_lock(root, &checkout, &files).await?;
-            self.foreign_changes()
-                .record_finished_changes(root, &files.into_iter().collect())?;
+            directories.extend(paths.iter().map(|path| RepoPath::new(path.as_str())));
+            let release = ReleaseLock {
+                number: lock.number,
+                paths,
+            };
+            self.agent.connection.run(&self.agent.actor(), release).await?;
         }
-        Ok(())
+        Ok(directories)
     }
 
     fn foreign_changes(&self) -> ForeignChanges<'_> {
@@ -177,23 +210,32 @@ impl Locker<'_> {
 
     /// Writes the command that waits for files of the checkout at `root`, as the agent would have to type it.
     fn format_wait_command(&self, root: &Path, paths: &[LockPath]) -> String {
-        let dir = real(&self.event.cwd).unwrap_or_default();
-        let is_here = Workspace::discover(&dir, None).map_or(dir.starts_with(root), |found| found.root == root);
-        let to_argument =
-            |path: &LockPath| to_argument(root, if is_here { &dir } else { root }, &RepoPath::new(path.as_str()));
-        let arguments: Vec<String> = paths.iter().map(to_argument).collect();
+        // A working directory that no longer exists counts as outside the checkout, so the command starts with `cd`.
+        let cwd = real(&self.event.cwd).unwrap_or_default();
+        let is_in_checkout = match Workspace::discover(&cwd, None) {
+            Ok(workspace) => workspace.root == root,
+            Err(_) => cwd.starts_with(root),
+        };
+
+        let command_dir = if is_in_checkout { cwd.as_path() } else { root };
+        let arguments: Vec<String> = paths
+            .iter()
+            .map(|path| to_argument(root, command_dir, &RepoPath::new(path.as_str())))
+            .collect();
 
         let mut command = format!("agentcoord locks wait {} --wait 10m", arguments.join(" "));
         if self.agent.is_subagent {
             command = format!("{command} --as {}", shell_quote(&self.agent.name));
         }
-        if is_here {
+        if is_in_checkout {
             command
         } else {
             format!("(cd {} && {command})", quote_path(root.as_os_str().as_encoded_bytes()))
         }
     }
 
+    /// Requests one lock without waiting. If others are in the way, clears away the locks on committed files and those
+    /// of dead processes, and asks again.
     #[boxed]
     async fn try_lock(&self, root: &Path, checkout: &Id, paths: &[LockPath]) -> Result<Attempt> {
         let connection = &self.agent.connection;
@@ -232,50 +274,66 @@ impl Locker<'_> {
 
         match outcome {
             Acquire::Granted(grant) => {
-                let mut warnings = self.warn_of_dead_holders(&earlier_conflicts).await?;
-                let upcoming = self.foreign_changes().record_upcoming_changes(root, checkout, paths);
-                warnings.extend(upcoming.warnings);
-
-                // Whoever releases a committed file removes its record first, so the lock may have gone just now.
-                if grant.reacquired && !upcoming.were_all_recorded {
-                    return Ok(Attempt::Unconfirmed { grant, warnings });
-                }
-
-                // An agent edits a file many times, but only needs to hear about other checkouts once.
-                if !grant.reacquired {
-                    let overlaps = Overlaps {
-                        agent: self.agent,
-                        state: self.state,
-                        checkouts: self.checkouts,
-                    };
-                    warnings.extend(overlaps.warn(root, checkout, &grant).await?);
-                }
-                Ok(Attempt::Granted { grant, warnings })
+                self.record_grant(root, checkout, paths, grant, &earlier_conflicts)
+                    .await
             }
-            Acquire::Contended { conflicts } => {
-                // Both reads share their round trips, so finding the cause doesn't delay the refusal.
-                let store = self.agent.store().await?;
-                let (agents, cause) = tokio::join!(
-                    store.agents().list(false),
-                    refusal_from_conflicts(&store, &self.agent.name, paths, &conflicts)
-                );
-
-                let agents = agents?;
-                let sentences: Vec<String> = conflicts
-                    .iter()
-                    .map(|conflict| describe_conflict(conflict, &agents))
-                    .collect();
-
-                let mut paths: Vec<LockPath> = conflicts.into_iter().map(|conflict| conflict.path).collect();
-                paths.dedup();
-                Ok(Attempt::Blocked {
-                    reason: sentences.join(" "),
-                    paths,
-                    cause,
-                })
-            }
+            Acquire::Contended { conflicts } => self.explain_conflicts(paths, conflicts).await,
             outcome => Err(HookError::UnexpectedLockOutcome(Box::new(outcome))),
         }
+    }
+
+    /// Records that the agent is about to change the files that it was granted, and collects the warnings about them.
+    async fn record_grant(
+        &self,
+        root: &Path,
+        checkout: &Id,
+        paths: &[LockPath],
+        grant: Grant,
+        earlier_conflicts: &[Conflict],
+    ) -> Result<Attempt> {
+        let mut warnings = self.warn_of_dead_holders(earlier_conflicts).await?;
+        let upcoming = self.foreign_changes().record_upcoming_changes(root, checkout, paths);
+        warnings.extend(upcoming.warnings);
+
+        // Whoever releases a committed file removes its record first, so the lock may have gone just now.
+        if grant.reacquired && !upcoming.were_all_recorded {
+            return Ok(Attempt::Unconfirmed { grant, warnings });
+        }
+
+        // An agent edits a file many times, but only needs to hear about other checkouts once.
+        if !grant.reacquired {
+            let overlaps = Overlaps {
+                agent: self.agent,
+                state: self.state,
+                checkouts: self.checkouts,
+            };
+            warnings.extend(overlaps.warn(root, checkout, &grant).await?);
+        }
+        Ok(Attempt::Granted { grant, warnings })
+    }
+
+    /// Explains who kept the agent from locking the `requested` paths.
+    async fn explain_conflicts(&self, requested: &[LockPath], conflicts: Vec<Conflict>) -> Result<Attempt> {
+        // Both reads share their round trips, so finding the cause doesn't delay the refusal.
+        let store = self.agent.store().await?;
+        let (agents, cause) = tokio::join!(
+            store.agents().list(false),
+            refusal_from_conflicts(&store, &self.agent.name, requested, &conflicts)
+        );
+
+        let agents = agents?;
+        let sentences: Vec<String> = conflicts
+            .iter()
+            .map(|conflict| describe_conflict(conflict, &agents))
+            .collect();
+
+        let mut paths: Vec<LockPath> = conflicts.into_iter().map(|conflict| conflict.path).collect();
+        paths.dedup();
+        Ok(Attempt::Blocked {
+            reason: sentences.join(" "),
+            paths,
+            cause,
+        })
     }
 
     /// Releases what this event has locked. Files that the agent already held stay locked.

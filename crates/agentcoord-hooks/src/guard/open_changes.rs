@@ -32,9 +32,15 @@ impl OpenChange {
     /// Finds the conversation in which the agent made the change, unless it has ended.
     pub(super) fn find_conversations(&self, state_dir: &Path, checkout: &Id) -> Vec<StateFile> {
         if let Some(editor) = &self.editor {
-            return Vec::from_iter(Some(editor.state_file(state_dir)).filter(StateFile::exists));
+            let state_file = editor.state_file(state_dir);
+            return if state_file.exists() {
+                vec![state_file]
+            } else {
+                Vec::new()
+            };
         }
 
+        // Without an editor to name the conversation, search all recent ones for a record of the change.
         let file = FileKey::new(checkout, &self.path);
         let has_made_change = |state_file: &StateFile| {
             let record = state_file.read().files.swap_remove(&file);
@@ -72,7 +78,8 @@ impl<'a> Editors<'a> {
         let mut released = Vec::new();
 
         for (path, editors) in &self.by_path {
-            let mut editors: Vec<&Editor> = editors.iter().filter(|editor| editor.checkout == *checkout).collect();
+            // Each lock takes its editor out of this list. Those that remain have released the file.
+            let mut unmatched: Vec<&Editor> = editors.iter().filter(|editor| editor.checkout == *checkout).collect();
             let locks = locked_paths
                 .iter()
                 .filter(|(locked_path, _)| locked_path == *path)
@@ -80,23 +87,31 @@ impl<'a> Editors<'a> {
                 .filter(|lock| lock.checkout.as_ref() == Some(checkout));
 
             for lock in locks {
-                let editor = editors.iter().position(|editor| editor.owner == lock.owner);
+                let position = unmatched.iter().position(|editor| editor.owner == lock.owner);
+                let editor = position.map(|index| unmatched.remove(index));
                 locked.push(OpenChange {
                     path: (*path).clone(),
                     agent_name: lock.name.clone(),
                     owner: lock.owner.clone(),
-                    editor: editor.map(|index| editors.remove(index).clone()),
+                    editor: editor.cloned(),
                 });
             }
-            released.extend(editors.into_iter().map(|editor| OpenChange {
+            released.extend(unmatched.into_iter().map(|editor| OpenChange {
                 path: (*path).clone(),
                 agent_name: editor.name.clone(),
                 owner: editor.owner.clone(),
                 editor: Some(editor.clone()),
             }));
         }
+
+        let unlanded = self.forget_landed(root, onto, released)?;
+        Ok(locked.into_iter().chain(unlanded).collect())
+    }
+
+    /// Forgets the editors of the `released` changes that have landed, and returns the other changes.
+    fn forget_landed(&self, root: &Path, onto: Option<&str>, released: Vec<OpenChange>) -> Result<Vec<OpenChange>> {
         if released.is_empty() {
-            return Ok(locked);
+            return Ok(Vec::new());
         }
 
         let paths: Vec<RepoPath> = released.iter().map(OpenChange::repo_path).collect();
@@ -109,6 +124,6 @@ impl<'a> Editors<'a> {
             EditorsFile::new(self.state_dir, &change.path)
                 .update(|editors| editors.retain(|editor| Some(editor) != change.editor.as_ref()));
         }
-        Ok(locked.into_iter().chain(open).collect())
+        Ok(open)
     }
 }

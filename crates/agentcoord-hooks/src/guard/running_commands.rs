@@ -84,11 +84,12 @@ impl RunningCommands<'_> {
         let Some(shell) = self.event.change.as_shell() else {
             return false;
         };
-        shell.command.contains("commit")
-            || call
-                .command
-                .as_ref()
-                .is_some_and(|start| start.head != self.read_head())
+        if shell.command.contains("commit") {
+            return true;
+        }
+        call.command
+            .as_ref()
+            .is_some_and(|start| start.head != self.read_head())
     }
 
     /// Credits the commits that have appeared during a command to the agents that made them.
@@ -101,28 +102,33 @@ impl RunningCommands<'_> {
             return;
         }
 
+        let range = match &start.head {
+            Some(head) => format!("{head}..HEAD"),
+            None => "HEAD".to_owned(),
+        };
         // If git fails, as it does before the first commit, there's nothing to record.
-        let range = start
-            .head
-            .as_ref()
-            .map_or("HEAD".to_owned(), |head| format!("{head}..HEAD"));
         let git = Git::at(self.commit_dir());
         let commits = git.log_revisions(&range, MAX_NEW_COMMITS).unwrap_or_default();
 
-        // Our git hook knows who ran it, though not which of that agent's subagents. Without it, the command has to do.
-        let mut likely_own = Vec::new();
-        if runs_git_commit {
-            likely_own = select_own_commits(&shell.command, call.started_at.unwrap_or_default(), commits.clone());
-        }
-        for commit in &commits {
-            let announcer = git.tree_of(&commit.id).ok();
-            let announcer = announcer.and_then(|tree| CommitCredits::find_announcement(state_dir, &tree));
-            let is_own = likely_own.iter().any(|own| own.id == commit.id)
-                && announcer.as_ref().is_none_or(|name| *name == self.agent.lead.0);
+        let likely_own = if runs_git_commit {
+            select_own_commits(&shell.command, call.started_at.unwrap_or_default(), commits.clone())
+        } else {
+            Vec::new()
+        };
 
-            if let Some(name) = is_own.then_some(&self.agent.name).or(announcer.as_ref()) {
-                CommitCredits::record(state_dir, commit, name);
-            }
+        for commit in &commits {
+            let announcer = find_announcer(&git, state_dir, commit);
+            let matches_command = likely_own.iter().any(|own| own.id == commit.id);
+
+            // An announcement is the best evidence, but it only names the main agent, even for a subagent's commit. So
+            // the command decides if the announcement names our own main agent, or if there's none.
+            let author = match &announcer {
+                Some(name) if *name != self.agent.lead.0 => name,
+                _ if matches_command => &self.agent.name,
+                Some(main_agent) => main_agent,
+                None => continue,
+            };
+            CommitCredits::record(state_dir, commit, author);
         }
     }
 
@@ -137,6 +143,13 @@ impl RunningCommands<'_> {
     }
 }
 
+/// Returns the agent that our git hook announced as the author of a commit, if the hook ran.
+fn find_announcer(git: &Git, state_dir: &Path, commit: &LogEntry) -> Option<String> {
+    // Announcements are stored by tree, so none can be found for a commit that git can't read.
+    let tree = git.tree_of(&commit.id).ok()?;
+    CommitCredits::find_announcement(state_dir, &tree)
+}
+
 /// Picks out the commits that a command made from those that appeared while it ran. It may also have pulled or switched
 /// branches, and others may have committed in the meantime, even if its own commit failed.
 fn select_own_commits(command: &str, started_at: u64, mut commits: Vec<LogEntry>) -> Vec<LogEntry> {
@@ -145,13 +158,16 @@ fn select_own_commits(command: &str, started_at: u64, mut commits: Vec<LogEntry>
         commits.retain(|commit| commit.authored_at.as_secs() >= started_at / 1_000);
     }
 
+    // A here-document spells out the message, even though the `$(cat <<EOF` around it looks like a hidden one.
+    let has_here_document = command.contains("<<");
+
     // Without a message to compare, only a single commit can be attributed.
-    let has_hidden_message = !command.contains("<<") && HIDDEN_MESSAGE_SIGNS.iter().any(|sign| command.contains(sign));
+    let has_hidden_message = !has_here_document && HIDDEN_MESSAGE_SIGNS.iter().any(|sign| command.contains(sign));
     if has_hidden_message && commits.len() == 1 {
         return commits;
     }
 
-    // Quoting changes the punctuation.
+    // Look for each commit's subject in the command. Quoting changes the punctuation, so only letters and digits count.
     let letters = |text: &str| text.replace(|c: char| !c.is_alphanumeric(), "");
     let command = letters(command);
     commits.retain(|commit| {

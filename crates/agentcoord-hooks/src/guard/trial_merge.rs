@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord::core::agent::Agent;
+use agentcoord::core::ids::Id;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::sha256;
 use agentcoord::settings::keys::LAND_ONTO;
@@ -17,7 +18,7 @@ use agentcoord::settings::{Overrides, Settings};
 use agentcoord::state_file::{self, CacheFile};
 use agentcoord_caller::{Invocation, NoticeLog, is_team_worktree};
 use agentcoord_git::RepoPath;
-use agentcoord_git::trial_merge::find_conflicts;
+use agentcoord_git::trial_merge::{Conflict, find_conflicts};
 use agentcoord_land::{AutoMergeScope, would_auto_merge};
 use agentcoord_system::signals;
 use agentcoord_util::environment::Environment;
@@ -77,7 +78,7 @@ pub(super) fn queue_trial_merge(state_dir: &Path, root: &Path, other_root: &Path
         return;
     }
 
-    // Both agents have to arrive at the same file name.
+    // Both agents have to arrive at the same file name, so it's a hash of the sorted roots, joined by a NUL byte.
     let mut roots = [root, other_root];
     roots.sort();
     let digest = sha256(&roots.map(|root| root.as_os_str().as_encoded_bytes()).join(&0));
@@ -92,8 +93,12 @@ pub(super) fn queue_trial_merge(state_dir: &Path, root: &Path, other_root: &Path
 /// Starts a trial merge with each other checkout in which one of these files is also being changed.
 pub(crate) fn start_trial_merges(state_dir: &Path, root: &Path, paths: &BTreeSet<LockPath>, executable: Option<&Path>) {
     for pair_file in state_file::list(&state_dir.join(MERGES_DIRECTORY_NAME)) {
-        let is_scheduled = PairFile::new(&pair_file)
-            .update(|pair| pair.is_affected_by(root, paths) && pair.schedule_merge(file_clock_now()));
+        let is_scheduled = PairFile::new(&pair_file).update(|pair| {
+            if !pair.is_affected_by(root, paths) {
+                return false;
+            }
+            pair.schedule_merge(file_clock_now())
+        });
 
         if is_scheduled && let Some(executable) = executable {
             spawn_trial_merge(executable, &pair_file);
@@ -153,47 +158,73 @@ pub fn run_trial_merge(pair_file: &Path, environment: &Environment) -> Result<()
     let sides = [find_side(0)?, find_side(1)?];
     let overlaps = find_overlaps(&sides);
 
-    let mut paths: Vec<RepoPath> = overlaps.iter().map(|[change, _]| change.repo_path()).collect();
-    paths.sort();
-    paths.dedup();
-    if paths.is_empty() {
+    let mut overlapping_paths: Vec<RepoPath> = overlaps.iter().map(|[change, _]| change.repo_path()).collect();
+    overlapping_paths.sort();
+    overlapping_paths.dedup();
+    if overlapping_paths.is_empty() {
         return Ok(());
     }
 
     // If we can't tell what `land` would do, a needless warning is the safer mistake.
-    let conflicts = find_conflicts([&roots[0], &roots[1]], &paths, |checkout, commits, file| {
+    let conflicts = find_conflicts([&roots[0], &roots[1]], &overlapping_paths, |checkout, commits, file| {
         would_auto_merge(checkout, scope, commits, file).unwrap_or(false)
     })?;
 
-    for conflict in conflicts {
-        for overlap in overlaps
+    let reporter = ConflictReporter {
+        state_dir: &state_dir,
+        roots: &roots,
+        checkouts: &checkouts,
+        agents: &agents,
+    };
+    for conflict in &conflicts {
+        for &changes in overlaps
             .iter()
             .filter(|[change, _]| change.repo_path() == conflict.path)
         {
-            for (side, other_side) in [(0, 1), (1, 0)] {
-                // `team` hands a conflict to its agent when the work lands.
-                if is_team_worktree(&roots[side]) {
-                    continue;
-                }
-
-                let other = overlap[other_side];
-                let warning = describe_conflict(&conflict.lines[side], other, &agents);
-                let topic = Topic::MergeConflict {
-                    path: &other.path,
-                    other_agent: &other.agent_name,
-                };
-
-                for state_file in overlap[side].find_conversations(&state_dir, &checkouts[side]) {
-                    state_file.update(|state| {
-                        if state.told.insert(topic) {
-                            state.pending_context.push(warning.clone());
-                        }
-                    });
-                }
-            }
+            reporter.warn_both_sides(conflict, changes);
         }
     }
     Ok(())
+}
+
+/// Leaves warnings for the agents in a pair of checkouts. Every array has one element for each side, in the same order.
+struct ConflictReporter<'a> {
+    state_dir: &'a Path,
+    roots: &'a [PathBuf; 2],
+    checkouts: &'a [Id; 2],
+    agents: &'a [Agent],
+}
+
+impl ConflictReporter<'_> {
+    /// Tells the author of each change about the other one.
+    fn warn_both_sides(&self, conflict: &Conflict, changes: [&OpenChange; 2]) {
+        let [first, second] = changes;
+        self.warn_side(0, conflict, first, second);
+        self.warn_side(1, conflict, second, first);
+    }
+
+    /// Warns the agent that made the change `own`, unless it has already been told.
+    fn warn_side(&self, side: usize, conflict: &Conflict, own: &OpenChange, other: &OpenChange) {
+        // `team` hands a conflict to its agent when the work lands.
+        if is_team_worktree(&self.roots[side]) {
+            return;
+        }
+
+        let warning = describe_conflict(&conflict.lines[side], other, self.agents);
+        let topic = Topic::MergeConflict {
+            path: &other.path,
+            other_agent: &other.agent_name,
+        };
+
+        for state_file in own.find_conversations(self.state_dir, &self.checkouts[side]) {
+            state_file.update(|state| {
+                let is_news = state.told.insert(topic);
+                if is_news {
+                    state.pending_context.push(warning.clone());
+                }
+            });
+        }
+    }
 }
 
 /// Returns the pair as it is after the wait, or `None` if its repository has been deleted in the meantime.

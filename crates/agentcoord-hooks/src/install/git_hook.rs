@@ -121,11 +121,13 @@ impl GitHook {
 
         // The check works without the second hook, so one that can't take our lines is no reason to fail.
         let script = self.message_script();
-        let can_take_lines = match fs::read_to_string(&script) {
-            Ok(text) => !script.is_symlink() && PreCommitLines.add_to(Some(&text)).is_ok(),
-            Err(_) => script.symlink_metadata().is_err(),
-        };
-        if self.is_in_repository && can_take_lines && !files.iter().any(|file| file.with_extension("") == script) {
+        if !self.is_in_repository || !can_take_our_lines(&script) {
+            return files;
+        }
+
+        // It may already be in the list, either as `commit-msg` or as `commit-msg.legacy`.
+        let is_listed = files.iter().any(|file| file.with_extension("") == script);
+        if !is_listed {
             files.push(script);
         }
         files
@@ -138,6 +140,15 @@ impl GitHook {
     /// Returns where the pre-commit tool moves an existing hook, which its own hook then calls.
     fn legacy_script(&self) -> PathBuf {
         self.script.with_extension("legacy")
+    }
+}
+
+/// Returns whether a hook is a shell script that we can edit, or doesn't exist yet.
+fn can_take_our_lines(script: &Path) -> bool {
+    match fs::read_to_string(script) {
+        Ok(text) => !script.is_symlink() && PreCommitLines.add_to(Some(&text)).is_ok(),
+        // Anything else that can't be read, such as a binary or a broken link, has to be left alone.
+        Err(_) => script.symlink_metadata().is_err(),
     }
 }
 

@@ -206,9 +206,9 @@ impl<'a> Planner<'a> {
 
                 let change = &mut self.plan.files[index];
                 change.add_consumer(consumer, edit.command());
-                change
-                    .lines
-                    .extend(edit.line().filter(|_| self.action == Action::Install));
+                if self.action == Action::Install {
+                    change.lines.extend(edit.line());
+                }
                 Some(change)
             }
             Err(reason) => {

@@ -1,4 +1,17 @@
 //! The command lines that coding agents run to call the hook.
+//!
+//! They all wrap the *bare* command, such as `agentcoord hook codex`, so that it's found without the user's `PATH` and
+//! does no harm where AgentCoord isn't installed. Coding agents run hooks in different shells, so there are several
+//! forms. A placeholder in the integration's [template](super::config) selects one:
+//!
+//! | Placeholder | Form | Works in |
+//! |---|---|---|
+//! | `$BARE` | [`Integration::bare_command`] | any shell, if `agentcoord` is on `PATH` |
+//! | `$CALL` | [`Integration::sh_command`] | any shell on a system that has `sh` |
+//! | `$SHORT` | [`Integration::short_command`] | `sh`, fish and PowerShell |
+//! | `$EITHER` | [`Integration::polyglot_command`] | `sh` and PowerShell |
+//!
+//! The forms that earlier versions wrote are kept too, so that `init` can recognize them and upgrade or remove them.
 
 use agentcoord_system::programs::USES_POWERSHELL;
 
@@ -60,20 +73,31 @@ impl Integration {
     ///
     /// **This text must never change.** Users commit it, and Codex skips a changed hook until every user trusts it again.
     ///
-    /// - It never fails by accident, because some coding agents block the edit when a hook fails.
-    /// - If `agentcoord` is missing, `cat` consumes the event, because a coding agent that can't write it reports an
-    ///   error. `cat` runs in the background, since some of them never close stdin.
-    /// - It names `sh` explicitly, because some coding agents run hooks in the user's shell, which may be fish.
+    /// It has this shape:
+    ///
+    /// ```text
+    /// sh -c 'FIND_AGENTCOORD && HOOK || { FORWARD_BLOCK DISCARD_EVENT } 3<&0'
+    /// ```
+    ///
+    /// The part in braces runs if `agentcoord` is missing or the hook fails. It turns that into a success, because some
+    /// coding agents block the edit when a hook fails. The line names `sh` explicitly, because some coding agents run
+    /// hooks in the user's shell, which may be fish.
     pub(crate) fn sh_command(&self, call: HookCall) -> String {
+        let find = find_agentcoord_script();
+        let hook = self.bare_command(call);
+
         // Only coding agents that take exit code 2 to mean "blocked" may ever see a failure.
         let forward_block = match self.response_format {
             ResponseFormat::ExitCode => "[ $? -eq 2 ] && exit 2; ",
             _ => "",
         };
-        let find = find_agentcoord_script();
-        let hook = self.bare_command(call);
 
-        format!("sh -c '{find} && {hook} || {{ {forward_block}cat <&3 >/dev/null 2>&1 & }} 3<&0'")
+        // Something has to read the event from stdin, because a coding agent that can't write it reports an error. Some
+        // of them never close stdin, so `cat` runs in the background. There `sh` would give it an empty stdin, so it
+        // reads from descriptor 3, which `3<&0` makes a copy of the real one.
+        let discard_event = "cat <&3 >/dev/null 2>&1 &";
+
+        format!("sh -c '{find} && {hook} || {{ {forward_block}{discard_event} }} 3<&0'")
     }
 
     /// Returns a command line that's short enough to review, and works in `sh`, fish and PowerShell.
@@ -88,8 +112,16 @@ impl Integration {
 
     /// Returns a command line that works in both `sh` and PowerShell, and prints nothing if `agentcoord` is missing.
     ///
-    /// The two shells read `\''` differently. For `sh` it opens a quote, which hides the PowerShell part. PowerShell runs
-    /// that part, and treats the rest as a comment.
+    /// Each shell skips the other's part, because they read `\''` differently:
+    ///
+    /// ```text
+    /// echo \'' | Out-Null; POWERSHELL_PART; exit 0 #' >/dev/null; SH_PART
+    /// ```
+    ///
+    /// - For `sh`, `\'` is an escaped quote, and the next `'` opens a string that lasts until `#'`. So it echoes the
+    ///   PowerShell part to `/dev/null`, and then runs its own.
+    /// - For PowerShell, a backslash escapes nothing and `''` is an empty string. So it runs its own part, and
+    ///   everything from `#` on is a comment.
     fn polyglot_command(&self, call: HookCall) -> String {
         let hook = self.bare_command(call);
         let powershell = format!("if (Get-Command agentcoord -ErrorAction Ignore) {{ {hook} }}");
@@ -125,20 +157,26 @@ impl Integration {
 
     /// Returns whether a command line is exactly one that some version of `init` has written.
     pub(crate) fn is_generated_command(&self, command: &str) -> bool {
-        let matches_call = |call| {
-            let current = [self.bare_command(call), self.installed_command(call)];
-            (current.into_iter().chain(self.earlier_commands(call))).any(|ours| ours == command)
-        };
-        matches_call(HookCall::Standard) || matches_call(HookCall::BeforeShell) || command == self.legacy_command()
+        for call in [HookCall::Standard, HookCall::BeforeShell] {
+            let is_current = command == self.bare_command(call) || command == self.installed_command(call);
+            if is_current || self.earlier_commands(call).iter().any(|earlier| earlier == command) {
+                return true;
+            }
+        }
+        command == self.legacy_command()
     }
 
     /// Returns whether this coding agent's hooks run through `sh` on the current system.
     pub(crate) fn needs_sh(&self) -> bool {
+        if !USES_POWERSHELL {
+            return true;
+        }
+
         let template = self.hooks.main_template();
         let has_windows_command = ["$BARE", "$EITHER", "$SHORT"]
             .iter()
             .any(|name| template.contains(name));
 
-        !(USES_POWERSHELL && has_windows_command)
+        !has_windows_command
     }
 }

@@ -4,7 +4,7 @@
 //! state file never loses track of an uncommitted edit.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use agentcoord::core::ids::Id;
@@ -38,6 +38,7 @@ pub(crate) fn sweep(state_dir: &Path) {
     for (directory, retention) in RETENTION_BY_DIRECTORY {
         let mut files = state_file::list(&state_dir.join(directory));
 
+        // The clock serves as a random starting point.
         let offset = duration::now_millis() % (files.len() as u64).max(1);
         files.rotate_left(usize::try_from(offset).unwrap_or_default());
 
@@ -56,23 +57,27 @@ pub fn prune_hook_state(state_dir: &Path, older_than: Duration, live_sessions: &
         }
     }
 
-    let prune_conversation = |file: &PathBuf| {
-        let state: ConversationState = CacheFile::new(file).read();
+    let mut pruned = 0;
+    for file in state_file::list(&state_dir.join(conversation::DIRECTORY_NAME)) {
+        let state: ConversationState = CacheFile::new(&file).read();
         let mut sessions = state.session.iter().chain(&state.subagents);
-
         if sessions.any(|session| live_sessions.contains(session)) {
-            false
-        } else if state.session.is_some() {
-            remove_if_idle(file, older_than.min(CONVERSATION_RETENTION))
-        } else {
-            // Earlier versions don't record the session, so only time tells.
-            remove_if_idle(file, CONVERSATION_RETENTION)
+            continue;
         }
-    };
-    let files = state_file::list(&state_dir.join(conversation::DIRECTORY_NAME));
-    files.into_iter().filter(prune_conversation).count()
+
+        let retention = match state.session {
+            Some(_) => older_than.min(CONVERSATION_RETENTION),
+            // Earlier versions don't record the session, so only time tells.
+            None => CONVERSATION_RETENTION,
+        };
+        if remove_if_idle(&file, retention) {
+            pruned += 1;
+        }
+    }
+    pruned
 }
 
+/// Returns whether the file was removed.
 fn remove_if_idle(file: &Path, period: Duration) -> bool {
     if !is_idle_for(file, period) {
         return false;
@@ -91,6 +96,7 @@ fn remove_if_idle(file: &Path, period: Duration) -> bool {
 #[cfg(test)]
 mod tests {
     use std::fs::File;
+    use std::path::PathBuf;
     use std::time::UNIX_EPOCH;
 
     use super::*;

@@ -41,11 +41,8 @@ impl ConversationState {
         let started_at = self.command_start_times.remove(key);
         let command = self.commands.remove(key);
 
-        // Tools that run in parallel start together, so one that started after another had finished is a new step.
-        for other in self.commands.values_mut().filter(|other| other.agent == agent) {
-            other.is_left_behind |= other.overtaken_at.is_some_and(|at| at <= started_at.unwrap_or(now));
-            other.overtaken_at.get_or_insert(now);
-        }
+        // Only commands have a recorded start. Other tools are quick, so they count as having started just now.
+        self.overtake_commands(agent, started_at.unwrap_or(now), now);
 
         // Some coding agents don't identify their edits. Those end when their own files are recorded again.
         if !key.is_empty() {
@@ -59,6 +56,21 @@ impl ConversationState {
             started_at,
             was_waiting,
             is_waiting: self.is_waiting_for_command(agent),
+        }
+    }
+
+    /// Updates an agent's running commands after another of its tool calls has run from `started_at` until `now`.
+    ///
+    /// Tools that run in parallel start together, so one that started after another had finished is a new step. Suppose
+    /// that A is running, B finishes, and only then C starts. The agent has moved on, so it can't be waiting for A.
+    fn overtake_commands(&mut self, agent: &str, started_at: u64, now: u64) {
+        for command in self.commands.values_mut().filter(|command| command.agent == agent) {
+            match command.overtaken_at {
+                None => command.overtaken_at = Some(now),
+                Some(overtaken_at) if overtaken_at <= started_at => command.is_left_behind = true,
+                // The call ran in parallel with the one that first overtook the command.
+                Some(_) => {}
+            }
         }
     }
 
@@ -78,11 +90,14 @@ impl ConversationState {
     ///
     /// No event reports that a background command has exited, so it's watched for a fixed time.
     pub(crate) fn take_background_period(&mut self, has_started_another: bool, now: u64) -> Option<u64> {
+        // The stored time is 0 while nothing is being watched.
         let checked_at = Some(self.background_checked_at).filter(|&at| at > 0);
         if has_started_another {
             self.background_started_at = Some(now);
         }
 
+        // Earlier versions only record the last check, which then stands in for the start. Without either time, there's
+        // nothing to watch.
         let started_at = self.background_started_at.or(checked_at)?;
         if now.saturating_sub(started_at) > MAX_COMMAND_TIME_MS {
             self.stop_watching_background();

@@ -14,6 +14,7 @@ pub(super) trait Arguments: DeserializeOwned + JsonSchema {
     fn commands(self) -> Vec<Command>;
 }
 
-pub(super) fn at_most(wait: Option<u32>) -> Option<u32> {
+/// Shortens a requested wait, so that the call returns before the client gives up on it.
+pub(super) fn limit_wait(wait: Option<u32>) -> Option<u32> {
     wait.map(|seconds| seconds.min(WAIT))
 }

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::arguments::{Arguments, WAIT, at_most};
+use super::arguments::{Arguments, WAIT, limit_wait};
 use crate::command::Command;
 
 /// Adds a task to the queue, for any agent to claim.
@@ -52,7 +52,7 @@ impl Arguments for TaskClaim {
     fn commands(self) -> Vec<Command> {
         let command = Command::new("tasks claim")
             .option("tag", self.tags)
-            .seconds("wait", at_most(self.wait_s));
+            .seconds("wait", limit_wait(self.wait_s));
         vec![command.operands(self.task)]
     }
 }
@@ -86,14 +86,16 @@ impl Arguments for TaskUpdate {
         let command = match self.action {
             Action::Progress => Command::new("tasks progress").option("note", self.note),
             Action::Done => match self.result {
-                Some(result) => Command::new("tasks done").input("result", Some(plain(result))),
+                Some(result) => Command::new("tasks done").input("result", Some(format_argument(result))),
                 None => Command::new("tasks done").input("result-text", self.note),
             },
             Action::Fail => {
                 // The command requires a reason.
                 Command::new("tasks fail").option("reason", self.note.or_else(|| Some("failed".to_owned())))
             }
-            Action::Release => Command::new("tasks release").option("reason", self.delay_s.and(self.note)),
+            // The note only serves as the reason for snoozing the task.
+            Action::Release if self.delay_s.is_some() => Command::new("tasks release").option("reason", self.note),
+            Action::Release => Command::new("tasks release"),
         };
         // For any other action, the command rejects a delay, which is better than silently ignoring it.
         let delay = self.delay_s.map(|seconds| format!("{seconds}s"));
@@ -116,7 +118,7 @@ pub(super) struct TaskWait {
 impl Arguments for TaskWait {
     fn commands(self) -> Vec<Command> {
         let command = Command::new("tasks wait").switch("any", self.any);
-        let command = command.seconds("timeout", at_most(self.wait_s.or(Some(WAIT))));
+        let command = command.seconds("timeout", limit_wait(self.wait_s.or(Some(WAIT))));
         vec![command.operands(self.tasks)]
     }
 }
@@ -143,7 +145,7 @@ impl Arguments for TaskList {
 }
 
 /// Formats a value for the command line. Strings are passed as they are, and anything else as JSON.
-fn plain(value: Value) -> String {
+fn format_argument(value: Value) -> String {
     match value {
         Value::String(text) => text,
         value => value.to_string(),

@@ -102,8 +102,10 @@ pub(super) fn remove_all(
             return Ok(Some(text));
         };
 
+        // Remove the innermost value whose parent has a reason to stay.
         let splice = match ancestry.iter().find_map(|child| child.plan_removal(&text)) {
             Some(splice) => splice,
+            // Nothing would be left of the root object, but the file has to stay for the user's comments around it.
             None if has_comment(&text[..root.range.start]) || has_comment(&text[root.range.end..]) => Splice {
                 range: root.range,
                 text: "{}".to_owned(),

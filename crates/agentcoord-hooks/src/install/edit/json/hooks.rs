@@ -91,6 +91,10 @@ impl JsonHooks {
 
     /// Replaces the command lines and timeouts that earlier versions wrote.
     fn upgrade(&self, text: &str) -> Result<String, ConfigError> {
+        self.shorten_brief_timeouts(self.replace_earlier_commands(text))
+    }
+
+    fn replace_earlier_commands(&self, text: &str) -> String {
         let mut text = text.to_owned();
         let quote = |command: &str| format!("\"{}\"", escape(command));
 
@@ -99,14 +103,16 @@ impl JsonHooks {
                 text = text.replace(&quote(&earlier), &quote(&self.integration.installed_command(call)));
             }
         }
+        text
+    }
 
-        for event in self
-            .config
-            .brief_events
-            .iter()
-            .filter(|event| text.contains(**event))
-            .collect::<Vec<_>>()
-        {
+    /// Lowers the timeout of our hooks for brief events, to which earlier versions gave the usual one.
+    fn shorten_brief_timeouts(&self, mut text: String) -> Result<String, ConfigError> {
+        for event in self.config.brief_events {
+            if !text.contains(*event) {
+                continue;
+            }
+
             let root = parse_root(&text)?;
             let line = self.integration.installed_command(HookCall::Standard);
             let ours = find_entry_list(&root, event).and_then(|list| find_command(list, |command| command == line));
@@ -114,6 +120,7 @@ impl JsonHooks {
                 continue;
             };
 
+            // Include the character after the number, so that a timeout of 100 isn't mistaken for 10.
             let mut entry = text[range.clone()].to_owned();
             for end in [' ', '\r', '\n'] {
                 let timeout = |limit: Duration| format!(r#""timeout": {}{end}"#, limit.as_secs());
@@ -139,6 +146,7 @@ impl JsonHooks {
                 ListUpdate::UpToDate => {}
                 ListUpdate::Add(splice) => splice.apply_to(&mut document.text),
                 ListUpdate::RemoveLegacy(splice) => {
+                    // Start over, to add our entries to the list as it is now. Finished events don't change.
                     splice.apply_to(&mut document.text);
                     return self.add_entries(Some(&document.text));
                 }
@@ -147,6 +155,7 @@ impl JsonHooks {
         Ok(document.text)
     }
 
+    /// Works out how to get our `entries` into the list that an event already has.
     fn plan_list_update(
         &self,
         document: &Document,
@@ -158,12 +167,13 @@ impl JsonHooks {
         let list = find_entry_list(&root, event).ok_or(ConfigError::NotAHookList { event })?;
         let container = Container::from_array(list);
 
-        // Keep the list's layout, because removal deletes a list that starts with a line break along with its last entry.
         let entry_break = document.line_break(3);
         let on_separate_lines = {
             let entries: Vec<String> = entries.iter().map(|entry| document.lay_out(entry, 3)).collect();
             entries.join(&format!(",{entry_break}"))
         };
+        // Don't add a line break to a list that has none. Removal would take it as a sign that we created the list, and
+        // delete it along with its last entry.
         let in_list_layout = if container.starts_with_line_break(text) {
             on_separate_lines.clone()
         } else {
@@ -174,15 +184,15 @@ impl JsonHooks {
         if let Some(legacy) = find_command(list, |command| command == legacy_command)
             && legacy::is_unedited(&text[legacy.own_range()])
         {
-            return Ok(
-                match legacy.in_shared_group.and_then(|command| command.plan_removal(text)) {
-                    Some(splice) => ListUpdate::RemoveLegacy(splice),
-                    None => ListUpdate::Add(Splice {
-                        range: legacy.entry.range(),
-                        text: in_list_layout,
-                    }),
-                },
-            );
+            if let Some(command) = &legacy.in_shared_group
+                && let Some(splice) = command.plan_removal(text)
+            {
+                return Ok(ListUpdate::RemoveLegacy(splice));
+            }
+            return Ok(ListUpdate::Add(Splice {
+                range: legacy.entry.range(),
+                text: in_list_layout,
+            }));
         }
 
         Ok(if self.find_our_command(list).is_some() {
@@ -234,6 +244,7 @@ impl Edit for JsonHooks {
             events.iter().find_map(|(event, _)| self.locate_hook(root, event))
         })?;
 
+        // If only the skeleton is left, we created the file, so it goes too.
         Ok(rest.filter(|rest| Some(rest.as_str()) != self.config.skeleton))
     }
 

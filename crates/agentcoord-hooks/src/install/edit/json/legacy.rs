@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::syntax::parse_value;
 
+/// The tool matchers that it wrote, for any coding agent.
 const MATCHERS: [&str; 4] = [
     "Bash|apply_patch",
     "Edit|Write|MultiEdit|NotebookEdit|Bash",
@@ -11,6 +12,7 @@ const MATCHERS: [&str; 4] = [
     "^(write_file|replace|run_shell_command)$",
 ];
 
+/// The timeouts that it wrote, each in the unit of its coding agent.
 const TIMEOUTS: [u64; 3] = [10, 3_700, 10_000];
 
 /// Returns whether an entry with a legacy command has no settings of the user's, which an upgrade would lose.

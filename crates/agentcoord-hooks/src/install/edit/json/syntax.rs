@@ -120,28 +120,55 @@ impl Child {
     /// the parent just to hold it, so that the parent should go instead.
     pub(super) fn plan_removal(&self, text: &str) -> Option<Splice> {
         let own = self.range();
-        let siblings = &self.parent.children;
-        let contents_start = self.parent.contents_start();
-
-        let range = match (self.index.checked_sub(1), siblings.get(1)) {
-            (Some(previous), _) => Range::new(siblings[previous].end, own.end),
-            (None, Some(_)) if text[own.end..].starts_with(',') => Range::new(contents_start, own.end + 1),
-            (None, Some(next)) => Range::new(own.start, next.start),
-            (None, None) => {
-                let contents_end = self.parent.range.end - 1;
-                let rest = &text[own.end..contents_end];
-                if has_comment(&text[contents_start..own.start]) || has_comment(rest) {
-                    Range::new(contents_start, contents_end)
-                } else if self.parent.starts_with_line_break(text) {
-                    return None;
-                } else {
-                    Range::new(contents_start, own.end)
-                }
-            }
+        let range = if self.parent.children.len() == 1 {
+            self.range_as_only_child(text)?
+        } else {
+            self.range_with_separator(text)
         };
 
-        let text = keep_comments(&text[range.start..own.start]) + &keep_comments(&text[own.end..range.end]);
-        Some(Splice { range, text })
+        let before = keep_comments(&text[range.start..own.start]);
+        let after = keep_comments(&text[own.end..range.end]);
+        Some(Splice {
+            range,
+            text: before + &after,
+        })
+    }
+
+    /// Returns the range to remove for a child that has siblings, which includes one comma.
+    fn range_with_separator(&self, text: &str) -> Range {
+        let own = self.range();
+        let siblings = &self.parent.children;
+
+        // In `[a, OURS]`, the comma before the child goes with it.
+        if self.index > 0 {
+            return Range::new(siblings[self.index - 1].end, own.end);
+        }
+
+        // `[OURS, a]` is what `prepend_child` writes, so take out exactly what that inserted.
+        if text[own.end..].starts_with(',') {
+            return Range::new(self.parent.contents_start(), own.end + 1);
+        }
+
+        // In `[OURS , a]`, the comma is somewhere in the gap before the next child.
+        Range::new(own.start, siblings[1].start)
+    }
+
+    /// Returns the range to remove for a child without siblings, or `None` if its parent should go instead.
+    fn range_as_only_child(&self, text: &str) -> Option<Range> {
+        let own = self.range();
+        let contents_start = self.parent.contents_start();
+        let contents_end = self.parent.range.end - 1;
+
+        // The parent has to stay, to hold the user's comments.
+        if has_comment(&text[contents_start..own.start]) || has_comment(&text[own.end..contents_end]) {
+            return Some(Range::new(contents_start, contents_end));
+        }
+
+        // The line break shows that we created the parent.
+        if self.parent.starts_with_line_break(text) {
+            return None;
+        }
+        Some(Range::new(contents_start, own.end))
     }
 }
 
@@ -160,14 +187,22 @@ fn keep_comments(gap: &str) -> String {
     let mut rest = gap;
     while let Some(start) = rest.find('/') {
         let (between, comment) = rest.split_at(start);
-        let terminator = if comment.starts_with("//") { "\n" } else { "*/" };
-        let length = comment[2..]
-            .find(terminator)
-            .map_or(comment.len(), |at| 2 + at + terminator.len());
+        let length = comment_length(comment);
 
         kept += &between.replace(',', "");
         kept += &comment[..length];
         rest = &comment[length..];
     }
     kept + &rest.replace(',', "")
+}
+
+/// Returns the length of the `//` or `/* */` comment that `text` starts with, including whatever ends it.
+fn comment_length(text: &str) -> usize {
+    let (opener, body) = text.split_at("//".len());
+    let terminator = if opener == "//" { "\n" } else { "*/" };
+
+    match body.find(terminator) {
+        Some(body_length) => opener.len() + body_length + terminator.len(),
+        None => text.len(),
+    }
 }
