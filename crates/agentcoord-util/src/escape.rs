@@ -63,13 +63,15 @@ pub fn mention(name: impl Display) -> String {
 /// Formats a path as an argument of a command that we suggest. Escaping the line that it's on won't change it.
 #[must_use]
 pub fn quote_path(path: &[u8]) -> String {
+    // A leading dash would make the path look like an option.
     let prefix = if path.starts_with(b"-") { "./" } else { "" };
     if let Some(text) = str::from_utf8(path).ok().filter(|text| escape_line(text) == *text) {
         return shell_quote(&format!("{prefix}{text}"));
     }
 
+    // Any other path needs the shell's ANSI-C quoting, as in `$'two\x0alines.txt'`.
     let encode = |byte: &u8| match byte {
-        b'-'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' => char::from(*byte).to_string(),
+        b'-' | b'.' | b'/' | b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' => char::from(*byte).to_string(),
         _ => format!("\\x{byte:02x}"),
     };
     format!("$'{prefix}{}'", path.iter().map(encode).collect::<String>())

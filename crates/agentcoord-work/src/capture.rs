@@ -34,7 +34,19 @@ pub(crate) enum Destination {
     Unchanged(Stream),
     /// To one of the worker's streams, with this label before each line.
     Labelled(Stream, String),
+    /// Into the task's result. It isn't shown.
     Result,
+}
+
+/// The state of a command's pipe after a read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PipeState {
+    /// More output may follow.
+    Open,
+    /// The output has ended, or can't be read.
+    Closed,
+    /// The command has exited, but some other process has kept the pipe open for longer than [`DRAIN_TIMEOUT`].
+    Abandoned,
 }
 
 /// One of a command's output streams.
@@ -42,6 +54,7 @@ pub(crate) struct Capture {
     destination: Destination,
     /// The start of a result, or a line that's still to be labelled.
     held: Vec<u8>,
+    /// The end of the output, which may say why the command failed.
     tail: Vec<u8>,
     last_read: Option<Instant>,
     has_lost_its_reader: bool,
@@ -75,35 +88,42 @@ impl Capture {
         tokio::pin!(abandoned);
 
         let mut chunk = Vec::with_capacity(CHUNK_BYTES);
-        let mut is_abandoned = false;
-        let mut is_last = false;
-        while !is_last {
+        loop {
             chunk.clear();
-            tokio::select! {
+            let state = tokio::select! {
                 biased;
                 () = &mut abandoned => {
                     // Passing output on may have taken all that time, so take what's in the pipe by now.
                     drop(tokio::time::timeout(Duration::ZERO, pipe.read_buf(&mut chunk)).await);
-                    is_abandoned = true;
-                    is_last = true;
+                    PipeState::Abandoned
                 }
-                read = pipe.read_buf(&mut chunk) => is_last = !matches!(read, Ok(1..)),
-            }
+                read = pipe.read_buf(&mut chunk) => match read {
+                    Ok(0) | Err(_) => PipeState::Closed,
+                    Ok(_) => PipeState::Open,
+                },
+            };
 
             if !chunk.is_empty() {
                 progress.notify_one();
                 self.keep_tail(&chunk);
             }
-            // If stdout can't be written, closing the pipe tells the command, as if it had been writing there itself.
-            if let Some((stream, bytes)) = self.route(&chunk, is_last)
-                && front_end.relay(stream, bytes).await.is_err()
-                && stream == Stream::Stdout
-            {
-                self.has_lost_its_reader = true;
-                return None;
+
+            if let Some((stream, bytes)) = self.route(&chunk, state) {
+                let is_relayed = front_end.relay(stream, bytes).await.is_ok();
+                // If stdout can't be written, closing the pipe tells the command, as if it had been writing there
+                // itself. Losing stderr is no reason to stop the command.
+                if !is_relayed && stream == Stream::Stdout {
+                    self.has_lost_its_reader = true;
+                    return None;
+                }
+            }
+
+            match state {
+                PipeState::Open => {}
+                PipeState::Closed => return None,
+                PipeState::Abandoned => return Some(pipe),
             }
         }
-        is_abandoned.then_some(pipe)
     }
 
     /// Returns whether the output couldn't be passed on, as in `tasks work | head`.
@@ -117,24 +137,17 @@ impl Capture {
         self.tail.drain(..self.tail.len().saturating_sub(TAIL_BYTES));
     }
 
-    /// Returns what there is to pass on after a chunk of output.
-    fn route(&mut self, chunk: &[u8], is_last: bool) -> Option<(Stream, Vec<u8>)> {
+    /// Takes in a chunk of output, and returns the bytes that are now ready to pass on, if any.
+    fn route(&mut self, chunk: &[u8], state: PipeState) -> Option<(Stream, Vec<u8>)> {
         let (stream, bytes) = match &self.destination {
             Destination::Unchanged(stream) => (*stream, chunk.to_vec()),
             Destination::Labelled(stream, label) => {
                 self.held.extend_from_slice(chunk);
-                let is_flushed = is_last || self.held.len() > CHUNK_BYTES;
-                if is_flushed && self.held.last().is_some_and(|byte| *byte != b'\n') {
-                    self.held.push(b'\n');
+                // An unfinished line is held back, unless the output has ended or the line has grown too long.
+                if state != PipeState::Open || self.held.len() > CHUNK_BYTES {
+                    end_last_line(&mut self.held);
                 }
-
-                let end = self.held.iter().rposition(|byte| *byte == b'\n')?;
-                let lines: Vec<u8> = self.held.drain(..=end).collect();
-                let lines = lines.split_inclusive(|byte| *byte == b'\n');
-                (
-                    *stream,
-                    lines.flat_map(|line| [label.as_bytes(), line].concat()).collect(),
-                )
+                (*stream, take_labelled_lines(&mut self.held, label))
             }
             Destination::Result => {
                 if self.held.len() <= limits::BLOB_BYTES {
@@ -160,8 +173,8 @@ impl Capture {
         (result.get() != "null").then(|| result.get().to_owned())
     }
 
-    /// Returns the last line that says something of its own, without colors. Notes don't, and indented lines are usually
-    /// the hints or the stack trace that follow an error.
+    /// Returns the last meaningful line, without colors. Blank lines and notes are skipped. An indented line is a last
+    /// resort, because it's usually part of the hints or the stack trace that follow an error.
     fn last_line(&self) -> Option<String> {
         let tail = String::from_utf8_lossy(&self.tail);
         let lines = tail
@@ -176,13 +189,39 @@ impl Capture {
     }
 }
 
+/// Adds a line feed if the last line doesn't have one.
+fn end_last_line(text: &mut Vec<u8>) {
+    if !text.is_empty() && !text.ends_with(b"\n") {
+        text.push(b'\n');
+    }
+}
+
+/// Removes the complete lines from `text`, and returns them with `label` before each one.
+fn take_labelled_lines(text: &mut Vec<u8>, label: &str) -> Vec<u8> {
+    let Some(last_line_feed) = text.iter().rposition(|byte| *byte == b'\n') else {
+        return Vec::new();
+    };
+
+    let mut labelled = Vec::new();
+    for line in text[..=last_line_feed].split_inclusive(|byte| *byte == b'\n') {
+        labelled.extend_from_slice(label.as_bytes());
+        labelled.extend_from_slice(line);
+    }
+    text.drain(..=last_line_feed);
+    labelled
+}
+
 /// Returns the line of a failed command's output that's most likely to say why it failed.
 pub(crate) fn error_summary(stdout: &Capture, stderr: &Capture) -> Option<String> {
-    let is_stderr_stale = stdout.last_read > stderr.last_read.map(|at| at + STALE_AFTER);
-    let (first, second) = if is_stderr_stale {
-        (stdout, stderr)
-    } else {
-        (stderr, stdout)
+    let prefers_stdout = match (stdout.last_read, stderr.last_read) {
+        (Some(stdout_at), Some(stderr_at)) => stdout_at > stderr_at + STALE_AFTER,
+        (Some(_), None) => true,
+        (None, _) => false,
     };
-    first.last_line().or_else(|| second.last_line())
+
+    if prefers_stdout {
+        stdout.last_line().or_else(|| stderr.last_line())
+    } else {
+        stderr.last_line().or_else(|| stdout.last_line())
+    }
 }

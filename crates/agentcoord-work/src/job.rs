@@ -10,7 +10,7 @@ use agentcoord::{ClaimLost, Failure, HandlerResult, Task};
 use agentcoord_caller::variables::{
     AGENT, FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER, SESSION, TASK_ID, TASK_TOKEN,
 };
-use agentcoord_land::{Queue, State, Withdrawal, describe_outcome};
+use agentcoord_land::{Queue, State, Submission, Withdrawal, describe_outcome};
 use agentcoord_system::signals::{self, Signal};
 use agentcoord_system::supervisor::{Supervised, Supervisor};
 use tokio::io::AsyncWriteExt;
@@ -63,20 +63,20 @@ pub struct Job<F> {
     pub front_end: F,
 }
 
+/// How a command ended.
+struct Exit {
+    status: ExitStatus,
+    /// Whether the worker stopped it, because of a shutdown or because the claim was over.
+    was_stopped: bool,
+}
+
 impl<F: FrontEnd> Job<F> {
+    /// Runs the command for a task, and returns the task's result or failure.
     pub(crate) async fn run_task(&self, task: &Task, claim_over: ClaimLost) -> HandlerResult {
         let results = task.dependency_results().await?;
         let input = self.front_end.encode(task.detail().clone(), Some(results))?;
         let command = self.build_task_command(task, &input)?;
-        let spawned = self.supervisor.spawn(command);
-        let mut supervised = spawned.map_err(|error| {
-            // Several tasks can fail here at once for the same reason, so only report the first.
-            if self.shutdown.begin(Cause::NotStarted(error.kind())) {
-                self.front_end.report_start_failure(&error);
-            }
-            // The task isn't at fault, so it keeps all its attempts.
-            Failure::put_back("the command could not be started")
-        })?;
+        let mut supervised = self.spawn(command)?;
 
         let child = &mut supervised.child;
         let stdout_pipe = child.stdout.take();
@@ -97,30 +97,27 @@ impl<F: FrontEnd> Job<F> {
             stderr.read(stderr_pipe, stderr_ends, &self.progress, &self.front_end),
         );
 
-        if let Some(pipe) = open_stdout.filter(|_| self.result.is_none()) {
+        // A process that the command has detached may still be writing. That's only shown if stdout isn't the result.
+        if let Some(pipe) = open_stdout
+            && self.result.is_none()
+        {
             keep_relaying(pipe);
         }
 
-        let (status, was_stopped) = ended?;
+        let Exit { status, was_stopped } = ended?;
         let submission = self.merge_queue.find_by_claim(task.id(), task.token());
         if let Ok(Some(submission)) = &submission {
+            // This only fails if nothing is following the landings anymore.
             drop(self.landings.send(submission.id.clone()));
         }
 
         match status.code() {
-            // While the merge queue holds the claim, the backend refuses this failure, and the worker follows the
-            // landing. It only counts if the claim has come back.
-            Some(0) => match submission? {
-                Some(last)
-                    if !matches!(
-                        last.state,
-                        State::Landed { .. } | State::Withdrawn(Withdrawal::NothingToLand)
-                    ) =>
-                {
-                    Err(Failure::retry(describe_outcome(&last)))
+            Some(0) => {
+                if let Some(submission) = submission? {
+                    check_landed(&submission)?;
                 }
-                _ => Ok(self.result.and_then(|format| stdout.to_result(format))),
-            },
+                Ok(self.result.and_then(|format| stdout.to_result(format)))
+            }
             _ if was_stopped => Err(Failure::put_back("the worker stopped the command")),
             // Every other command would fail in the same way.
             _ if stdout.has_lost_its_reader() => {
@@ -129,6 +126,18 @@ impl<F: FrontEnd> Job<F> {
             }
             _ => Err(self.classify_failure(status, error_summary(&stdout, &stderr)).await),
         }
+    }
+
+    /// Starts a command. If that fails, the worker shuts down.
+    fn spawn(&self, command: Command) -> Result<Supervised, Failure> {
+        self.supervisor.spawn(command).map_err(|error| {
+            // Several tasks can fail here at once for the same reason, so only report the first.
+            if self.shutdown.begin(Cause::NotStarted(error.kind())) {
+                self.front_end.report_start_failure(&error);
+            }
+            // The task isn't at fault, so it keeps all its attempts.
+            Failure::put_back("the command could not be started")
+        })
     }
 
     fn build_task_command(&self, task: &Task, task_json: &str) -> Result<Command, Failure> {
@@ -156,7 +165,8 @@ impl<F: FrontEnd> Job<F> {
 
         command.stdin(Stdio::piped()).stderr(Stdio::piped());
         // A lone command gets the terminal itself. Behind a pipe, many programs drop their colors and delay output.
-        if self.result.is_some() || self.is_parallel || !self.front_end.is_terminal(Stream::Stdout) {
+        let must_capture = self.result.is_some() || self.is_parallel;
+        if must_capture || !self.front_end.is_terminal(Stream::Stdout) {
             command.stdout(Stdio::piped());
         }
         Ok(command)
@@ -173,13 +183,7 @@ impl<F: FrontEnd> Job<F> {
     }
 
     /// Writes the task to the command's stdin, and waits until the command and everything it started are gone.
-    /// Returns its exit status, and whether it had to be stopped.
-    async fn supervise(
-        &self,
-        mut supervised: Supervised,
-        input: &str,
-        claim_over: ClaimLost,
-    ) -> std::io::Result<(ExitStatus, bool)> {
+    async fn supervise(&self, mut supervised: Supervised, input: &str, claim_over: ClaimLost) -> std::io::Result<Exit> {
         let _running = self.shutdown.count_command();
         let stdin = supervised.child.stdin.take();
         let feed = async {
@@ -190,25 +194,31 @@ impl<F: FrontEnd> Job<F> {
             std::future::pending().await
         };
 
-        let stop = tokio::select! {
+        let stop_signal = tokio::select! {
             never = feed => never,
             _ = supervised.child.wait() => None,
             _ = claim_over => Some(Signal::TERM),
             signal = self.shutdown.stop_signal() => Some(signal),
         };
+
+        // Even if the command has exited by itself, this stops whatever it has left running in its group.
         let deadline = async { drop(tokio::time::timeout(KILL_GRACE_PERIOD, self.shutdown.reach(Stage::Kill)).await) };
-        let status = supervised.stop(stop.unwrap_or(Signal::TERM), deadline).await?;
-        Ok((status, stop.is_some()))
+        let status = supervised.stop(stop_signal.unwrap_or(Signal::TERM), deadline).await?;
+        Ok(Exit {
+            status,
+            was_stopped: stop_signal.is_some(),
+        })
     }
 
     /// Decides what a command's failure means for its task.
     async fn classify_failure(&self, status: ExitStatus, error_summary: Option<String>) -> Failure {
         let signal = signals::exit_signal(status);
-        // A code that doesn't fit a byte, as on Windows, is a plain failure.
-        let code = status
-            .code()
-            .filter(|_| signal.is_none())
-            .map(|code| u8::try_from(code).unwrap_or(1));
+        let code = match signal {
+            // Windows reports an exit code even for a process that was killed.
+            Some(_) => None,
+            // A code that doesn't fit in a byte, as on Windows, is a plain failure.
+            None => status.code().map(|code| u8::try_from(code).unwrap_or(1)),
+        };
         let what = match (signal, code) {
             (Some(signal), _) => format!("ended by signal {signal}"),
             (None, Some(code)) => format!("exit code {code}"),
@@ -225,10 +235,8 @@ impl<F: FrontEnd> Job<F> {
             return failure;
         }
 
-        // A shell exits with 128 plus the number of the signal that has ended its child.
-        let signal = signal.or(code.map(|code| i32::from(code) - 128));
-        let was_signalled = signals::ENDING.iter().any(|ending| Some(ending.as_raw()) == signal);
-        let delay = if was_signalled {
+        // If the worker turns out to be shutting down too, the task isn't to blame.
+        let delay = if was_asked_to_exit(signal, code) {
             SIGNAL_DELAY
         } else {
             SHORT_SIGNAL_DELAY
@@ -238,6 +246,28 @@ impl<F: FrontEnd> Job<F> {
             Err(_) => Failure::retry(reason),
         }
     }
+}
+
+/// Fails unless a command's submission has landed, or had nothing to land.
+///
+/// While the merge queue holds the claim, the backend refuses this failure, and the worker follows the landing instead.
+/// So the failure only counts if the claim has come back.
+fn check_landed(submission: &Submission) -> Result<(), Failure> {
+    match submission.state {
+        State::Landed { .. } | State::Withdrawn(Withdrawal::NothingToLand) => Ok(()),
+        _ => Err(Failure::retry(describe_outcome(submission))),
+    }
+}
+
+/// Returns whether a command, or the program that its shell was running, was ended by a signal such as SIGTERM.
+fn was_asked_to_exit(signal: Option<i32>, code: Option<u8>) -> bool {
+    let number = match (signal, code) {
+        (Some(signal), _) => signal,
+        // A shell exits with 128 plus the number of the signal that has ended its child.
+        (None, Some(code)) => i32::from(code) - 128,
+        (None, None) => return false,
+    };
+    signals::ENDING.iter().any(|ending| ending.as_raw() == number)
 }
 
 /// Hands a command's stdout to `cat`. A server that the command has detached may outlive the worker, and would die of

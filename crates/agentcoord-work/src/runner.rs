@@ -24,13 +24,16 @@ impl<F: FrontEnd> Job<F> {
             .until(self.shutdown.reach(Stage::Finish))
             .release_when(self.shutdown.reach(Stage::Release));
 
+        // Nothing is sent on this channel. Each handler holds a receiver, so it closes once they've all finished.
         let handlers = watch::Sender::new(());
         let shared_job = Arc::clone(self);
         let shared_handlers = handlers.clone();
         let outcome = worker
             .run_raw(Arc::new(move |task, claim_over| {
                 shared_job.front_end.announce(&task);
-                // The worker drops its handlers if it loses its session, but a command still needs time to exit.
+
+                // The worker drops its handlers if it loses its session, but a command still needs time to exit. So it
+                // runs in a task of its own.
                 let job = Arc::clone(&shared_job);
                 let running = shared_handlers.subscribe();
                 let handler = tokio::spawn(async move {
@@ -42,6 +45,7 @@ impl<F: FrontEnd> Job<F> {
             .await;
 
         self.shutdown.wait_for_commands().await;
+        // A handler may be blocked on output that nobody reads, so don't wait for it forever.
         tokio::time::timeout(LAST_OUTPUT_WAIT, handlers.closed())
             .await
             .unwrap_or(());

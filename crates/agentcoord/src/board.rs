@@ -256,7 +256,8 @@ impl Mailbox {
             self.last_delivered = None;
         }
 
-        // The agent that this message was for may have returned since it was fetched, and would then read it too.
+        // The agent that an inherited message was for may have returned since it was fetched, and would then read it
+        // too. So fetch the page again.
         if self.ready.front().is_some_and(|mail| self.is_inherited(mail)) {
             self.ready.clear();
         }
@@ -276,9 +277,14 @@ impl Mailbox {
         Ok(mail)
     }
 
+    /// Returns whether a message was addressed to another agent, whose inbox this one has taken over.
     fn is_inherited(&self, mail: &Mail) -> bool {
-        let to = &mail.message.to;
-        !to.contains(&self.reader) && !to.iter().any(|to| address::split(to).0 == Some("role"))
+        let recipients = &mail.message.to;
+        let is_for_reader = recipients.contains(&self.reader);
+        let is_for_role = recipients
+            .iter()
+            .any(|to| matches!(address::split(to), (Some("role"), _)));
+        !is_for_reader && !is_for_role
     }
 }
 

@@ -47,6 +47,7 @@ impl FileWatch {
             match reader.next() {
                 Ok(event) if self.is_removed(event.events()) => return Noticed::Removed,
                 Ok(_) | Err(Errno::INTR) => {}
+                // The descriptor is non-blocking, so the read fails once no notifications are left.
                 Err(_) => return Noticed::Writes,
             }
         }

@@ -105,6 +105,7 @@ pub(crate) fn depth() -> usize {
 /// notices what happens after the first call.
 #[must_use]
 pub fn has_closed_descriptors() -> bool {
+    // Keep a pipe open for no other purpose. If its descriptor stops referring to the same inode, it has been closed.
     static CANARY: OnceLock<Option<(File, u64)>> = OnceLock::new();
     let canary = CANARY.get_or_init(|| {
         let pipe = File::from(OwnedFd::from(io::pipe().ok()?.0));
@@ -112,9 +113,12 @@ pub fn has_closed_descriptors() -> bool {
         Some((pipe, inode))
     });
 
-    canary
-        .as_ref()
-        .is_some_and(|(pipe, inode)| !pipe.metadata().is_ok_and(|meta| meta.ino() == *inode))
+    let Some((pipe, inode)) = canary else {
+        // Without the pipe, there's no way to tell.
+        return false;
+    };
+    let is_intact = pipe.metadata().is_ok_and(|meta| meta.ino() == *inode);
+    !is_intact
 }
 
 /// Has `fork` call these functions, on the thread that forks.

@@ -13,8 +13,8 @@ use tokio::process::{Child, Command};
 
 use super::signals::to_pid;
 
-/// Each line lists all the groups. The signals are ignored because a service manager sends them to every process, and
-/// may have to kill this one afterward.
+/// Each line of input lists all the groups, so the script kills the ones on the last line. It ignores signals because a
+/// service manager sends them to every process, and the watchdog is still needed if this process is killed afterward.
 const WATCHDOG_SCRIPT: &str = r#"trap '' HUP INT TERM
 while read -r line; do groups=$line; done
 for group in $groups; do kill -9 "-$group"; done"#;
@@ -53,14 +53,9 @@ impl Groups {
         // macOS reports no hard limit, but may refuse more than its `OPEN_MAX`.
         const MACOS_OPEN_MAX: u64 = 10_240;
 
-        for wanted in [needed, needed.min(MACOS_OPEN_MAX)] {
-            let mut limit = getrlimit(Resource::Nofile);
-            if limit.current.is_some_and(|current| current < wanted) {
-                limit.current = Some(wanted.min(limit.maximum.unwrap_or(wanted)));
-                // If this fails, whatever runs out of files says so.
-                setrlimit(Resource::Nofile, limit).unwrap_or(());
-            }
-        }
+        raise_open_file_limit(needed);
+        // This does nothing if the first attempt succeeded.
+        raise_open_file_limit(needed.min(MACOS_OPEN_MAX));
     }
 
     /// Stops guarding a group, whose ID may now be reused.
@@ -79,7 +74,22 @@ impl Groups {
         let line = ids.join(" ") + "\n";
 
         // If the watchdog has been killed, the next command starts another.
-        self.watchdog.take_if(|pipe| pipe.write_all(line.as_bytes()).is_err());
+        if let Some(pipe) = &mut self.watchdog
+            && pipe.write_all(line.as_bytes()).is_err()
+        {
+            self.watchdog = None;
+        }
+    }
+}
+
+/// Raises the soft limit on open files to `wanted`, or to the hard limit if that's lower.
+fn raise_open_file_limit(wanted: u64) {
+    // A limit of `None` means unlimited.
+    let mut limit = getrlimit(Resource::Nofile);
+    if limit.current.is_some_and(|current| current < wanted) {
+        limit.current = Some(wanted.min(limit.maximum.unwrap_or(wanted)));
+        // If this fails, whatever runs out of files reports the error.
+        setrlimit(Resource::Nofile, limit).unwrap_or(());
     }
 }
 

@@ -8,7 +8,8 @@ use super::signals::{Signal, in_new_group, send_to_group};
 /// Kills a process group when it's dropped, and also if this process is killed first.
 #[derive(Debug)]
 pub struct GroupGuard {
-    group: u32,
+    /// `None` once the group has been released.
+    group: Option<u32>,
     _watchdog: Watchdog,
 }
 
@@ -17,21 +18,22 @@ impl GroupGuard {
     #[must_use]
     pub fn new(group: u32) -> Self {
         Self {
-            group,
+            group: Some(group),
             _watchdog: Watchdog::start(&format!("kill -9 -{group}")),
         }
     }
 
     /// Stops guarding, and leaves the group running.
     pub fn release(mut self) {
-        // No process has this ID, so dropping the guard only stops the watchdog.
-        self.group = 0;
+        self.group = None;
     }
 }
 
 impl Drop for GroupGuard {
     fn drop(&mut self) {
-        send_to_group(self.group, Signal::KILL);
+        if let Some(group) = self.group {
+            send_to_group(group, Signal::KILL);
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Reads process information from /proc. `processes_portable.rs` has the same items.
 
 use std::collections::HashMap;
-use std::fs::{DirEntry, File};
+use std::fs::File;
 use std::io::{ErrorKind, Read, Result};
 use std::path::Path;
 use std::time::Duration;
@@ -20,6 +20,14 @@ const EXIT_FLAGS: u64 = 0x4 | 0x400;
 /// `SIGKILL`, among its pending signals. The kernel turns every fatal signal into that.
 const KILL_BIT: u64 = 1 << 8;
 
+// The fields of /proc/PID/stat, numbered from 1 as in proc_pid_stat(5).
+const STATE_FIELD: usize = 3;
+const PARENT_FIELD: usize = 4;
+const FLAGS_FIELD: usize = 9;
+const USER_TIME_FIELD: usize = 14;
+const START_TIME_FIELD: usize = 22;
+const PENDING_SIGNALS_FIELD: usize = 31;
+
 impl Stat {
     /// Reads a process's state. Returns `None` if it's gone or hidden.
     #[must_use]
@@ -27,18 +35,20 @@ impl Stat {
         Self::parse(&String::from_utf8_lossy(&read_proc_file(pid, "stat")?))
     }
 
-    /// Parses a line as described in proc_pid_stat(5). The second field, the command in parentheses, may itself contain
-    /// spaces and parentheses.
+    /// Parses a line such as `7 (sleep) S 1 7 7 0 -1 4194304 ...`.
     fn parse(stat: &str) -> Option<Self> {
-        let (_, rest) = stat.rsplit_once(')')?;
-        let mut fields = rest.split_ascii_whitespace();
-        let state = fields.next()?;
-        let parent = fields.next()?.parse().ok()?;
-        let flags: u64 = fields.nth(4)?.parse().ok()?;
-        let started = fields.nth(12)?.parse().ok()?;
-        let pending: u64 = fields.nth(8).and_then(|mask| mask.parse().ok()).unwrap_or(0);
+        let field = |number| fields_from(stat, number)?.next();
+
+        let state = field(STATE_FIELD)?;
+        let parent = field(PARENT_FIELD)?.parse().ok()?;
+        let flags: u64 = field(FLAGS_FIELD)?.parse().ok()?;
+        let started = field(START_TIME_FIELD)?.parse().ok()?;
+        let pending: u64 = field(PENDING_SIGNALS_FIELD)
+            .and_then(|mask| mask.parse().ok())
+            .unwrap_or(0);
 
         Some(Self {
+            // The process is a zombie or dead.
             ended: matches!(state, "Z" | "X" | "x"),
             is_dying: flags & EXIT_FLAGS != 0 || pending & KILL_BIT != 0,
             parent,
@@ -47,18 +57,28 @@ impl Stat {
     }
 }
 
+/// Returns the fields of a stat line, starting at the one with this number, which can't come before the state.
+fn fields_from(stat: &str, number: usize) -> Option<impl Iterator<Item = &str>> {
+    // The second field is the command in parentheses, which may itself contain spaces and parentheses.
+    let (_, after_command) = stat.rsplit_once(')')?;
+    Some(after_command.split_ascii_whitespace().skip(number - STATE_FIELD))
+}
+
+/// Returns the PIDs in /proc. Whatever can't be read is skipped, since processes may exit or be hidden.
+fn visible_pids() -> impl Iterator<Item = u32> {
+    let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
 /// Returns every process that's visible to this one.
 #[must_use]
 pub fn list() -> Vec<Listed> {
-    let read = |entry: DirEntry| {
-        let pid = entry.file_name().to_str()?.parse().ok()?;
+    let read = |pid| {
         let command = command_line(pid);
         let stat = Stat::read(pid)?;
         Some(Listed { pid, stat, command })
     };
-
-    let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries.filter_map(read).collect()
+    visible_pids().filter_map(read).collect()
 }
 
 /// Lists the processes that run below `dir` and have `variable` in their environment, whichever group they're in.
@@ -72,9 +92,7 @@ pub fn list_detached(dir: &Path, variable: &str) -> Vec<u32> {
         entries.any(|entry| entry.starts_with(start.as_bytes()))
     };
 
-    let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    pids.filter(is_below).filter(has_variable).collect()
+    visible_pids().filter(is_below).filter(has_variable).collect()
 }
 
 /// Reads one of a process's files in /proc. These report no size, so `std::fs::read` would take seven system calls, and
@@ -83,6 +101,7 @@ fn read_proc_file(pid: u32, name: &str) -> Option<Vec<u8>> {
     let file = File::open(format!("/proc/{pid}/{name}")).ok()?;
 
     let mut text = Vec::with_capacity(4096);
+    // Going through `take` stops `read_to_end` from asking for the file's size and position first.
     file.take(u64::MAX).read_to_end(&mut text).ok()?;
     Some(text)
 }
@@ -110,10 +129,9 @@ pub fn cpu_times(pids: &[u32]) -> HashMap<u32, Duration> {
     pids.iter().filter_map(read).collect()
 }
 
-/// Adds up `utime`, `stime`, `cutime` and `cstime`.
+/// Adds up `utime`, `stime`, `cutime` and `cstime`, which are consecutive fields.
 fn parse_cpu_time(stat: &str) -> Option<Duration> {
-    let (_, fields) = stat.rsplit_once(')')?;
-    let times = fields.split_ascii_whitespace().skip(11).take(4);
+    let times = fields_from(stat, USER_TIME_FIELD)?.take(4);
     times.map(|ticks| Some(CLOCK_TICK * ticks.parse().ok()?)).sum()
 }
 

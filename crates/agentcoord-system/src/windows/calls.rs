@@ -145,6 +145,7 @@ pub(super) fn parent_pid(process: &OwnedHandle) -> Option<u32> {
             null_mut(),
         )
     };
+    // A negative status means that the call failed.
     u32::try_from(found.InheritedFromUniqueProcessId)
         .ok()
         .filter(|_| status >= 0)

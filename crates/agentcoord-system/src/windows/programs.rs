@@ -47,7 +47,8 @@ pub fn within(directory: &Path, name: &str) -> Option<PathBuf> {
 pub fn startable(name: &str, path: &[PathBuf]) -> PathBuf {
     let find = |name: &str| path.iter().find_map(|directory| within(directory, name));
 
-    // Git for Windows includes `sh`, but only puts its `cmd` folder on the `PATH`.
+    // Git for Windows includes `sh`, but only puts its `cmd` folder on the `PATH`. Its root directory is two or
+    // three levels above the program, which is either `cmd\git.exe` or `mingw64\bin\git.exe`.
     let find_git_sh = || {
         let git = find("git")?;
         git.ancestors()

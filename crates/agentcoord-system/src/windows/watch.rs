@@ -48,6 +48,7 @@ impl Listener {
             return None;
         }
 
+        // Close the file once it's been removed, so that the removal is only reported once.
         let is_removed = self.file.as_ref().is_some_and(|file| !is_named(file));
         self.file.take_if(|_| is_removed);
         Some(if is_removed { Noticed::Removed } else { Noticed::Writes })

@@ -59,6 +59,14 @@ impl From<&RequestApproval> for Terms {
     }
 }
 
+/// A person whose vote has been counted.
+#[derive(Debug)]
+struct Voter {
+    name: String,
+    /// The fingerprint of the key that signed the vote.
+    key: String,
+}
+
 /// A running tally of votes, in which each person and each key counts once.
 #[derive(Debug)]
 pub(crate) struct Tally<'a> {
@@ -68,8 +76,7 @@ pub(crate) struct Tally<'a> {
     expires_at: WallMs,
     requested_by: &'a str,
     now: WallMs,
-    /// The names and key fingerprints counted so far.
-    voters: Vec<(String, String)>,
+    voters: Vec<Voter>,
     approvals: u32,
     rejections: u32,
 }
@@ -79,7 +86,8 @@ impl<'a> Tally<'a> {
         roll: &'a Roll,
         namespace: &'a str,
         terms: &'a Terms,
-        (expires_at, requested_by): (WallMs, &'a str),
+        expires_at: WallMs,
+        requested_by: &'a str,
         now: WallMs,
     ) -> Self {
         Self {
@@ -116,12 +124,15 @@ impl<'a> Tally<'a> {
             return Err(Doubt::NotEligible);
         }
 
-        let is_same_voter = |(voter, voter_key): &(String, String)| same_name(voter, name) || *voter_key == key;
+        let is_same_voter = |voter: &Voter| same_name(&voter.name, name) || voter.key == key;
         if self.voters.iter().any(is_same_voter) {
             return Err(Doubt::VotedBefore);
         }
 
-        self.voters.push((name.to_owned(), key));
+        self.voters.push(Voter {
+            name: name.to_owned(),
+            key,
+        });
         match vote.verdict {
             Verdict::Approve => self.approvals += 1,
             Verdict::Reject => self.rejections += 1,
@@ -129,8 +140,11 @@ impl<'a> Tally<'a> {
         Ok(())
     }
 
-    /// Returns the number of votes for and against.
-    pub(crate) fn vote_counts(&self) -> (u32, u32) {
-        (self.approvals, self.rejections)
+    /// Returns the number of valid votes for a verdict.
+    pub(crate) fn votes_for(&self, verdict: Verdict) -> u32 {
+        match verdict {
+            Verdict::Approve => self.approvals,
+            Verdict::Reject => self.rejections,
+        }
     }
 }

@@ -108,6 +108,7 @@ impl Roll {
         signature::verify(&signature, text)?;
 
         // A key can appear on several lines, for example with different validity periods. One match is enough.
+        // If no line matches, the last one's reason is reported.
         let mut rejection = Doubt::UnknownKey(fingerprint(key));
         for signer in self.signers.iter().filter(|signer| signer.key == *key) {
             rejection = match signer.check_allowed(name, now) {
@@ -184,19 +185,30 @@ fn numbered_lines(bytes: &[u8]) -> Result<Vec<(usize, &str)>, ParseError> {
         .collect())
 }
 
-/// Splits off the first word, which may contain whitespace inside double quotes.
-fn split_word(text: &str) -> Option<(&str, &str)> {
-    let mut quoted = false;
-    let end = text.find(|c: char| {
-        quoted ^= c == '"';
-        !quoted && c.is_ascii_whitespace()
-    });
-    let end = end.unwrap_or(text.len());
+/// Returns the offset of the first separator that isn't inside double quotes.
+fn find_unquoted(text: &str, is_separator: impl Fn(char) -> bool) -> Option<usize> {
+    let mut is_quoted = false;
+    for (offset, c) in text.char_indices() {
+        if c == '"' {
+            is_quoted = !is_quoted;
+        } else if !is_quoted && is_separator(c) {
+            return Some(offset);
+        }
+    }
+    None
+}
 
-    if end == 0 || quoted {
+/// Splits off the first word, which may contain whitespace inside double quotes. Returns `None` if there's no word, or
+/// if a quote is never closed.
+fn split_word(text: &str) -> Option<(&str, &str)> {
+    let end = find_unquoted(text, |c| c.is_ascii_whitespace()).unwrap_or(text.len());
+    let (word, rest) = text.split_at(end);
+
+    let has_unclosed_quote = word.matches('"').count() % 2 == 1;
+    if word.is_empty() || has_unclosed_quote {
         return None;
     }
-    Some((&text[..end], text[end..].trim_start()))
+    Some((word, rest.trim_start()))
 }
 
 /// Parses a key in the form `type base64 comment`.
@@ -211,14 +223,17 @@ fn parse_key(text: &str) -> Result<KeyData, String> {
     }
 }
 
-/// Parses a line in the form `names [options] key`. Returns `None` for a certificate authority, because certificates
-/// aren't supported and the authority's own key can't sign votes.
+/// Parses a line in the form `names [options] key`, such as `ada,eve valid-before="20300101Z" ssh-ed25519 AAAA...`.
+///
+/// Returns `None` for a certificate authority, because certificates aren't supported and the authority's own key can't
+/// sign votes.
 fn parse_signer(line: &str) -> Result<Option<Signer>, String> {
     let expected = || "names, options and a public key; see ALLOWED SIGNERS in ssh-keygen(1)".to_owned();
     let (names, rest) = split_word(line).ok_or_else(expected)?;
     let names = Patterns::new(names.trim_matches('"'));
 
-    let (options, rest) = match parse_key(rest) {
+    // Nothing marks the options as such. If a key doesn't follow the names directly, the next word must be the options.
+    let (options, key) = match parse_key(rest) {
         Ok(_) => ("", rest),
         Err(_) => split_word(rest).ok_or_else(expected)?,
     };
@@ -228,7 +243,7 @@ fn parse_signer(line: &str) -> Result<Option<Signer>, String> {
         namespaces: None,
         valid_after: None,
         valid_before: None,
-        key: parse_key(rest)?,
+        key: parse_key(key)?,
     };
 
     for option in split_options(options) {
@@ -249,13 +264,16 @@ fn parse_signer(line: &str) -> Result<Option<Signer>, String> {
 }
 
 /// Splits options on commas, except inside double quotes.
-fn split_options(options: &str) -> impl Iterator<Item = &str> {
-    let mut quoted = false;
-    let parts = options.split(move |c: char| {
-        quoted ^= c == '"';
-        !quoted && c == ','
-    });
-    parts.filter(|part| !part.is_empty())
+fn split_options(mut text: &str) -> Vec<&str> {
+    let mut options = Vec::new();
+    while let Some(comma) = find_unquoted(text, |c| c == ',') {
+        options.push(&text[..comma]);
+        text = &text[comma + 1..];
+    }
+    options.push(text);
+
+    options.retain(|option| !option.is_empty());
+    options
 }
 
 /// Parses `YYYYMMDD[HHMM[SS]]` into Unix milliseconds. The time is UTC if it ends in `Z`, and `local` otherwise.
@@ -270,21 +288,30 @@ fn parse_time(text: &str, local: UtcOffset) -> Result<WallMs, String> {
         Some(digits) => (digits, UtcOffset::UTC),
         None => (text, local),
     };
+    let time = parse_time_digits(digits).ok_or_else(expected)?;
+
+    let seconds = u64::try_from(time.assume_offset(zone).unix_timestamp()).map_err(|_| expected())?;
+    Ok(seconds * 1_000)
+}
+
+/// Parses `YYYYMMDD`, `YYYYMMDDHHMM` or `YYYYMMDDHHMMSS`. The parts that are left out are zero.
+fn parse_time_digits(digits: &str) -> Option<PrimitiveDateTime> {
     if !matches!(digits.len(), 8 | 12 | 14) || !digits.bytes().all(|b| b.is_ascii_digit()) {
-        return Err(expected());
+        return None;
     }
+    let padded = format!("{digits:0<14}");
 
-    let number = |from: usize, to: usize| digits.get(from..to).and_then(|d| d.parse::<u16>().ok()).unwrap_or(0);
-    let two_digits = |from| u8::try_from(number(from, from + 2)).unwrap_or(u8::MAX);
-    let date = Month::try_from(two_digits(4))
-        .and_then(|month| Date::from_calendar_date(i32::from(number(0, 4)), month, two_digits(6)))
-        .map_err(|_| expected())?;
-    let time = Time::from_hms(two_digits(8), two_digits(10), two_digits(12)).map_err(|_| expected())?;
+    let year: i32 = padded[0..4].parse().ok()?;
+    let month: u8 = padded[4..6].parse().ok()?;
+    let day: u8 = padded[6..8].parse().ok()?;
+    let date = Date::from_calendar_date(year, Month::try_from(month).ok()?, day).ok()?;
 
-    let seconds = PrimitiveDateTime::new(date, time).assume_offset(zone).unix_timestamp();
-    u64::try_from(seconds)
-        .map(|seconds| seconds * 1_000)
-        .map_err(|_| expected())
+    let hour: u8 = padded[8..10].parse().ok()?;
+    let minute: u8 = padded[10..12].parse().ok()?;
+    let second: u8 = padded[12..14].parse().ok()?;
+    let time = Time::from_hms(hour, minute, second).ok()?;
+
+    Some(PrimitiveDateTime::new(date, time))
 }
 
 /// A comma-separated list of names, which may use the wildcards `*` and `?`. A leading `!` excludes a name.
@@ -318,6 +345,7 @@ impl Patterns {
     }
 }
 
+/// Matches all of `text` against a pattern in which `*` stands for any number of characters, and `?` for exactly one.
 fn matches_wildcard(pattern: &str, text: &str) -> bool {
     let mut pattern = pattern.chars();
     let mut text = text.chars();
@@ -326,6 +354,7 @@ fn matches_wildcard(pattern: &str, text: &str) -> bool {
         match pattern.next() {
             None => return text.next().is_none(),
             Some('*') => {
+                // Try the rest of the pattern on every suffix. `get` skips the offsets that are inside a character.
                 let text = text.as_str();
                 return (0..=text.len())
                     .filter_map(|at| text.get(at..))

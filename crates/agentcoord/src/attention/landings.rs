@@ -37,7 +37,7 @@ pub(super) fn split_off_landings(mails: Vec<Mail>) -> (Vec<Need>, Vec<Mail>) {
     let mut questions = Vec::new();
 
     for mail in mails {
-        match find_agent(&mail) {
+        match find_landing_agent(&mail) {
             Some(agent) => landings.push(Need {
                 agent: Some(agent),
                 ..Need::from(mail)
@@ -46,27 +46,31 @@ pub(super) fn split_off_landings(mails: Vec<Mail>) -> (Vec<Need>, Vec<Mail>) {
         }
     }
 
+    // The messages are oldest first, so this keeps the newest landings.
     landings.drain(..landings.len().saturating_sub(limits::QUESTIONS));
     (landings, questions)
 }
 
 /// Keeps the landings whose agent has left, finished its turn or stopped making progress.
 pub(super) fn find_abandoned(mut landings: Vec<Need>, agents: &[Agent], stuck_after: Duration) -> Vec<Need> {
-    let is_at_work = |agent: &&Agent| {
-        let has_stopped = agent.state == AgentState::Gone || Activity::from_agent(agent) == Some(Activity::Idle);
-        let is_progressing = agent.progress_age < duration::millis(stuck_after) || agent.busy_for.is_some();
-        !has_stopped && is_progressing
-    };
-
     landings.retain(|landing| {
-        let mut working = agents.iter().filter(is_at_work);
-        !working.any(|agent| landing.agent.as_ref() == Some(&agent.name))
+        let is_fixing_it =
+            |agent: &Agent| landing.agent.as_ref() == Some(&agent.name) && is_at_work(agent, stuck_after);
+        !agents.iter().any(is_fixing_it)
     });
     landings
 }
 
-fn find_agent(mail: &Mail) -> Option<String> {
-    let is_report = mail.thread.tags.iter().any(|tag| tag == FAILED_LANDING_TAG);
-    let link = mail.thread.link.as_deref().filter(|_| is_report)?;
-    Principal::parse_agent(link).map(str::to_owned)
+fn is_at_work(agent: &Agent, stuck_after: Duration) -> bool {
+    let has_stopped = agent.state == AgentState::Gone || Activity::from_agent(agent) == Some(Activity::Idle);
+    let is_progressing = agent.progress_age < duration::millis(stuck_after) || agent.busy_for.is_some();
+    !has_stopped && is_progressing
+}
+
+/// Returns the agent whose failed landing a message reports, or `None` if it isn't such a report.
+fn find_landing_agent(mail: &Mail) -> Option<String> {
+    if !mail.thread.tags.iter().any(|tag| tag == FAILED_LANDING_TAG) {
+        return None;
+    }
+    Principal::parse_agent(mail.thread.link.as_deref()?).map(str::to_owned)
 }

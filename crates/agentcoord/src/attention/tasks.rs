@@ -22,11 +22,13 @@ pub(super) async fn find_needs(store: &Store) -> Result<(Vec<Need>, usize)> {
     let ((failed, mut omitted), blockers) =
         tokio::try_join!(biased; store.failures_since(since, MAX_FAILED_TASKS), store.blockers())?;
 
+    // A blocker is a task that ended without completing, and that other tasks depend on. It may have been deleted.
     let (deleted, mut blockers): (Vec<_>, Vec<_>) = blockers.into_iter().partition(|blocker| blocker.task.is_none());
     let mut needs = Vec::new();
 
+    // A failure that's also a blocker is only listed once, as a failure.
     for Keyed { key, record } in failed {
-        let blocker = blockers.extract_if(.., |blocker| blocker.key == key).next();
+        let blocker = take_blocker(&mut blockers, &key);
         let dependents = blocker.as_ref().map(all_dependents).unwrap_or_default();
         needs.push(task_need(key, record, dependents, Reason::FailedTask));
     }
@@ -36,8 +38,9 @@ pub(super) async fn find_needs(store: &Store) -> Result<(Vec<Need>, usize)> {
         let dependents = all_dependents(&blocker);
         let Some(task) = blocker.task else { continue };
 
-        // A recent failure that's listed here hasn't been left out after all.
-        if task.status != TaskStatus::Cancelled && task.completed_at > Some(since) {
+        // If this is a recent failure, it was counted as left out, but it's being listed after all.
+        let is_recent = task.completed_at.is_some_and(|at| at > since);
+        if is_recent && task.status != TaskStatus::Cancelled {
             omitted = omitted.saturating_sub(1);
         }
         needs.push(task_need(blocker.key, task, dependents, Reason::BlockingTask));
@@ -46,6 +49,12 @@ pub(super) async fn find_needs(store: &Store) -> Result<(Vec<Need>, usize)> {
     needs.extend(orphan_needs(&deleted));
     needs.sort_by_key(|need| Reverse(need.since));
     Ok((needs, omitted))
+}
+
+/// Removes the blocker with this key from the list, and returns it.
+fn take_blocker(blockers: &mut Vec<Blocker>, key: &str) -> Option<Blocker> {
+    let index = blockers.iter().position(|blocker| blocker.key == key)?;
+    Some(blockers.remove(index))
 }
 
 fn all_dependents(blocker: &Blocker) -> Vec<BlockedTask> {

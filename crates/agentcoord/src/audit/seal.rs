@@ -19,6 +19,7 @@ use crate::connection::Connection;
 /// `Corrupt` if an entry or the latest seal is missing. Call [`verify`](super::verify) for details.
 pub async fn seal(connection: &Connection, most: u64) -> Result<Extent> {
     let store = connection.store().await?;
+    // This only decides what to prefetch. If the checkpoint is unreadable, `save_checkpoint` reports that.
     let saved_heads = AuditCheckpoint::new(connection.host().namespace())
         .read()
         .unwrap_or_default();
@@ -30,10 +31,13 @@ pub async fn seal(connection: &Connection, most: u64) -> Result<Extent> {
     let mut prefetched = Some(prefetched);
 
     let target = extent.entries.min(extent.sealed.saturating_add(most));
-    let mut heads = Vec::new();
+    let mut known_heads = Vec::new();
     while extent.sealed < target {
+        // Seals are stored in runs of `SEAL_RUN` entries, and a batch never goes past the end of a run.
         let run_end = (extent.sealed / SEAL_RUN + 1) * SEAL_RUN;
         let last = target.min(run_end);
+
+        // Only the first batch can use the prefetched entries, and only if they're the ones that it needs.
         let places = match prefetched.take() {
             Some(places) if (extent.sealed, last) == prefetch_range => places,
             _ => store.inspect(extent.sealed, last).await?,
@@ -48,10 +52,11 @@ pub async fn seal(connection: &Connection, most: u64) -> Result<Extent> {
         }
 
         extent.sealed = sealed;
-        heads = vec![from, to];
+        // Remember both ends of the batch, so that saving the checkpoint usually needs no more reads.
+        known_heads = vec![from, to];
     }
 
-    save_checkpoint(connection, &store, extent.sealed, &heads).await?;
+    save_checkpoint(connection, &store, extent.sealed, &known_heads).await?;
     Ok(extent)
 }
 
@@ -64,6 +69,7 @@ pub async fn head(connection: &Connection) -> Result<Head> {
     read_head(&store, store.extent().await?.sealed).await
 }
 
+/// Hashes the entries after `from`. Returns the request that stores their seals, and the head after the last of them.
 fn compute_seals(places: Vec<Place>, from: Head) -> Result<(SealAudit, Head)> {
     let mut head = from;
     let mut hashes = String::new();
@@ -96,6 +102,7 @@ async fn read_head(store: &Store, seq: u64) -> Result<Head> {
     find_head(&store.inspect(seq, seq).await?, seq)
 }
 
+/// Returns the head at entry `seq`, whose seal must be among `places`.
 fn find_head(places: &[Place], seq: u64) -> Result<Head> {
     if seq == 0 {
         return Ok(Head::START);
@@ -112,23 +119,25 @@ fn find_head(places: &[Place], seq: u64) -> Result<Head> {
     Ok(Head { seq, hash })
 }
 
-/// Saves the new head outside the backend, provided that the log still contains the previously saved one. `heads` are
-/// already known to be in the log.
+/// Saves the new head outside the backend, provided that the log still contains the previously saved one.
+/// `known_heads` are already known to be in the log, so they don't have to be read again.
 #[boxed]
-async fn save_checkpoint(connection: &Connection, store: &Store, sealed: u64, heads: &[Head]) -> Result<()> {
+async fn save_checkpoint(connection: &Connection, store: &Store, sealed: u64, known_heads: &[Head]) -> Result<()> {
     let checkpoint = AuditCheckpoint::new(connection.host().namespace());
-    let look_up_head = async |seq| match heads.iter().find(|head| head.seq == seq) {
+    let look_up_head = async |seq| match known_heads.iter().find(|head| head.seq == seq) {
         Some(head) => Ok(*head),
         None => read_head(store, seq).await,
     };
 
     loop {
+        // The saved heads are listed newest first.
         let saved = checkpoint.read()?;
         let last = saved.first();
         if sealed == 0 || last.is_some_and(|last| last.seq >= sealed) {
             return Ok(());
         }
 
+        // A head that can't be read from the log counts as changed.
         if let Some(last) = last
             && look_up_head(last.seq).await.ok() != Some(*last)
         {
@@ -140,7 +149,9 @@ async fn save_checkpoint(connection: &Connection, store: &Store, sealed: u64, he
             return Ok(());
         }
 
-        let updated = [&[look_up_head(sealed).await?], &saved[..]].concat();
+        let mut updated = vec![look_up_head(sealed).await?];
+        updated.extend_from_slice(&saved);
+
         // If another process has saved a head in the meantime, go around again to check that one.
         if checkpoint.replace(&saved, updated)? {
             return Ok(());

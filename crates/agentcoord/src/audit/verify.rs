@@ -108,6 +108,7 @@ pub async fn verify(connection: &Connection, anchors: Vec<Witness>, mut progress
     let finding = match stopped {
         None => verifier.end().err(),
         Some(Stop::Found(finding)) => Some(finding),
+        // An entry doesn't match its seal. It takes a second pass over the log to work out what happened to it.
         Some(Stop::Misfit(mut search)) => {
             let mut pages = read_ahead(&store, extent.entries);
             while let Some(page) = pages.recv().await {

@@ -66,11 +66,11 @@ impl fmt::Display for Advisory {
 
 #[doc(hidden)]
 impl Connection {
-    /// Returns what there is to know about an open workspace. Only a new or absent one takes any calls to Redis.
+    /// Returns the advisories for this workspace. This only calls Redis if the workspace is new or doesn't exist.
     #[boxed]
     pub async fn advisories(&self) -> Vec<Advisory> {
         let host = self.host();
-        // Whoever uses the connection gets any error.
+        // If the workspace can't be opened, the first real call on the connection reports the error.
         let Ok(opened) = self.opened().await else {
             return Vec::new();
         };
@@ -90,7 +90,9 @@ impl Connection {
             }
         }
 
-        if host.is_new() && !opened.serving.degraded && config.namespace.is_none() && host.was_absent() {
+        // A new workspace whose namespace nobody chose may have been meant to be one that's already on the server.
+        let is_new_on_redis = host.is_new() && host.was_absent() && !opened.serving.degraded;
+        if is_new_on_redis && config.namespace.is_none() {
             advisories.extend(report_neighbor(host, find_neighbor(host)).await);
         } else if opened.is_absent() {
             advisories.extend(self.explain_empty_workspace().await);
@@ -134,7 +136,10 @@ impl Connection {
     }
 }
 
-/// Runs a search. It's only for a hint, so it mustn't stop a program, such as one that may only read its own keys.
+/// Runs a search for another workspace, and reports the one that it finds.
+///
+/// This is only a hint, so errors and timeouts are just logged. For example, a Redis user may only be allowed to read
+/// its own keys.
 async fn report_neighbor(
     host: &Host,
     search: impl Future<Output = Result<Option<ActiveNamespace>>>,
@@ -158,7 +163,8 @@ async fn find_default(host: &Host) -> Result<Option<ActiveNamespace>> {
     read_if_active(&host.url()?, DEFAULT_NAMESPACE, host.deadlines()).await
 }
 
-/// Finds an active workspace that this one may have been meant to be. Two repositories are separate on purpose.
+/// Finds an active workspace that the user may have meant to share. Two git repositories are separate on purpose, so
+/// apart from `default`, a workspace only counts if it or this one is outside git.
 async fn find_neighbor(host: &Host) -> Result<Option<ActiveNamespace>> {
     // This is the likeliest one, and the list may not include it.
     if let Some(default) = find_default(host).await? {

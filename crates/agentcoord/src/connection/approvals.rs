@@ -216,8 +216,7 @@ impl Connection {
 
         let roll = approvers.read()?;
         let terms = Terms::from(approval);
-        let record = (approval.expires_at, approval.requested_by.as_str());
-        let mut tally = Tally::new(&roll, self.namespace(), &terms, record, wall_time());
+        let mut tally = self.start_tally(&roll, &terms, approval);
         for earlier in &approval.votes {
             // Earlier votes that don't count are ignored.
             drop(tally.add(earlier));
@@ -240,6 +239,18 @@ impl Connection {
         Ok(())
     }
 
+    /// Returns an empty tally for a stored approval.
+    fn start_tally<'a>(&'a self, roll: &'a Roll, terms: &'a Terms, approval: &'a Approval) -> Tally<'a> {
+        Tally::new(
+            roll,
+            self.namespace(),
+            terms,
+            approval.expires_at,
+            approval.requested_by.as_str(),
+            wall_time(),
+        )
+    }
+
     /// Returns, for each vote on an approval in order, why it doesn't count, or `None` if it does. The outer `Option`
     /// is `None` if no approvers are configured.
     ///
@@ -253,8 +264,7 @@ impl Connection {
 
         let roll = approvers.read()?;
         let terms = Terms::from(approval);
-        let record = (approval.expires_at, approval.requested_by.as_str());
-        let mut tally = Tally::new(&roll, self.namespace(), &terms, record, wall_time());
+        let mut tally = self.start_tally(&roll, &terms, approval);
 
         let doubts = approval.votes.iter().map(|vote| tally.add(vote).err()).collect();
         Ok(Some(doubts))
@@ -323,9 +333,9 @@ impl Connection {
     /// Verifies a verdict against its votes, and records any votes that don't count in the audit log.
     #[boxed]
     async fn verify_votes(&self, actor: &Actor, terms: &Terms, decision: &Consumed, roll: &Roll) -> Result<()> {
-        let needed = match decision.status {
-            ApprovalStatus::Approved => terms.quorum,
-            ApprovalStatus::Rejected => terms.rejections,
+        let (verdict, needed) = match decision.status {
+            ApprovalStatus::Approved => (Verdict::Approve, terms.quorum),
+            ApprovalStatus::Rejected => (Verdict::Reject, terms.rejections),
             ApprovalStatus::Pending | ApprovalStatus::Expired | ApprovalStatus::Cancelled => return Ok(()),
         };
 
@@ -335,8 +345,14 @@ impl Connection {
             Actor::Human(name) => Principal::Person(name).to_string(),
             Actor::Session(_) | Actor::System => decision.requested_by.clone(),
         };
-        let record = (decision.expires_at, requester.as_str());
-        let mut tally = Tally::new(roll, self.namespace(), terms, record, wall_time());
+        let mut tally = Tally::new(
+            roll,
+            self.namespace(),
+            terms,
+            decision.expires_at,
+            &requester,
+            wall_time(),
+        );
 
         let mut problems = Vec::new();
         for vote in &decision.votes {
@@ -346,11 +362,7 @@ impl Connection {
             }
         }
 
-        let (approvals, rejections) = tally.vote_counts();
-        let counted = match decision.status {
-            ApprovalStatus::Approved => approvals,
-            _ => rejections,
-        };
+        let counted = tally.votes_for(verdict);
         if counted >= needed {
             return Ok(());
         }

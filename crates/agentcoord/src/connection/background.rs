@@ -17,9 +17,16 @@ impl Background {
         let start_error = |error| Error::backend("could not start the heartbeat thread", error);
         let (stop, stopped) = oneshot::channel();
 
-        // The thread comes first, because dropping a runtime here would panic.
+        // Start the thread first, and send it the runtime afterward. Otherwise, a failure to spawn the thread would
+        // drop the runtime here, and dropping a runtime from async code panics.
         let (runtime_sender, runtime_receiver) = mpsc::channel::<Runtime>();
-        let run = move || drop(runtime_receiver.recv().map(|runtime| runtime.block_on(stopped)));
+        let run = move || {
+            // Nothing arrives if the runtime couldn't be built.
+            if let Ok(runtime) = runtime_receiver.recv() {
+                // The wait ends with an error when `_stop` is dropped, which is the signal to exit.
+                runtime.block_on(stopped).unwrap_or(());
+            }
+        };
         let thread = std::thread::Builder::new().name("agentcoord".into());
         drop(thread.spawn(run).map_err(start_error)?);
 
@@ -28,6 +35,7 @@ impl Background {
             .build()
             .map_err(start_error)?;
         let handle = runtime.handle().clone();
+        // This can't fail, because the thread is waiting for it.
         drop(runtime_sender.send(runtime));
 
         Ok(Self {

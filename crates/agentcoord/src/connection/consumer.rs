@@ -46,15 +46,19 @@ impl Consumer {
         let (mut request, earlier) = tokio::select! {
             biased;
             acquired = acquire_slot => acquired,
+            // Only give up once the deadline has passed and the backend has also stopped responding.
             _ = join(sleep(time_left), connection.stalled()) => {
                 return Err(Error::unavailable("the backend is not responding, so the approval's status is unknown"));
             }
         };
 
+        // Use the outcome of a request whose caller was cancelled. The outer `Result` says whether its task ran to
+        // completion, and the inner one is the request's own outcome.
         match earlier {
             Some(Ok(Ok(decision))) if decision.status != ApprovalStatus::Pending => return Ok(decision),
             // Asking again could report that someone else has consumed the approval, when it was this request.
             Some(Ok(Err(error @ Error::OutcomeUnknown { .. }))) => return Err(error),
+            // There was no earlier request, or it left the approval unused, so it's safe to ask again.
             _ => {}
         }
 

@@ -20,7 +20,8 @@ const PENDING: Bytes = 0x4000_0000..0x4000_0001;
 const RESERVED: Bytes = 0x4000_0001..0x4000_0002;
 const SHARED: Bytes = 0x4000_0002..0x4000_0200;
 
-/// SQLite doesn't lock these bytes. Each of our connections locks the one that stands for the log that it's using.
+/// SQLite doesn't lock these bytes. Each of our connections locks one of them to show which write-ahead log it's using.
+/// See [`DatabaseFile::mark_log`].
 const LOG_MARKS: Bytes = 0x5000_0000..0x7000_0000;
 
 pub(super) struct DatabaseFile {
@@ -54,39 +55,52 @@ impl DatabaseFile {
         !files::is_at(&self.file, &self.path)
     }
 
-    /// Raises the lock to `level`.
+    /// Raises the lock to `level`, which is shared, reserved or exclusive. SQLite never asks for the pending level.
     pub(super) fn lock(&mut self, level: c_int) -> Result {
-        match level {
-            _ if level <= self.level => return Ok(()),
-            SQLITE_LOCK_SHARED => {
-                // A writer that's waiting for the readers to leave holds the pending byte, to keep new ones out.
-                self.set(PENDING, Lock::Shared)?;
-                let shared = self.set(SHARED, Lock::Shared);
-                self.set(PENDING, Lock::Unlocked)?;
-                shared?;
-            }
-            SQLITE_LOCK_RESERVED => self.set(RESERVED, Lock::Exclusive)?,
-            _ => {
-                if self.level == SQLITE_LOCK_RESERVED {
-                    self.set(PENDING, Lock::Exclusive)?;
-                    self.level = SQLITE_LOCK_PENDING;
-                }
-                // A program that has lost its POSIX lock on the database may still be reading the log.
-                if self.index.as_ref().map_or(Ok(false), WalIndex::has_other_users)? {
-                    return Err(SQLITE_BUSY);
-                }
-                self.set(SHARED, Lock::Exclusive)?;
-            }
+        if level <= self.level {
+            return Ok(());
         }
 
+        match level {
+            SQLITE_LOCK_SHARED => self.lock_shared()?,
+            SQLITE_LOCK_RESERVED => self.set(RESERVED, Lock::Exclusive)?,
+            _ => self.lock_exclusive()?,
+        }
         self.level = level;
         Ok(())
     }
 
+    fn lock_shared(&self) -> Result {
+        // A writer that's waiting for the readers to leave holds the pending byte, to keep new ones out.
+        self.set(PENDING, Lock::Shared)?;
+        let shared = self.set(SHARED, Lock::Shared);
+        self.set(PENDING, Lock::Unlocked)?;
+        shared
+    }
+
+    /// If there are still readers, a writer stays at the pending level, which keeps new ones out until it tries again.
+    fn lock_exclusive(&mut self) -> Result {
+        if self.level == SQLITE_LOCK_RESERVED {
+            self.set(PENDING, Lock::Exclusive)?;
+            self.level = SQLITE_LOCK_PENDING;
+        }
+
+        // A program that has lost its POSIX lock on the database may still be reading the log.
+        if let Some(index) = &self.index
+            && index.has_other_users()?
+        {
+            return Err(SQLITE_BUSY);
+        }
+        self.set(SHARED, Lock::Exclusive)
+    }
+
     /// Lowers the lock to `level`, which is either shared or none.
     pub(super) fn unlock(&mut self, level: c_int) -> Result {
+        if level >= self.level {
+            return Ok(());
+        }
+
         match level {
-            _ if level >= self.level => return Ok(()),
             SQLITE_LOCK_SHARED => {
                 self.set(SHARED, Lock::Shared)?;
                 self.set(PENDING.start..RESERVED.end, Lock::Unlocked)?;
@@ -129,10 +143,7 @@ impl DatabaseFile {
     /// Shows which log and index this connection uses, and fails if another connection uses different ones. That means
     /// that someone has deleted them while they were in use, and the two wouldn't see each other's commits.
     fn mark_log(&self) -> Result {
-        let inode = |suffix| self.sibling(suffix).metadata().map_or(0, |meta| meta.ino());
-        let pair = inode("-wal").wrapping_mul(65_537).wrapping_add(inode("-shm"));
-        // The first and last bytes are never used, because an empty range would mean the rest of the file.
-        let mark = LOG_MARKS.start + 1 + (pair % (LOG_MARKS.len() as u64 - 2)) as i32;
+        let mark = self.choose_log_mark();
 
         self.set(mark..mark + 1, Lock::Shared)?;
         for other_marks in [LOG_MARKS.start..mark, mark + 1..LOG_MARKS.end] {
@@ -144,6 +155,20 @@ impl DatabaseFile {
         Ok(())
     }
 
+    /// Hashes the inodes of the log and its index to an offset in [`LOG_MARKS`], so that connections that use the same
+    /// two files choose the same byte.
+    fn choose_log_mark(&self) -> i32 {
+        // A missing file counts as inode 0.
+        let inode = |suffix| self.sibling(suffix).metadata().map_or(0, |meta| meta.ino());
+        let hash = inode("-wal").wrapping_mul(65_537).wrapping_add(inode("-shm"));
+
+        // Avoid the first and last bytes. The range on one side of the mark would be empty, and `fcntl` takes an empty
+        // range to mean the rest of the file.
+        let usable = LOG_MARKS.start + 1..LOG_MARKS.end - 1;
+        usable.start + (hash % usable.len() as u64) as i32
+    }
+
+    /// Returns the database's path with a suffix such as `-wal`.
     fn sibling(&self, suffix: &str) -> PathBuf {
         let mut path = self.path.clone().into_os_string();
         path.push(suffix);

@@ -89,6 +89,9 @@ struct Shim {
 // SAFETY, for the rest of this file: SQLite passes valid pointers to these callbacks, and never uses one file from two
 // threads at once. It only calls a `Shim`'s methods with the file that `open` gave them to.
 
+/// Opens a file with `unix-none`. If it's a database rather than a journal or log, this also installs our locks.
+///
+/// On a kernel without open file description locks, databases are opened with SQLite's ordinary `unix` VFS instead.
 unsafe extern "C" fn open(
     _: *mut sqlite3_vfs,
     name: sqlite3_filename,
@@ -115,13 +118,13 @@ unsafe extern "C" fn open(
         let may_write_index = ffi::sqlite3_uri_boolean(name, c"readonly_shm".as_ptr(), 0) == 0;
         match DatabaseFile::open(path, may_write_index) {
             Ok(database) if database.supports_locks() => {
-                let methods = override_methods(base);
-                (*file).pMethods = Box::into_raw(Box::new(Shim {
-                    methods,
+                let shim = Shim {
+                    methods: override_methods(base),
                     base,
                     database,
-                }))
-                .cast();
+                };
+                // `close` frees the shim.
+                (*file).pMethods = Box::into_raw(Box::new(shim)).cast();
                 SQLITE_OK
             }
             // POSIX locks are all that this kernel has. If they're lost, the caller notices that the log was replaced.
@@ -152,10 +155,12 @@ fn override_methods(base: sqlite3_io_methods) -> sqlite3_io_methods {
     }
 }
 
+/// Finds a file's shim, which has the same address as its first field, `methods`.
 unsafe fn shim(file: *mut sqlite3_file) -> *mut Shim {
     unsafe { (*file).pMethods.cast_mut().cast() }
 }
 
+/// Calls a function on a file's database, and converts the outcome to one of SQLite's result codes.
 unsafe fn with_database(file: *mut sqlite3_file, call: impl FnOnce(&mut DatabaseFile) -> Result) -> c_int {
     call(unsafe { &mut (*shim(file)).database }).err().unwrap_or(SQLITE_OK)
 }

@@ -67,12 +67,14 @@ impl WalIndex {
         }
 
         match byte_locks::held_by_others(&self.file, IN_USE)? {
+            // Others are using the index, so it's valid.
             Lock::Shared => {}
+            // Another connection is in the middle of discarding it.
             Lock::Exclusive => return Err(SQLITE_BUSY),
             Lock::Unlocked if !self.is_writable() => return Err(SQLITE_READONLY_CANTINIT),
             Lock::Unlocked => {
                 byte_locks::set(&self.file, IN_USE, Lock::Exclusive)?;
-                // ext4 waits for the disk when it closes a file that was truncated to nothing.
+                // Leave one byte, because ext4 waits for the disk when it closes a file that was truncated to nothing.
                 if self.file.set_len(1).is_err() {
                     byte_locks::set(&self.file, IN_USE, Lock::Unlocked)?;
                     return Err(SQLITE_IOERR_SHMOPEN);
