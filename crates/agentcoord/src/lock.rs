@@ -15,6 +15,7 @@ use agentcoord_core::owner::Lane;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
 use futures_util::future::join;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::connection::{Cancellation, RECHECK_INTERVAL, TicketWatcher};
@@ -66,29 +67,43 @@ impl CoordinationClient {
     /// This method is cancel safe.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn standing_of(&self, lock: &Grant, known: Standing) -> Standing {
+        // Standings are ordered from best to worst. A lock's standing can't be better than its session's.
         let mut session_watch = self.standing();
         let session_worsened = session_watch.wait_for(|standing| *standing > known);
-
-        let mut session = self.standing();
-        let lock_changed = async {
-            let mut news = TicketWatcher::new(Some(&lock.ticket), self.connection());
-            loop {
-                match self.is_lock_held(lock).await {
-                    Ok(false) => return Standing::Ended,
-                    Ok(true) if *session.borrow_and_update() < known => return Standing::Live,
-                    // A failed check says nothing about the lock.
-                    Ok(true) | Err(_) => {}
-                }
-                tokio::select! {
-                    () = news.wait(RECHECK_INTERVAL) => {}
-                    _ = session.changed() => {}
-                }
-            }
-        };
+        let lock_changed = self.wait_until_ended_or_confirmed(lock, known, self.standing());
 
         tokio::select! {
             session = session_worsened => session.map_or(Standing::Ended, |standing| *standing),
             standing = lock_changed => standing,
+        }
+    }
+
+    /// Keeps checking a lock until it has ended, or until one that was in doubt turns out to be live.
+    async fn wait_until_ended_or_confirmed(
+        &self,
+        lock: &Grant,
+        known: Standing,
+        mut session: watch::Receiver<Standing>,
+    ) -> Standing {
+        let mut ticket = TicketWatcher::new(Some(&lock.ticket), self.connection());
+
+        loop {
+            match self.is_lock_held(lock).await {
+                Ok(false) => return Standing::Ended,
+                Ok(true) => {
+                    let has_session_recovered = *session.borrow_and_update() < known;
+                    if has_session_recovered {
+                        return Standing::Live;
+                    }
+                }
+                // A failed check says nothing about the lock.
+                Err(_) => {}
+            }
+
+            tokio::select! {
+                () = ticket.wait(RECHECK_INTERVAL) => {}
+                _ = session.changed() => {}
+            }
         }
     }
 
@@ -245,6 +260,7 @@ impl LockBuilder {
         tokio::select! {
             () = connection.cancellations().wait_until_empty() => {}
             () = self.client.lost() => {}
+            // Only give up once the wait is over and the backend has stopped making progress.
             _ = join(tokio::time::sleep(self.wait), connection.stalled()) => {
                 return Err(Error::unavailable("timed out releasing locks that were dropped earlier"));
             }
@@ -473,7 +489,8 @@ impl FileLock {
             paths: Vec::new(),
         };
         let outcome = self.client.run(request).await;
-        // Any earlier, a failover could make the heartbeat release it first, and this call would report it as lost.
+        // Only record the release now. After a failover, the heartbeat repeats the recorded releases, and if it got
+        // there first, this call would report the lock as lost.
         self.remember_release();
 
         // If there was no reply, leave it to `Drop` to release the lock in the background.

@@ -19,12 +19,23 @@ pub(super) struct Progress(Arc<Mutex<Latest>>);
 struct Latest {
     reply: Option<Instant>,
     failure: Option<Instant>,
-    /// Each mutation that Redis has yet to answer holds a clone.
+    /// Each mutation that Redis has yet to answer holds a clone, so the reference count says whether there are any.
     in_flight: Arc<()>,
 }
 
+impl Latest {
+    fn has_failed_since(&self, started: Instant) -> bool {
+        self.failure.is_some_and(|failure| failure >= started)
+    }
+
+    fn has_calls_in_flight(&self) -> bool {
+        // One of the references is this struct's own.
+        Arc::strong_count(&self.in_flight) > 1
+    }
+}
+
 impl Progress {
-    /// Counts a mutation as in flight until the result is dropped.
+    /// Counts a mutation as in flight until the result is dropped. Only those that are sent to Redis count.
     pub(super) fn begin_call(&self, opened: &Opened) -> Option<Arc<()>> {
         (opened.serving.engine == EngineKind::Redis).then(|| Arc::clone(&self.0.lock().in_flight))
     }
@@ -53,13 +64,13 @@ impl Progress {
 
         while !time_left.is_zero() {
             tokio::time::sleep(time_left).await;
-            if self.0.lock().failure >= Some(started) {
+            if self.0.lock().has_failed_since(started) {
                 return;
             }
             time_left = patience.saturating_sub(self.quiet_since(started).elapsed());
 
             // A large request may still be on its way. If its connection stalls, it fails by itself.
-            if Arc::strong_count(&self.0.lock().in_flight) > 1 {
+            if self.0.lock().has_calls_in_flight() {
                 time_left = time_left.max(SLOW_CALL_CHECK_INTERVAL);
             }
         }

@@ -12,11 +12,14 @@ use agentcoord_core::op::{Actor, Verb};
 use agentcoord_core::task::{Claim, ClaimTask, ConfirmTask};
 use agentcoord_core::time::millis;
 use agentcoord_core::{Disposition, Error, Result, boxed};
+use tokio::sync::watch;
 
 use super::cancellations::{Cancellation, CancelledRequest, InFlight};
 use super::housekeeping::Blockers;
+use super::retry_limit::RetryLimit;
 use super::{Connection, RECHECK_INTERVAL};
 use crate::engine::ProcessLifetime;
+use crate::engine::notifications::Interest;
 
 /// The longest check interval, for a client with many waits.
 const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(30);
@@ -179,6 +182,9 @@ async fn wait_until_deadline<V: QueuedRequest>(
     }
 }
 
+/// Sends a request, and keeps confirming its ticket for as long as the backend says that it's queued.
+///
+/// Whenever this awaits a reply or a wake-up, `in_flight` says how to withdraw the request if the future is dropped.
 #[boxed]
 async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
     connection: &Connection,
@@ -195,16 +201,8 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
     let number = request.number;
     let ticket = Ticket::of(connection.client(), number);
 
-    // Subscribe before sending the request, because a wake-up can arrive ahead of the reply.
-    let subscription = connection.notifications().subscribe(ticket.as_str());
-    // Wake-ups sent before this client subscribes are missed.
-    let mut subscribed_serial = connection.subscribed_serial();
-    let mut subscribe_retries = None;
-    let mut switches = None;
-
-    // A command has no leader to rely on, and a short wait can end before a new leader has looked around.
-    let mut should_check_blockers = connection.engine().lifetime() == ProcessLifetime::OneShot
-        || wait.is_some_and(|wait| Duration::from_millis(wait) < RECHECK_INTERVAL);
+    // Start listening before sending the request, because a wake-up can arrive ahead of the reply.
+    let mut waiter = Waiter::new(connection, &ticket, wait, blockers);
     let _wait_guard = connection.waits().begin(number);
 
     let withdraw = |cancelled| Some(V::Reply::cancellation(actor.clone(), cancelled));
@@ -236,44 +234,123 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
         in_flight.if_dropped = withdraw(CancelledRequest::queued(number, None));
         is_queued = true;
 
-        let switches = switches.get_or_insert_with(|| connection.engine().watch_switches());
-        let was_subscribed = match connection.subscribe_to_tickets().await {
-            Ok(serial) => {
-                subscribe_retries = None;
-                // After a new subscription, confirm immediately, because the wake-up may already have been sent.
-                subscribed_serial.replace(serial) == Some(serial)
-            }
-            // Wake-ups are unavailable for the moment. The next check also finds out which backend is active.
-            Err(error) => {
-                let retries = subscribe_retries.get_or_insert_with(|| connection.retry_limit());
-                retries.wait_or_fail(error).await?;
-                false
-            }
-        };
-
-        // A wait for a lock also checks if no wake-up arrives, in case the leader is suspended or missing.
-        if should_check_blockers {
-            connection.evict_dead(blockers).await;
-        }
-        should_check_blockers = false;
-
-        if was_subscribed {
-            let interval = check_interval(blockers, connection.waits().count());
-            let pause = tick_in.map_or(interval, |ms| Duration::from_millis(ms.saturating_add(1)).min(interval));
-
-            tokio::select! {
-                () = subscription.changed() => {}
-                // The backend has changed, and the new one has the ticket too.
-                _ = switches.changed() => {}
-                () = tokio::time::sleep(pause) => should_check_blockers = matches!(blockers, Blockers::Holders(_)),
-            }
-        }
+        waiter.wait_until_confirm_is_due(tick_in).await?;
 
         let confirm = connection.reserve_request_number().await;
         let confirm_number = confirm.number;
         // Record this before sending. If the reply is lost, only the stored copy names the lock that was granted.
         in_flight.if_dropped = withdraw(CancelledRequest::queued(number, Some(confirm)));
         outcome = connection.send(confirm_number, actor, V::Reply::confirm(ticket)).await;
+    }
+}
+
+/// Decides when a queued request should confirm its ticket.
+struct Waiter<'a> {
+    connection: &'a Connection,
+    blockers: &'a Blockers,
+    /// `None` until the request is queued, because watching for backend switches takes a thread.
+    switches: Option<watch::Receiver<u64>>,
+    subscription: TicketSubscription,
+    wake_ups: Interest,
+    /// Whether to evict dead blockers before the next pause, instead of leaving that to the leader.
+    should_check_blockers: bool,
+}
+
+impl<'a> Waiter<'a> {
+    /// Starts listening for a ticket's wake-ups. `wait` is the request's time limit in milliseconds.
+    fn new(connection: &'a Connection, ticket: &Ticket, wait: Option<u64>, blockers: &'a Blockers) -> Self {
+        let wake_ups = connection.notifications().subscribe(ticket.as_str());
+        let subscription = TicketSubscription {
+            serial: connection.subscribed_serial(),
+            retries: None,
+        };
+
+        // A command has no leader to rely on, and a short wait can end before a new leader has looked around.
+        let is_command = connection.engine().lifetime() == ProcessLifetime::OneShot;
+        let is_short_wait = wait.is_some_and(|wait| Duration::from_millis(wait) < RECHECK_INTERVAL);
+
+        Self {
+            connection,
+            blockers,
+            switches: None,
+            subscription,
+            wake_ups,
+            should_check_blockers: is_command || is_short_wait,
+        }
+    }
+
+    /// Waits for a wake-up, a backend switch, the next periodic check or the backend's next deadline, which is
+    /// `tick_in` milliseconds away. If a wake-up may have been missed, this doesn't wait for any of them.
+    async fn wait_until_confirm_is_due(&mut self, tick_in: Option<u64>) -> Result<()> {
+        let connection = self.connection;
+        let switches = self
+            .switches
+            .get_or_insert_with(|| connection.engine().watch_switches());
+        let coverage = self.subscription.renew(connection).await?;
+
+        if self.should_check_blockers {
+            connection.evict_dead(self.blockers).await;
+            self.should_check_blockers = false;
+        }
+
+        if coverage == Coverage::Interrupted {
+            return Ok(());
+        }
+
+        let interval = check_interval(self.blockers, connection.waits().count());
+        let pause = match tick_in {
+            // The extra millisecond makes sure that the deadline has passed.
+            Some(ms) => Duration::from_millis(ms.saturating_add(1)).min(interval),
+            None => interval,
+        };
+
+        tokio::select! {
+            () = self.wake_ups.changed() => {}
+            // The backend has changed, and the new one has the ticket too.
+            _ = switches.changed() => {}
+            () = tokio::time::sleep(pause) => {
+                // A wait for a lock checks on the holders itself, in case the leader is suspended or missing.
+                self.should_check_blockers = matches!(self.blockers, Blockers::Holders(_));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// What one wait knows about its client's subscription to wake-ups.
+struct TicketSubscription {
+    /// The serial number of the opened backend on which the client was last known to be subscribed.
+    serial: Option<u64>,
+    /// The limit on retries, while subscribing keeps failing.
+    retries: Option<RetryLimit>,
+}
+
+/// Whether a client has been subscribed the whole time since its last request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Coverage {
+    Continuous,
+    /// The subscription is new or has failed, so a wake-up may have been missed.
+    Interrupted,
+}
+
+impl TicketSubscription {
+    /// Subscribes on the active backend, unless the client is already subscribed there.
+    async fn renew(&mut self, connection: &Connection) -> Result<Coverage> {
+        match connection.subscribe_to_tickets().await {
+            Ok(serial) => {
+                self.retries = None;
+                if self.serial == Some(serial) {
+                    return Ok(Coverage::Continuous);
+                }
+                self.serial = Some(serial);
+            }
+            // Wake-ups are unavailable for the moment. The next confirmation also finds out which backend is active.
+            Err(error) => {
+                let retries = self.retries.get_or_insert_with(|| connection.retry_limit());
+                retries.wait_or_fail(error).await?;
+            }
+        }
+        Ok(Coverage::Interrupted)
     }
 }
 

@@ -82,7 +82,9 @@ impl RetryLimit {
             RETRY_DELAY
         };
         let pause = std::mem::replace(&mut self.pause, next_pause);
-        if pause < next_pause && next_pause == LONG_OUTAGE_RETRY_DELAY {
+
+        // Only warn once, when the retries slow down.
+        if is_long_outage && pause < LONG_OUTAGE_RETRY_DELAY {
             tracing::warn!(%error, "the backend is not responding; still waiting");
         }
 

@@ -57,13 +57,15 @@ impl Connection {
     }
 
     pub(super) fn encode_call<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<Call> {
+        let fence = if is_fenced(V::NAME) { self.fence } else { None };
+
         Call::encode(&Op {
             // Each attempt fills in the current epoch.
             epoch: Epoch(0),
             client: self.client().clone(),
             request: number,
             actor: actor.clone(),
-            fence: self.fence.filter(|_| is_fenced(V::NAME)),
+            fence,
             body,
         })
     }
@@ -71,14 +73,17 @@ impl Connection {
     /// Sends an encoded call and decodes its reply.
     async fn send_call<V: Verb>(&self, call: Call) -> Result<V::Reply> {
         let mut reply = None;
-        let mut decode = |bytes: &[u8]| answer::<V>(bytes).map(|decoded| reply = Some(decoded));
+        let mut decode = |bytes: &[u8]| -> Result<()> {
+            reply = Some(answer::<V>(bytes)?);
+            Ok(())
+        };
 
         self.retry_until_reply(call, &mut decode).await?;
         Ok(reply.expect("a call only succeeds once its reply has been decoded"))
     }
 
     /// Retries a call until the backend replies or the retry limit is reached. Once a copy may have run, any failure
-    /// other than a reply means that the outcome is unknown.
+    /// other than a reply means that the outcome is unknown. `call.again` is set from that point on.
     #[boxed]
     async fn retry_until_reply<'a>(&'a self, mut call: Call, decode: DecodeReply<'a>) -> Result<()> {
         let mut retries = self.retry_limit();
@@ -98,7 +103,9 @@ impl Connection {
 
             // A copy may still be in flight. To cover it, the backend stores the reply to a retry, even if it's a
             // refusal.
-            call.again |= matches!(error, Error::OutcomeUnknown { .. });
+            if matches!(error, Error::OutcomeUnknown { .. }) {
+                call.again = true;
+            }
 
             if let Err(error) = retries.wait_or_fail(error).await {
                 if !call.again {

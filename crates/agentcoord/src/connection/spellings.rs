@@ -1,4 +1,7 @@
 //! Spells the paths of a request like the locks that already exist, so that the backend sees their conflicts.
+//!
+//! For example, `Notes.md` and `notes.md` are one file on a file system that ignores case, but two paths to the
+//! backend. A file that exists has a spelling on disk. For one that doesn't exist yet, the first request decides.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,7 +14,8 @@ use super::Connection;
 use crate::spelling::Spelling;
 use crate::state_file::LockedFile;
 
-/// The state file that lists the recently requested new files, as lines of a time in seconds and a path.
+/// The state file that lists the recently requested new files, one per line, as a time in seconds and a path:
+/// `1767225600 docs/Notes.md`.
 const RECENT_FILE: &str = "spellings";
 /// By this time, a request has either reached the backend or failed.
 const RECENT_PERIOD: Duration = Duration::from_secs(60);
@@ -50,7 +54,8 @@ impl Connection {
             return Ok(spelling.adopt(paths, &known));
         }
 
-        // Other processes wait until this is dropped.
+        // Another process's request may not have reached the backend yet, so the recent requests count too. Other
+        // processes wait until this file is dropped.
         let mut state_file = LockedFile::open(&self.config().state_dir.join(RECENT_FILE))?;
         let now = file_clock().as_secs();
         let mut recent = parse_recent(&state_file.read()?, now);
@@ -58,6 +63,7 @@ impl Connection {
         known.extend(recent.iter().map(|(_, path)| path.clone()));
         let adopted = spelling.adopt(paths, &known);
 
+        // Record this request's new files, replacing any older entries for the same paths.
         recent.retain(|(_, path)| !adopted.contains(path));
         let new_paths = adopted.iter().filter(|path| is_new(path));
         recent.extend(new_paths.map(|path| (now, path.clone())));

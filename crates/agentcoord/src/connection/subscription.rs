@@ -21,6 +21,12 @@ pub(crate) struct Subscription<'a> {
     switches: watch::Receiver<u64>,
 }
 
+/// Whether a call to subscribe had anything to do.
+enum Subscribed {
+    Already,
+    JustNow,
+}
+
 impl<'a> Subscription<'a> {
     pub(crate) fn new(connection: &'a Connection, channels: impl IntoIterator<Item = Channel>) -> Self {
         let channels: Vec<Channel> = channels.into_iter().collect();
@@ -46,8 +52,8 @@ impl<'a> Subscription<'a> {
         let mut retries = self.connection.retry_limit();
         loop {
             match self.subscribe().await {
-                Ok(false) => break,
-                Ok(true) => return Ok(()),
+                Ok(Subscribed::Already) => break,
+                Ok(Subscribed::JustNow) => return Ok(()),
                 Err(error) => retries.wait_or_fail(error).await?,
             }
         }
@@ -76,12 +82,12 @@ impl<'a> Subscription<'a> {
         }
     }
 
-    /// Subscribes on the active backend. Returns true if the subscription is new.
-    async fn subscribe(&mut self) -> Result<bool> {
+    /// Subscribes on the active backend, unless the channels are already subscribed there.
+    async fn subscribe(&mut self) -> Result<Subscribed> {
         let started = std::time::Instant::now();
         let opened = self.connection.opened().await?;
         if self.subscribed == Some(opened.serial) {
-            return Ok(false);
+            return Ok(Subscribed::Already);
         }
 
         for channel in &self.channels {
@@ -92,6 +98,6 @@ impl<'a> Subscription<'a> {
         }
 
         self.subscribed = Some(opened.serial);
-        Ok(true)
+        Ok(Subscribed::JustNow)
     }
 }

@@ -255,7 +255,9 @@ impl ActiveEngine {
         let choice = host.backend_choice_in(Some(row));
 
         // Agents that are meant to coordinate with other hosts mustn't silently work in isolation.
-        if config.backend == BackendChoice::Redis || choice == BackendChoice::Redis && row.instance.is_none() {
+        let is_redis_required = config.backend == BackendChoice::Redis;
+        let has_yet_to_move = choice == BackendChoice::Redis && row.instance.is_none();
+        if is_redis_required || has_yet_to_move {
             return Err(uses_sqlite_error(host, row));
         }
 
@@ -264,17 +266,7 @@ impl ActiveEngine {
         let wakes = notifications.sqlite_wakes(row.epoch, |sink| FsWakes::new(host.namespace(), sink));
         let feed = FsFeed::new(host.namespace(), Arc::clone(&engine));
 
-        let wants_redis = choice != BackendChoice::Files;
-        let person = row.reported_by.clone().filter(|who| reporting_process(who).is_none());
-        let serving = Serving {
-            engine: EngineKind::Files,
-            epoch: row.epoch,
-            degraded: wants_redis,
-            protected: false,
-            reason: row.reason.clone().filter(|_| wants_redis),
-            by_hand: person.filter(|_| wants_redis),
-            redis: wants_redis.then(|| host.redacted_url()),
-        };
+        let serving = describe_sqlite(host, row, choice);
         Ok(self.new_opened(engine, wakes, Arc::new(feed), serving, None))
     }
 
@@ -292,26 +284,38 @@ impl ActiveEngine {
         servers::ensure_same_server(host.namespace(), &row, &host.url()?)?;
 
         let engine = host.redis_engine(&row)?.with_wake_sink(notifications.sink());
-        let is_first = self.inner.serial.load(Ordering::Relaxed) == 0;
-        let is_one_shot = self.lifetime() == ProcessLifetime::OneShot && !row.is_journaled();
+        if self.try_admit(&row, &engine).await? {
+            return self.wrap_redis(&row, engine).await;
+        }
+        self.open_after_check(&row, notifications).await
+    }
 
-        // A server that lost changes without restarting would be admitted again. Only the check below detects the loss.
-        let admitted = if host.detector().is_suspected(row.epoch) {
-            None
-        } else if is_first && is_one_shot && host.url()?.is_direct() {
-            // The admission is sent along with the command's first read. If it fails, the backend is reopened.
-            Some(Ok(()))
-        } else {
-            Some(engine.admit().await)
-        };
-
-        match admitted {
-            Some(Ok(())) => return self.wrap_redis(&row, engine).await,
-            None | Some(Err(Error::Unavailable { .. } | Error::Fenced { .. })) => {}
-            Some(Err(error)) => return Err(error),
+    /// Asks Redis to confirm that it matches `row`. Returns false if it needs a full check before it can be used.
+    async fn try_admit(&self, row: &ModeRow, engine: &RedisEngine) -> Result<bool> {
+        // A server that lost changes without restarting would be admitted again. Only the full check detects the loss.
+        if self.host().detector().is_suspected(row.epoch) {
+            return Ok(false);
+        }
+        if self.can_defer_admission(row)? {
+            return Ok(true);
         }
 
-        self.open_after_check(&row, notifications).await
+        match engine.admit().await {
+            Ok(()) => Ok(true),
+            Err(Error::Unavailable { .. } | Error::Fenced { .. }) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns whether the admission can be sent along with a command's first read, which saves a round trip. If it
+    /// fails then, the backend is reopened.
+    fn can_defer_admission(&self, row: &ModeRow) -> Result<bool> {
+        if self.lifetime() != ProcessLifetime::OneShot || row.is_journaled() {
+            return Ok(false);
+        }
+
+        let is_first_open = self.inner.serial.load(Ordering::Relaxed) == 0;
+        Ok(is_first_open && self.host().url()?.is_direct())
     }
 
     /// Finds out why Redis doesn't match `row`, and opens whichever backend is active afterwards.
@@ -331,20 +335,30 @@ impl ActiveEngine {
         match current.engine {
             ModeEngine::Files => self.open_sqlite(&current, notifications),
             ModeEngine::Redis if row.is_journaled() => self.open_redis_exactly(&current, notifications).await,
-            ModeEngine::Redis => {
-                // A new epoch can also begin without data loss, such as when a person shares the workspace.
-                let has_lost_data = current.run_id != row.run_id
-                    || current.instance != row.instance
-                    || host.detector().has_found_loss(row.epoch);
-                host.detector().clear(row.epoch);
-
-                let opened = self.open_redis_exactly(&current, notifications).await?;
-                if current.epoch != row.epoch && has_lost_data {
-                    opened.log_restart(row, &current).await;
-                }
-                Ok(opened)
-            }
+            ModeEngine::Redis => self.reopen_unjournaled(row, &current, notifications).await,
         }
+    }
+
+    /// Reopens a Redis for which this host has no journal, and records any data loss in the audit log. `before` and
+    /// `after` are the mode rows from before and after the check.
+    async fn reopen_unjournaled(
+        &self,
+        before: &ModeRow,
+        after: &ModeRow,
+        notifications: &Notifications,
+    ) -> Result<Opened> {
+        let detector = self.host().detector();
+
+        // A new epoch can also begin without data loss, such as when a person shares the workspace.
+        let was_replaced = after.run_id != before.run_id || after.instance != before.instance;
+        let has_lost_data = was_replaced || detector.has_found_loss(before.epoch);
+        detector.clear(before.epoch);
+
+        let opened = self.open_redis_exactly(after, notifications).await?;
+        if after.epoch != before.epoch && has_lost_data {
+            opened.log_restart(before, after).await;
+        }
+        Ok(opened)
     }
 
     /// Opens Redis exactly as the row describes it, or returns an error.
@@ -413,6 +427,31 @@ impl ActiveEngine {
             absent_from: None,
             serial,
         }
+    }
+}
+
+/// Describes a workspace that's in SQLite. If it's meant to be in Redis, the description says why it isn't.
+fn describe_sqlite(host: &Host, row: &ModeRow, choice: BackendChoice) -> Serving {
+    let sqlite_only = Serving {
+        engine: EngineKind::Files,
+        epoch: row.epoch,
+        degraded: false,
+        protected: false,
+        reason: None,
+        by_hand: None,
+        redis: None,
+    };
+    if choice == BackendChoice::Files {
+        return sqlite_only;
+    }
+
+    let person = row.reported_by.clone().filter(|who| reporting_process(who).is_none());
+    Serving {
+        degraded: true,
+        reason: row.reason.clone(),
+        by_hand: person,
+        redis: Some(host.redacted_url()),
+        ..sqlite_only
     }
 }
 

@@ -10,7 +10,7 @@ use agentcoord_core::mode::Goal;
 use agentcoord_core::record::Counts;
 use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::{ModeEngine, ModeLock, ModeRow, Phase, StateDir};
-use agentcoord_redis::{Deadlines, Meta, RetireOutcome, upgrade};
+use agentcoord_redis::{Deadlines, Meta, RetireOutcome, ServerInfo, upgrade};
 use agentcoord_system::files::MOVES_WHILE_OPEN;
 
 use super::notifications::Notifications;
@@ -122,6 +122,7 @@ impl Purge {
 
         let purged = self.delete().await?;
         if !MOVES_WHILE_OPEN {
+            // On Windows, the directory can only be removed once this process has closed its files.
             drop(self);
             agentcoord_fs::purge_closed(&purged.directory)?;
         }
@@ -151,6 +152,7 @@ impl Purge {
         };
 
         let namespace = host.namespace();
+        // Where the directory can't be moved while its files are open, `run` removes it afterwards.
         if MOVES_WHILE_OPEN {
             agentcoord_fs::purge(&lock, is_sqlite_active)?;
         }
@@ -165,14 +167,14 @@ impl Purge {
     /// Deletes the namespace's keys from Redis and returns how many there were.
     async fn purge_redis(&self, lock: &ModeLock, row: &ModeRow) -> Result<u64> {
         let host = self.engine.host();
-        if row.instance.is_none() && host.url().is_err() {
+        let was_never_in_redis = row.instance.is_none();
+        if was_never_in_redis && host.url().is_err() {
             return Ok(0);
         }
 
         let server = match host.probe_primary().await {
             Ok(server) => server,
-            // The namespace was never in Redis.
-            Err(_) if row.instance.is_none() => return Ok(0),
+            Err(_) if was_never_in_redis => return Ok(0),
             Err(error) => {
                 let reason = format!("could not delete this namespace's keys, because Redis is unreachable ({error})");
                 return Err(Error::Unavailable {
@@ -182,42 +184,43 @@ impl Purge {
             }
         };
 
-        let is_active = row.engine == ModeEngine::Redis;
-        let is_same_run = row.run_id.as_ref() == Some(&server.run_id);
-        let host_id = host.state_dir().host_id().to_string();
-
-        match server.meta {
-            Some(meta) if row.instance.as_ref() == Some(&meta.instance) || (!is_active && meta.owner == host_id) => {
-                let deleted = self.close_namespace(row, &meta, is_active).await?;
-
-                // SQLite mustn't take over on this host and restore what's being deleted from Redis.
-                mode::reach_goal_locked(host, lock, Goal::Retire).await?;
-
-                let url = host.url()?;
-                let name = host.namespace().name();
-                Ok(deleted
-                    + agentcoord_redis::purge_namespace(&url, name, &meta.instance, Deadlines::default()).await?)
-            }
-            // Redis holds an unrelated namespace, or an interrupted purge already deleted this one.
-            _ if !is_active => Ok(0),
-            None if is_same_run => Ok(0),
-            // A shared workspace's directory only ever goes with one server, so the URL can't be the wrong one.
-            None if servers::is_shared(row) => Ok(0),
-            _ => Err(Error::unavailable(format!(
-                "{} does not have this namespace; check the Redis URL",
-                host.redacted_url()
-            ))),
+        if let Some(meta) = &server.meta
+            && is_own_namespace(host, row, meta)
+        {
+            return self.delete_keys(lock, row, meta).await;
         }
+        if is_absence_expected(row, &server) {
+            return Ok(0);
+        }
+        Err(Error::unavailable(format!(
+            "{} does not have this namespace; check the Redis URL",
+            host.redacted_url()
+        )))
+    }
+
+    /// Closes the namespace in Redis and deletes its keys. Returns how many there were.
+    async fn delete_keys(&self, lock: &ModeLock, row: &ModeRow, meta: &Meta) -> Result<u64> {
+        let host = self.engine.host();
+        let deleted_on_close = self.close_namespace(row, meta).await?;
+
+        // SQLite mustn't take over on this host and restore what's being deleted from Redis.
+        mode::reach_goal_locked(host, lock, Goal::Retire).await?;
+
+        let url = host.url()?;
+        let name = host.namespace().name();
+        let deleted_later = agentcoord_redis::purge_namespace(&url, name, &meta.instance, Deadlines::default()).await?;
+        Ok(deleted_on_close + deleted_later)
     }
 
     /// Permanently closes the namespace in Redis, unless it has live sessions. Returns the number of keys deleted.
-    async fn close_namespace(&self, row: &ModeRow, meta: &Meta, is_active: bool) -> Result<u64> {
+    async fn close_namespace(&self, row: &ModeRow, meta: &Meta) -> Result<u64> {
         let host = self.engine.host();
         let name = host.namespace().name();
+        // While SQLite is active, Redis only has a copy, whose sessions don't count.
+        let is_copy = row.engine != ModeEngine::Redis;
 
         for _ in 0..MAX_CLOSE_ATTEMPTS {
-            match agentcoord_redis::retire_namespace(&host.url()?, name, meta, !is_active, Deadlines::default()).await?
-            {
+            match agentcoord_redis::retire_namespace(&host.url()?, name, meta, is_copy, Deadlines::default()).await? {
                 RetireOutcome::Closed(deleted) => return Ok(deleted),
                 // Expired sessions don't count.
                 RetireOutcome::HasSessions(_) => ensure_no_live_sessions(&self.engine, row).await?,
@@ -229,6 +232,34 @@ impl Purge {
             "other processes keep writing to this namespace; try again later",
         ))
     }
+}
+
+/// Returns whether the namespace in Redis is this workspace, or a copy that this host left there.
+fn is_own_namespace(host: &Host, row: &ModeRow, meta: &Meta) -> bool {
+    if row.instance.as_ref() == Some(&meta.instance) {
+        return true;
+    }
+
+    let host_id = host.state_dir().host_id().to_string();
+    row.engine != ModeEngine::Redis && meta.owner == host_id
+}
+
+/// Given a server that doesn't have this workspace, returns whether that simply leaves nothing to delete. If not, the
+/// URL may name the wrong server.
+fn is_absence_expected(row: &ModeRow, server: &ServerInfo) -> bool {
+    // SQLite has the workspace, so Redis needn't have a copy.
+    if row.engine != ModeEngine::Redis {
+        return true;
+    }
+    // Redis should have the workspace, but has an unrelated namespace with the same name.
+    if server.meta.is_some() {
+        return false;
+    }
+
+    // If it's still the same server, an interrupted purge has already deleted the keys. A shared workspace's directory
+    // only ever goes with one server, so its URL can't be the wrong one.
+    let is_same_run = row.run_id.as_ref() == Some(&server.run_id);
+    is_same_run || servers::is_shared(row)
 }
 
 /// Deletes the copies left behind by an upgrade or by data loss in Redis. Returns whether there were any.

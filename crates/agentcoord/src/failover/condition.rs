@@ -96,9 +96,11 @@ pub(crate) async fn read_condition(host: &Host) -> Result<Option<Condition>> {
     let is_redis = row.engine == ModeEngine::Redis;
 
     let (journal_bytes, journals) = journal::size(host.namespace());
-    let replica = host.namespace().csn()?;
-    // This mark can lag behind the replica.
-    let known = journal::high_watermark(host.namespace(), row.epoch).unwrap_or(replica);
+    let last_in_replica = host.namespace().csn()?;
+    let last_journaled = journal::high_watermark(host.namespace(), row.epoch).unwrap_or(last_in_replica);
+    // The journals can lag behind the replica.
+    let last_known = last_journaled.max(last_in_replica);
+    let has_replica = is_redis && row.owner.is_some();
 
     let mut risks = Vec::new();
     let mut redis = RedisNow::NotAsked;
@@ -120,12 +122,12 @@ pub(crate) async fn read_condition(host: &Host) -> Result<Option<Condition>> {
         degraded: !is_redis && wants_redis,
         protected: row.is_journaled() && row.phase == Phase::Serving,
         shared: is_redis && row.owner.is_none(),
-        reason: row.reason.clone().filter(|_| wants_redis),
+        reason: if wants_redis { row.reason.clone() } else { None },
         reported_by: reporter.map(describe_reporter),
         by_hand: !is_redis && is_reported_by_person,
         redis,
         risks,
-        replica: (is_redis && row.owner.is_some()).then_some((known.max(replica), replica)),
+        replica: has_replica.then_some((last_known, last_in_replica)),
         journal_bytes,
         journals,
     }))
@@ -142,13 +144,9 @@ async fn classify_redis(host: &Host, row: &ModeRow, probe: ProbeResult) -> Redis
 
     let problem = match row.compare(&server.to_found()) {
         Finding::Same => return RedisNow::Serves,
+        // Whatever Redis holds, it's no obstacle if a failback may replace it.
         _ if row.engine == ModeEngine::Files && may_fail_back(host, row, &server) => {
-            if row.instance.is_none()
-                && let Err(error) = clones::check(host).await
-            {
-                return RedisNow::Other(error.to_string());
-            }
-            return RedisNow::Ready;
+            return classify_failback_target(host, row).await;
         }
         Finding::Lost(Loss::Restarted) => "it was restarted",
         Finding::Lost(Loss::Empty) => "it does not have this workspace",
@@ -159,6 +157,19 @@ async fn classify_redis(host: &Host, row: &ModeRow, probe: ProbeResult) -> Redis
         Finding::Foreign => "it has an unrelated namespace with the same name",
     };
     RedisNow::Other(problem.to_owned())
+}
+
+/// Returns the status of a Redis whose contents may be replaced. A workspace that has never been there must also not
+/// conflict with the repository's other clones.
+async fn classify_failback_target(host: &Host, row: &ModeRow) -> RedisNow {
+    if row.instance.is_some() {
+        return RedisNow::Ready;
+    }
+
+    match clones::check(host).await {
+        Ok(()) => RedisNow::Ready,
+        Err(error) => RedisNow::Other(error.to_string()),
+    }
 }
 
 fn describe_reporter(reporter: &str) -> String {

@@ -8,7 +8,7 @@ use std::process::Command;
 use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::process;
 use agentcoord_redis::discovery::mark_outside_git;
-use agentcoord_redis::{Deadlines, Founder};
+use agentcoord_redis::{Deadlines, Founder, RedisUrl};
 use agentcoord_system::programs::read_stdout;
 
 use super::naming::DEFAULT_NAMESPACE;
@@ -34,6 +34,8 @@ pub(crate) async fn register(host: &Host) -> Result<()> {
     look_for_conflict(host, Access::Register).await
 }
 
+/// Fails if the repository's founder, the first of its clones to use the server, has a workspace there that this clone
+/// would be expected to share.
 #[boxed]
 async fn look_for_conflict(host: &Host, access: Access) -> Result<()> {
     let is_named = host.config().namespace.is_some();
@@ -51,16 +53,33 @@ async fn look_for_conflict(host: &Host, access: Access) -> Result<()> {
     let url = host.url()?;
     let deadlines = Deadlines::default();
 
+    // If the repository has no founder yet, registering makes this clone the founder.
     let candidate = (access == Access::Register).then_some(&own);
     let founder = agentcoord_redis::find_founder(&url, &commit, candidate, deadlines).await?;
-    let Some(founder) = founder.filter(|founder| !is_named && founder.namespace != own.namespace) else {
-        if access == Access::Register {
-            agentcoord_redis::repository_of(&url, &own.namespace, Some(&commit), deadlines).await?;
-        }
-        return Ok(());
-    };
 
-    let server = agentcoord_redis::server_info(&url, &founder.namespace, deadlines).await?;
+    match founder {
+        // A namespace that the settings name was chosen on purpose, so it may differ from the founder's.
+        Some(founder) if !is_named && founder.namespace != own.namespace => {
+            check_separate_workspace(host, &url, choice, &founder, &own).await
+        }
+        _ if access == Access::Register => {
+            // This records which repository the namespace belongs to, unless that's already known.
+            agentcoord_redis::repository_of(&url, &own.namespace, Some(&commit), deadlines).await?;
+            Ok(())
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Fails unless this clone, which `own` describes, may have a workspace apart from the founder's.
+async fn check_separate_workspace(
+    host: &Host,
+    url: &RedisUrl,
+    choice: BackendChoice,
+    founder: &Founder,
+    own: &Founder,
+) -> Result<()> {
+    let server = agentcoord_redis::server_info(url, &founder.namespace, Deadlines::default()).await?;
     if server.meta.is_none_or(|meta| meta.owner == SHARED_OWNER) {
         let reason = format!(
             "the clones of this repository share a workspace in {url}, created by {}; a person can join it by running \
@@ -74,7 +93,7 @@ async fn look_for_conflict(host: &Host, access: Access) -> Result<()> {
     }
 
     // Clones on the same machine are separate workspaces, just as they are with SQLite.
-    if choice == BackendChoice::Fallback && founder.is_on_same_machine(&own) {
+    if choice == BackendChoice::Fallback && founder.is_on_same_machine(own) {
         return Ok(());
     }
     Err(owned_elsewhere_error(host, &founder.host))

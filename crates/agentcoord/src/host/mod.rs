@@ -64,39 +64,29 @@ impl Host {
     /// `Invalid` if the state directory or Redis URL is unusable, or if the URL and the settings name different
     /// namespaces.
     pub(crate) fn new(mut config: Config) -> Result<Self> {
-        let url = match config.redis_url.as_deref().map(RedisUrl::parse).transpose() {
-            // A bad URL in the environment mustn't break a workspace that never uses it.
-            Err(_) if config.backend == BackendChoice::Files => None,
-            url => url?,
-        };
+        let url = parse_configured_url(&config)?;
 
         let relocated = workspace::create_relocated_state_dir(&config.root, &config.state_dir)?;
-        if let Some((settled, _)) = &relocated {
-            config.state_dir.clone_from(settled);
+        if let Some((relocated_dir, _)) = &relocated {
+            config.state_dir.clone_from(relocated_dir);
         }
         let state_dir = StateDir::open(&config.state_dir)?;
 
         if let Some(named) = url.as_ref().and_then(RedisUrl::namespace) {
-            if let Some(other) = config.namespace.as_ref().filter(|other| *other != named) {
-                let allowed = format!("`{named}`, the namespace in the Redis URL");
-                return Err(Error::invalid("namespace", other, allowed));
-            }
-
-            // Record it, so that processes without the URL use the same namespace.
-            state_dir.default_namespace(Some(named))?;
-            config.namespace = Some(named.to_owned());
+            adopt_url_namespace(&mut config, &state_dir, named)?;
         }
 
         let name = naming::choose_name(&config, url.as_ref(), &state_dir)?;
-        let namespace = Namespace::open(&state_dir, &name)?;
-        if let Some((_, beside)) = &relocated {
-            relocation::block_older_releases(beside, &namespace)?;
+        let first_directory = Namespace::open(&state_dir, &name)?;
+        if let Some((_, default_dir)) = &relocated {
+            relocation::block_older_releases(default_dir, &first_directory)?;
         }
-        upgrade::upgrade(&namespace)?;
+        upgrade::upgrade(&first_directory)?;
 
+        // A namespace has an additional directory for each further shared server that it's used with.
         let namespace = match config.backend {
-            BackendChoice::Files => servers::choose_directory(namespace, None)?,
-            _ => servers::choose_directory(namespace, url.as_ref())?,
+            BackendChoice::Files => servers::choose_directory(first_directory, None)?,
+            _ => servers::choose_directory(first_directory, url.as_ref())?,
         };
         if namespace.is_additional() {
             upgrade::upgrade(&namespace)?;
@@ -322,6 +312,32 @@ impl Host {
             self.clock(),
         )
     }
+}
+
+fn parse_configured_url(config: &Config) -> Result<Option<RedisUrl>> {
+    let Some(text) = &config.redis_url else {
+        return Ok(None);
+    };
+
+    match RedisUrl::parse(text) {
+        Ok(url) => Ok(Some(url)),
+        // A bad URL in the environment mustn't break a workspace that never uses it.
+        Err(_) if config.backend == BackendChoice::Files => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Selects the namespace that the Redis URL names. Fails if the settings name a different one.
+fn adopt_url_namespace(config: &mut Config, state_dir: &StateDir, named: &str) -> Result<()> {
+    if let Some(other) = config.namespace.as_ref().filter(|other| *other != named) {
+        let allowed = format!("`{named}`, the namespace in the Redis URL");
+        return Err(Error::invalid("namespace", other, allowed));
+    }
+
+    // Record it, so that processes without the URL use the same namespace.
+    state_dir.default_namespace(Some(named))?;
+    config.namespace = Some(named.to_owned());
+    Ok(())
 }
 
 /// Returns the server's risks that matter to a workspace. Most don't if this host journals the replies, because it then

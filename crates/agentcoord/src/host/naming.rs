@@ -61,6 +61,7 @@ pub(crate) fn refuse_inherited_default(config: &Config) -> Result<()> {
     })
 }
 
+/// Returns whether settings that don't name a namespace select [`DEFAULT_NAMESPACE`] in this state directory.
 fn uses_default(config: &Config, url: Option<&RedisUrl>, state_dir: &StateDir) -> Result<bool> {
     match url {
         Some(url) if config.backend != BackendChoice::Files => uses_default_on(url, config, state_dir),
@@ -68,20 +69,25 @@ fn uses_default(config: &Config, url: Option<&RedisUrl>, state_dir: &StateDir) -
     }
 }
 
+/// Decides for a process that has been given a Redis URL and may use it.
 fn uses_default_on(url: &RedisUrl, config: &Config, state_dir: &StateDir) -> Result<bool> {
     if !implies_default(config, url) {
         return Ok(false);
     }
 
     match open_own_if_used(state_dir)? {
+        // The directory has no workspace of its own to keep.
         None => Ok(true),
+        // The directory's own workspace already uses this server.
         Some(own) if remembers(&own, url)? => Ok(false),
-        // An existing workspace stays where it is, but a local experiment mustn't take a service away from `default`.
+        // The directory keeps its own workspace, unless it has also written to `default`. In that case, trying
+        // something out locally mustn't move a service that runs here to a different workspace.
         Some(_) => Ok(open_default_if_written(state_dir)?.is_some()),
     }
 }
 
-/// Like any other workspace, `default` is remembered for processes that aren't given the URL.
+/// Decides for a process that has no Redis URL to go by. It gets `default` if this directory has written to that
+/// namespace and has no workspace of its own.
 fn remembers_default(config: &Config, state_dir: &StateDir) -> Result<bool> {
     if is_in_repository(&config.root) {
         return Ok(false);

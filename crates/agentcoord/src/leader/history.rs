@@ -101,10 +101,14 @@ async fn stand_in_for_leader(connection: &Connection) -> Result<()> {
         }
     }
 
+    if !should_prune {
+        return Ok(());
+    }
+
     let started = Instant::now();
-    while should_prune && prune_step(connection).await? {
+    while prune_step(connection).await? {
         if started.elapsed() >= UPKEEP_BUDGET {
-            // Let the next call carry on.
+            // Make the prune due again, so that the next call carries on.
             schedule_file.update(|last| last.pruned_at = 0);
             break;
         }

@@ -19,6 +19,7 @@ use crate::outage::describe_outage;
 const FAILOVER: [EngineKind; 2] = [EngineKind::Redis, EngineKind::Files];
 
 impl Decision<'_> {
+    /// Does what a question asks for, and records anything that it finds out in `self.known`.
     pub(super) async fn answer(&mut self, question: &Question) -> Result<()> {
         match question {
             Question::Probe => {
@@ -196,11 +197,9 @@ impl Decision<'_> {
         tracing::warn!(epoch = %row.epoch, reason, "switching to SQLite, although some changes are lost");
 
         let entry = Entry::switch(by, FAILOVER, row.epoch, reason).encode()?;
-        self.known.row = Some(
-            self.lock
-                .complete_failover(journals, &self.host.clock().read(), &entry)?
-                .row,
-        );
+        let now = self.host.clock().read();
+        let installed = self.lock.complete_failover(journals, &now, &entry)?;
+        self.known.row = Some(installed.row);
         Ok(())
     }
 
@@ -327,6 +326,7 @@ fn failover_entry(row: &ModeRow) -> Result<String> {
         .as_deref()
         .filter(|name| reporting_process(name).is_none());
     let cause = row.reason.as_deref().unwrap_or("Redis was not reachable");
+    // `{carried}` is a placeholder. The step that applies the journals replaces it with the number of changes.
     let reason = format!("{cause}; {{carried}} changes came from journals");
 
     Entry::switch(person.unwrap_or("system"), FAILOVER, row.epoch, reason).encode()

@@ -235,6 +235,7 @@ impl<'a> Decision<'a> {
         }
     }
 
+    /// Takes the steps that [`decide`] asks for, until it either settles on a backend or refuses.
     #[boxed]
     async fn locate(&mut self) -> Result<Located> {
         loop {
@@ -243,26 +244,23 @@ impl<'a> Decision<'a> {
                     if let Goal::CheckRedis(epoch) = self.goal {
                         self.host.detector().clear(epoch);
                     }
-                    return self
-                        .known
-                        .row
-                        .take()
-                        .map(Located::Active)
-                        .ok_or_else(missing_mode_error);
+                    let row = self.known.row.take().ok_or_else(missing_mode_error)?;
+                    return Ok(Located::Active(row));
                 }
                 Next::Write(row) => self.write(row)?,
                 Next::Refuse(refusal) => {
                     return Err(refusal_error(self.host, &self.goal, refusal, self.failure.take()));
                 }
-                // Stopping is always safe, because a process could just as well have been killed here.
+                // The next step would create the workspace, which a reader mustn't do. Stopping is always safe, because
+                // a process could just as well have been killed here.
                 Next::Ask(Question::Found(_)) if !self.may_create => {
                     let server = self.server.take().ok_or_else(|| errors::changed_error("Redis"))?;
                     return Ok(Located::Absent(server));
                 }
                 Next::Ask(question) => match self.answer(&question).await {
                     Ok(()) => self.known.answered.push(question),
-                    // SQLite stays active.
-                    Err(error) if self.known.row.as_ref().is_some_and(|row| row.phase == Phase::Returning) => {
+                    // A failed failback has to be undone so that SQLite stays active, so the decision continues.
+                    Err(error) if self.is_failing_back() => {
                         self.known.has_failed = true;
                         self.failure = Some(error);
                     }
@@ -270,6 +268,10 @@ impl<'a> Decision<'a> {
                 },
             }
         }
+    }
+
+    fn is_failing_back(&self) -> bool {
+        self.known.row.as_ref().is_some_and(|row| row.phase == Phase::Returning)
     }
 
     fn record_server(&mut self, server: Result<ServerInfo>) {
@@ -307,25 +309,44 @@ impl<'a> Decision<'a> {
     }
 }
 
+/// Why Redis is being probed, which determines how much it takes to declare it gone.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ProbePurpose {
+    /// The workspace has no backend yet. The probe is repeated until the failure detector confirms an outage.
+    FirstBackend,
+    /// SQLite may take over from this epoch. Until the failure detector confirms an outage, the probe returns an error
+    /// and the caller retries.
+    Failover(Epoch),
+    /// No automatic failover depends on the result, so one failed probe is enough.
+    Other,
+}
+
+impl ProbePurpose {
+    fn classify(goal: &Goal, known: &Known) -> Self {
+        match (&known.row, goal) {
+            (None, _) => Self::FirstBackend,
+            (Some(row), Goal::CheckRedis(_)) if row.is_journaled() => Self::Failover(row.epoch),
+            (Some(_), _) => Self::Other,
+        }
+    }
+}
+
 /// Probes Redis until it responds or is known to be down, since a server that's merely slow may still have this
 /// workspace. Returns the server's info, or the error from the last probe.
 #[boxed]
 async fn probe_until_certain(host: &Host, goal: &Goal, known: &Known) -> Result<(Probed, Result<ServerInfo>)> {
     let deadline = Instant::now() + host.config().patience;
+    let purpose = ProbePurpose::classify(goal, known);
 
-    // The epoch in which SQLite may stand in for Redis, once the outage has lasted long enough.
-    let failover_epoch = match &known.row {
-        None => Some(Epoch(0)),
-        Some(row) => (matches!(goal, Goal::CheckRedis(_)) && row.is_journaled()).then_some(row.epoch),
-    };
     // A full Redis only counts as down if the workspace can use SQLite instead.
-    let has_alternative = match &known.row {
-        None => known.engines == Engines::Both,
-        Some(row) => failover_epoch.is_some() || row.engine == ModeEngine::Files,
+    let can_use_sqlite = match purpose {
+        ProbePurpose::FirstBackend => known.engines == Engines::Both,
+        ProbePurpose::Failover(_) => true,
+        ProbePurpose::Other => known.row.as_ref().is_some_and(|row| row.engine == ModeEngine::Files),
     };
 
     loop {
-        let result = if has_alternative {
+        let result = if can_use_sqlite {
             host.probe().await?
         } else {
             host.probe_allowing_full().await?
@@ -336,7 +357,7 @@ async fn probe_until_certain(host: &Host, goal: &Goal, known: &Known) -> Result<
             ProbeResult::Down(error) => return Ok((Probed::Gone(error_reason(&error)), Err(error))),
             ProbeResult::Unusable(error) => return Err(error),
             // There's no failover in progress that could explain a replica.
-            ProbeResult::Replica(error) if known.row.is_none() => {
+            ProbeResult::Replica(error) if purpose == ProbePurpose::FirstBackend => {
                 return Err(Error::Refused {
                     policy: "redis_replica",
                     reason: error_reason(&error),
@@ -345,10 +366,18 @@ async fn probe_until_certain(host: &Host, goal: &Goal, known: &Known) -> Result<
             ProbeResult::Unresponsive(error) | ProbeResult::Replica(error) => error,
         };
 
-        if failover_epoch.is_none_or(|epoch| host.detector().record_failed_probe(epoch, host.config().detection)) {
+        let window = host.config().detection;
+        let is_outage_confirmed = match purpose {
+            ProbePurpose::FirstBackend => host.detector().record_failed_probe(Epoch(0), window),
+            ProbePurpose::Failover(epoch) => host.detector().record_failed_probe(epoch, window),
+            ProbePurpose::Other => true,
+        };
+        if is_outage_confirmed {
             return Ok((Probed::Gone(error_reason(&error)), Err(error)));
         }
-        if known.row.is_some() || Instant::now() >= deadline {
+
+        let should_probe_again = purpose == ProbePurpose::FirstBackend && Instant::now() < deadline;
+        if !should_probe_again {
             return Err(errors::unconfirmed_outage_error(&known.row, error));
         }
         tokio::time::sleep(PROBE_RETRY_DELAY).await;

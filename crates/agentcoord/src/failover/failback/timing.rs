@@ -1,4 +1,7 @@
-//! Decides when to fail back to Redis, which must have been healthy for a while.
+//! Decides when to fail back to Redis, which must have been healthy for a while. That time is the *hold-off*.
+//!
+//! The leader keeps track of it in memory, with a [`FailbackTimer`]. If there's no leader, commands keep track of it
+//! between them, in the [`RedisHealth`] file.
 
 use std::time::{Duration, Instant};
 
@@ -101,7 +104,9 @@ pub(crate) async fn take_leadership_if_due(host: &Host) -> Result<Option<LeaderL
     };
 
     let healthy_since = if is_redis_ready(host, &row).await? {
-        Some(previous.and_then(|previous| previous.healthy_since).unwrap_or(now.boot))
+        // A healthy streak either continues from the previous check or starts now.
+        let earlier_start = previous.and_then(|previous| previous.healthy_since);
+        Some(earlier_start.unwrap_or(now.boot))
     } else {
         None
     };
@@ -112,7 +117,10 @@ pub(crate) async fn take_leadership_if_due(host: &Host) -> Result<Option<LeaderL
     health.write(namespace, &now)?;
 
     let is_due = healthy_since.is_some_and(|since| now.boot - since >= millis(hold_off));
-    Ok((is_due && namespace.size() <= MAX_COMMAND_COPY_BYTES).then_some(leadership))
+    if !is_due || namespace.size() > MAX_COMMAND_COPY_BYTES {
+        return Ok(None);
+    }
+    Ok(Some(leadership))
 }
 
 /// Returns whether a process that only reads may move the workspace to Redis. It can finish what a writer began, but
@@ -167,6 +175,7 @@ fn hold_off(host: &Host, row: &ModeRow) -> Option<Duration> {
         return Some(base);
     };
 
+    // If the reporter isn't a process, it's the person who made the switch.
     let process = reporting_process(reporter)?;
     let has_recovered = reporter == host.reporter() || has_exited(&process);
     let factor = if has_recovered { 1 } else { LIVE_REPORTER_FACTOR };
