@@ -17,6 +17,7 @@ pub(crate) fn resolve(path: &Path, root: &Path) -> Option<PathBuf> {
         return Some(resolved);
     }
 
+    // The file is missing, or a symlink leads out of `root`. Follow the links one by one while they stay inside.
     let mut path = to_stored_spelling(path);
     for _ in 0..MAX_SYMLINK_DEPTH {
         let resolved = resolve_parents(&path)?;
@@ -39,6 +40,7 @@ pub(crate) fn resolve_parents(path: &Path) -> Option<PathBuf> {
         match component {
             Component::CurDir => {}
             Component::ParentDir => {
+                // `link/..` is the parent of the link's target. A directory that doesn't exist has no links to follow.
                 clean = real(&clean).unwrap_or(clean);
                 if !clean.pop() {
                     return None;
@@ -49,6 +51,8 @@ pub(crate) fn resolve_parents(path: &Path) -> Option<PathBuf> {
     }
 
     let name = clean.file_name()?.to_owned();
+
+    // Only an existing directory can be resolved, so climb to the nearest one and then append the missing names again.
     let mut parent = clean.parent()?.to_owned();
     let mut missing = Vec::new();
 
@@ -80,6 +84,7 @@ fn to_stored_spelling(path: &Path) -> PathBuf {
     stored
 }
 
+/// Returns the entry of `dir` that's `name` in any normalization form, or the composed form if there's no such entry.
 fn find_stored_name(dir: &Path, name: &str) -> String {
     if dir.join(name).symlink_metadata().is_ok() {
         return name.to_owned();

@@ -44,9 +44,15 @@ impl Spelling {
             return true;
         }
 
+        // A name such as `@deploy` isn't a file, so it has only one spelling.
+        if one.starts_with('@') || !self.is_equivalent(one, other) {
+            return false;
+        }
+
         // Some file systems can store both spellings side by side.
         let is_stored = |path: &str| self.on_disk(path).is_some_and(|stored| stored == path);
-        !one.starts_with('@') && self.is_equivalent(one, other) && !(is_stored(one) && is_stored(other))
+        let are_separate_files = is_stored(one) && is_stored(other);
+        !are_separate_files
     }
 
     /// Like [`LockPath::overlaps`], however the paths are spelled.
@@ -80,6 +86,7 @@ impl Spelling {
 
         for name in path.split_terminator('/') {
             let candidates = list_names(&dir).filter(|listed| self.is_equivalent(listed, name));
+            // Prefer an exact match, since `true` sorts after `false`.
             let closest = candidates.max_by_key(|listed| listed == name)?;
             dir.push(&closest);
             stored.push(closest);
@@ -87,7 +94,8 @@ impl Spelling {
         Some(stored.join("/"))
     }
 
-    /// Spells `path` like another one, as far as that goes. Returns `None` if they don't overlap.
+    /// Respells the leading components that `path` shares with `like`. For example, `new/a.rs` becomes `New/a.rs` if
+    /// `like` is `New/` and case is ignored. Returns `None` if the paths don't overlap.
     fn respell(&self, path: &LockPath, like: &LockPath) -> Option<LockPath> {
         let depth = |path: &LockPath| path.as_str().split_terminator('/').count();
         let shared_depth = depth(path).min(depth(like));
@@ -102,6 +110,7 @@ impl Spelling {
         respelled.overlaps(like).then_some(respelled)
     }
 
+    /// Compares two names by the file system's rules. ASCII names are by far the most common, and need no normalizing.
     fn is_equivalent(&self, one: &str, other: &str) -> bool {
         let is_ascii = one.is_ascii() && other.is_ascii();
 
@@ -122,7 +131,7 @@ fn fold_case(text: &str) -> impl Iterator<Item = char> {
     text.nfd().flat_map(char::to_uppercase).flat_map(char::to_lowercase)
 }
 
-/// Splits a path after `depth` components. The separator goes with the rest.
+/// Splits a path after `depth` components. The separator goes with the rest, so `a/b/c` at depth 2 is `a/b` and `/c`.
 fn split_at_depth(path: &LockPath, depth: usize) -> (&str, &str) {
     let text = path.as_str();
     let separator = text.match_indices('/').nth(depth.saturating_sub(1));
@@ -144,6 +153,8 @@ fn ignores_case(dir: &Path) -> bool {
         return dir.parent().is_some_and(ignores_case);
     }
 
+    // Try the names in a case that the sample doesn't have. Names without letters have no such variants, and prove
+    // nothing.
     let mut variants = names
         .iter()
         .flat_map(|name| [name.to_ascii_uppercase(), name.to_ascii_lowercase()])

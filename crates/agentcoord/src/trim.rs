@@ -1,5 +1,8 @@
 //! Trims the event log on request, wherever the workspace has a copy of it.
 //!
+//! Each event has a commit sequence number ([`Csn`]). Trimming finds the number of the last expired event, and deletes
+//! the log up to there: in Redis, in SQLite, or in both if SQLite is the replica that the workspace would fail over to.
+//!
 //! This isn't a verb, because it changes no record, and because only this host knows what its replica still needs.
 
 use agentcoord_core::history::PruneHistory;
@@ -32,6 +35,7 @@ impl Connection {
     }
 }
 
+/// Makes one attempt to trim the log, and returns how many events it deleted.
 #[boxed]
 async fn trim(connection: &Connection, limits: PruneHistory) -> Result<u64> {
     let store = connection.store().await?;
@@ -45,7 +49,8 @@ async fn trim(connection: &Connection, limits: PruneHistory) -> Result<u64> {
         resync::resync(host).await?;
     }
 
-    // Read the row first, so that Redis refuses a position that was found in a later epoch.
+    // Read the mode row before searching the log. If the backend switches in between, the row's epoch is out of date,
+    // so Redis refuses the request instead of deleting up to a position that was found in another log.
     let row = host.namespace().mode_row()?.ok_or_else(missing_mode_error)?;
     let last = find_last_expired(&store, limits).await?;
 
@@ -57,60 +62,80 @@ async fn trim(connection: &Connection, limits: PruneHistory) -> Result<u64> {
             }
             trim_sqlite(host, last).await
         }
-        ModeEngine::Redis if row.is_journaled() => {
-            replicate::advance_to(host, &host.redis_engine(&row)?, Csn(last.0 + 1)).await?;
-            let last = last.min(Csn(host.namespace().csn()?.0.saturating_sub(1)));
-
-            // Both have the same events, but either may go back further.
-            let in_redis = trim_redis(host, &expected_meta(&row), last).await?;
-            Ok(in_redis.max(trim_sqlite(host, last).await?))
-        }
+        ModeEngine::Redis if row.is_journaled() => trim_redis_and_replica(host, &row, last).await,
+        // The workspace is meant to fall back to SQLite, but its replica is still incomplete.
         ModeEngine::Redis if row.right_to_take_over => Err(Error::unavailable(
             "the event log can't be trimmed until the workspace has been copied to SQLite, its fallback; try again \
              once `agentcoord store` shows that it's protected",
         )),
+        // This host can't fail over, so it has no replica to wait for.
         ModeEngine::Redis => trim_redis(host, &expected_meta(&row), last).await,
     }
 }
 
-/// Finds the last event that exceeds a limit, by bisecting the log.
+/// Finds the last event that exceeds the count limit or the age limit.
 async fn find_last_expired(store: &Store, limits: PruneHistory) -> Result<Csn> {
     let state = store.state().await?;
-    let expired_by = state.clock.sure.saturating_sub(limits.older_than);
+    let newest = state.csn.0;
+    let age_cutoff = state.clock.sure.saturating_sub(limits.older_than);
 
     // The newest event always stays, because it's what shows a follower that it has missed the others.
-    let mut kept = state.csn.0;
-    let mut expired = kept.saturating_sub(limits.keep.max(1));
+    let max_kept = limits.keep.max(1);
 
-    while expired + 1 < kept {
-        let middle = expired.midpoint(kept);
+    // The count limit settles everything up to `last_expired`. Bisect the remaining events by their age.
+    let mut last_expired = newest.saturating_sub(max_kept);
+    let mut first_kept = newest;
+
+    while last_expired + 1 < first_kept {
+        let middle = last_expired.midpoint(first_kept);
+        // This reads the one event after `middle - 1`, which is `middle` unless that has been trimmed already.
         let events = store.events(Csn(middle - 1), 1).await?;
 
-        if events.first().is_some_and(|event| event.at <= expired_by) {
-            expired = middle;
+        if events.first().is_some_and(|event| event.at <= age_cutoff) {
+            last_expired = middle;
         } else {
-            kept = middle;
+            first_kept = middle;
         }
     }
-    Ok(Csn(expired))
+    Ok(Csn(last_expired))
 }
 
-/// Trims the log that a failover left in Redis. If that's what filled the server, there's otherwise no room to return.
+/// Trims the log in Redis and in its SQLite replica, without deleting an event that the replica hasn't applied.
+async fn trim_redis_and_replica(host: &Host, row: &ModeRow, last_expired: Csn) -> Result<u64> {
+    let first_kept = Csn(last_expired.0 + 1);
+    replicate::advance_to(host, &host.redis_engine(row)?, first_kept).await?;
+
+    // The replica's newest event stays too, even if the replica didn't get as far as we asked.
+    let newest_in_replica = host.namespace().csn()?;
+    let last = last_expired.min(Csn(newest_in_replica.0.saturating_sub(1)));
+
+    let deleted_in_redis = trim_redis(host, &expected_meta(row), last).await?;
+    let deleted_in_sqlite = trim_sqlite(host, last).await?;
+
+    // These are two copies of the same events, so the counts don't add up. Either copy may have gone back further.
+    Ok(deleted_in_redis.max(deleted_in_sqlite))
+}
+
+/// Trims the log that a failover left in Redis. If that log has filled the server, the workspace needs the room before
+/// it can return there.
 async fn trim_abandoned_redis(host: &Host, row: &ModeRow, last: Csn) -> Result<()> {
     let (Some(owner), Some(instance)) = (&row.owner, &row.instance) else {
         return Ok(());
     };
 
-    if let Some(meta) = host.probe_primary().await?.meta
-        && meta.owner == owner.as_str()
-        && meta.instance == *instance
-        && meta.epoch < row.epoch
-    {
+    let Some(meta) = host.probe_primary().await?.meta else {
+        return Ok(());
+    };
+
+    // Leave the data alone unless it's this workspace's own, from before the failover.
+    let is_ours = meta.owner == owner.as_str() && meta.instance == *instance;
+    if is_ours && meta.epoch < row.epoch {
         trim_redis(host, &meta, last).await?;
     }
     Ok(())
 }
 
+/// Describes the namespace that Redis should have according to the mode row. Redis refuses to trim any other.
 fn expected_meta(row: &ModeRow) -> Meta {
     let instance = row.instance.clone().unwrap_or_default();
     let owner = row.owner.as_ref().map(ToString::to_string).unwrap_or_default();

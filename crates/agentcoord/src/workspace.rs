@@ -47,33 +47,19 @@ impl Workspace {
             Error::invalid("dir", dir.display().to_string(), allowed)
         })?;
 
-        let mut found: Option<(&Path, PathBuf)> = None;
-        for root in start.ancestors() {
-            // A submodule's repository is stored inside its superproject's, and belongs to the same workspace.
-            let encloses_found = |git: &PathBuf| found.as_ref().is_none_or(|(_, inner)| inner.starts_with(git));
-            let dot_git = root.join(".git");
+        for dir in start.ancestors() {
+            if let Some(nearest) = Worktree::at(dir) {
+                let Worktree { root, git_dir } = nearest.climb_out_of_submodules()?;
+                return Self::new(root, Some(git_dir), root, state_home);
+            }
 
-            if let Some(git) = git_common_dir(&dot_git).filter(encloses_found) {
-                check_owner(root, [root, &dot_git, &git])?;
-
-                let may_be_submodule = git.components().any(|part| part.as_os_str() == "modules");
-                found = Some((root, git));
-                if !may_be_submodule {
-                    break;
-                }
-            } else if found.is_none()
-                && let Some(first) = first_jj_workspace(root)
-            {
-                let git = git_common_dir(&first.join(".git"));
-                check_owner(root, [root, &root.join(JJ_DIR_NAME), git.as_deref().unwrap_or(&first)])?;
-                return Self::new(root, git, &first, state_home);
+            if let Some(first) = first_jj_workspace(dir) {
+                let git_dir = git_common_dir(&first.join(".git"));
+                check_owner(dir, [dir, &dir.join(JJ_DIR_NAME), git_dir.as_deref().unwrap_or(&first)])?;
+                return Self::new(dir, git_dir, &first, state_home);
             }
         }
-
-        match found {
-            Some((root, git)) => Self::new(root, Some(git), root, state_home),
-            None => Self::new(&start, None, &start, state_home),
-        }
+        Self::new(&start, None, &start, state_home)
     }
 
     /// Builds a workspace whose state belongs to the repository if there is one, and to `directory` otherwise.
@@ -114,6 +100,42 @@ impl Workspace {
         let is_in_git_dir = self.git_dir.as_ref().is_some_and(|git| resolved.starts_with(git));
 
         (resolved.starts_with(&self.root) || is_in_git_dir).then_some(resolved)
+    }
+}
+
+/// A git worktree, and the common directory of its repository.
+struct Worktree<'a> {
+    root: &'a Path,
+    git_dir: PathBuf,
+}
+
+impl<'a> Worktree<'a> {
+    /// Returns the worktree whose root is exactly `root`, if there is one.
+    fn at(root: &'a Path) -> Option<Self> {
+        let git_dir = git_common_dir(&root.join(".git"))?;
+        Some(Self { root, git_dir })
+    }
+
+    /// Returns the outermost superproject, or this worktree if it isn't a submodule. A submodule belongs to the same
+    /// workspace as its superproject. This fails if another user owns any of the worktrees on the way.
+    fn climb_out_of_submodules(self) -> Result<Self> {
+        check_owner(self.root, [self.root, &self.root.join(".git"), &self.git_dir])?;
+
+        match self.find_superproject() {
+            Some(superproject) => superproject.climb_out_of_submodules(),
+            None => Ok(self),
+        }
+    }
+
+    /// Git stores a submodule's repository inside its superproject's, as in `shop/.git/modules/vendor`.
+    fn find_superproject(&self) -> Option<Self> {
+        let may_be_submodule = self.git_dir.components().any(|part| part.as_os_str() == "modules");
+        if !may_be_submodule {
+            return None;
+        }
+
+        let mut enclosing = self.root.ancestors().skip(1).filter_map(Self::at);
+        enclosing.find(|outer| self.git_dir.starts_with(&outer.git_dir))
     }
 }
 
@@ -193,7 +215,9 @@ fn check_owner(root: &Path, parts: [&Path; 3]) -> Result<()> {
             Error::invalid("dir", part.display().to_string(), allowed)
         })?;
 
-        if let Some(uid) = owner.filter(|_| !is_safe_directory(root)) {
+        if let Some(uid) = owner
+            && !is_safe_directory(root)
+        {
             let reason = format!(
                 "{} belongs to another user (uid {uid}); to trust this repository, run: git config --global --add \
                  safe.directory {}",

@@ -19,7 +19,10 @@ impl CloseSignal {
     /// Runs `wait` until it finishes. Returns `None` as soon as the session is closed.
     pub(crate) async fn run_until_closed<T>(&mut self, wait: impl Future<Output = T>) -> Option<T> {
         let closed = async {
+            // If the session is dropped without a call to `close`, this returns `None`. That doesn't match the pattern
+            // in the `select!` below, so the wait carries on.
             self.is_requested.wait_for(|requested| *requested).await.ok()?;
+            // An error means that the session is gone, which is as good as ended.
             drop(self.standing.wait_for(|standing| *standing == Standing::Ended).await);
             Some(())
         };

@@ -76,6 +76,12 @@ struct HeartbeatTask {
     standing: watch::Sender<Standing>,
 }
 
+/// When the next heartbeat is due, and how long the last one keeps the session alive.
+struct Schedule {
+    next_heartbeat: Instant,
+    valid_until: Instant,
+}
+
 impl HeartbeatTask {
     /// Keeps the session alive until it's closed or expires. If something else ends it, that's announced on `topic`.
     #[boxed]
@@ -87,9 +93,11 @@ impl HeartbeatTask {
     ) {
         let connection = &self.connection;
         let ttl = connection.config().session_ttl;
-        let mut valid_until = Instant::now() + ttl;
-        // Send the first heartbeat early, since it subscribes to wake-ups. Short commands will exit before it's due.
-        let mut next_heartbeat = Instant::now() + ttl / 30;
+        let mut schedule = Schedule {
+            valid_until: Instant::now() + ttl,
+            // Send the first heartbeat early, since it subscribes to wake-ups. Short commands exit before it's due.
+            next_heartbeat: Instant::now() + ttl / 30,
+        };
         let notifications = connection.notifications().subscribe(topic);
         let mut switches = connection.engine().watch_switches();
 
@@ -100,35 +108,44 @@ impl HeartbeatTask {
                     if let Err(error) = connection.settle().await {
                         tracing::debug!(%error, "dropped requests will be withdrawn later");
                         // The next heartbeat will detect when the backend is back.
-                        next_heartbeat = next_heartbeat.min(next_retry_time(ttl));
+                        schedule.next_heartbeat = schedule.next_heartbeat.min(next_retry_time(ttl));
                     }
                 }
                 // Something else may have ended the session. Send a heartbeat to find out.
-                () = notifications.changed() => next_heartbeat = Instant::now(),
+                () = notifications.changed() => schedule.next_heartbeat = Instant::now(),
                 // The backend has changed. Send a heartbeat to confirm the session there and resubscribe to wake-ups.
-                _ = switches.changed() => next_heartbeat = Instant::now(),
-                () = tokio::time::sleep_until(next_heartbeat) => {
-                    let sent = Instant::now();
-                    match self.send_heartbeat(valid_until).await {
-                        Ok(()) => {
-                            // Count from when the heartbeat was sent. The backend starts counting later, so we never
-                            // consider the session live after it has expired.
-                            valid_until = sent + ttl;
-                            self.set_standing(Standing::Live);
-                            next_heartbeat = sent + ttl / 3;
-                            // The backend is responding, so retry any withdrawals that failed earlier.
-                            connection.cancellations().retry_queued();
-                            if let Err(error) = lost_releases.repeat(connection).await {
-                                tracing::debug!(%error, "the next heartbeat will look for lost releases");
-                            }
-                        }
-                        Err(Error::Stale { .. }) => self.set_standing(Standing::Ended),
-                        Err(error) => {
-                            tracing::debug!(%error, "heartbeat failed");
-                            next_heartbeat = next_retry_time(ttl);
-                        }
-                    }
+                _ = switches.changed() => schedule.next_heartbeat = Instant::now(),
+                () = tokio::time::sleep_until(schedule.next_heartbeat) => {
+                    self.renew_session(&mut schedule, &mut lost_releases).await;
                 }
+            }
+        }
+    }
+
+    /// Sends a heartbeat, publishes what it says about the session, and schedules the next one.
+    async fn renew_session(&self, schedule: &mut Schedule, lost_releases: &mut LostReleases) {
+        let connection = &self.connection;
+        let ttl = connection.config().session_ttl;
+        let sent = Instant::now();
+
+        match self.send_heartbeat(schedule.valid_until).await {
+            Ok(()) => {
+                // Count from when the heartbeat was sent. The backend starts counting later, so we never consider the
+                // session live after it has expired.
+                schedule.valid_until = sent + ttl;
+                self.set_standing(Standing::Live);
+                schedule.next_heartbeat = sent + ttl / 3;
+
+                // The backend is responding, so retry any withdrawals that failed earlier.
+                connection.cancellations().retry_queued();
+                if let Err(error) = lost_releases.repeat(connection).await {
+                    tracing::debug!(%error, "the next heartbeat will look for lost releases");
+                }
+            }
+            Err(Error::Stale { .. }) => self.set_standing(Standing::Ended),
+            Err(error) => {
+                tracing::debug!(%error, "heartbeat failed");
+                schedule.next_heartbeat = next_retry_time(ttl);
             }
         }
     }
@@ -183,6 +200,7 @@ impl HeartbeatTask {
             let has_ended = outcome.is_ok();
             self.set_standing(Standing::Ended);
 
+            // Without a request, the client has been dropped, so nobody is left to try again.
             let Some(reply) = request else { return };
             // The caller may have given up.
             drop(reply.send(outcome));

@@ -78,9 +78,12 @@ impl CoordinationClient {
     async fn is_eviction_audited(&self, store: &Store) -> Result<bool> {
         let opened_at = millis(self.session.opened_at.duration_since(UNIX_EPOCH).unwrap_or_default());
         let evictions = Sought::new(None, None, Some(EVICTION));
+
+        // The log is searched from its end, one run of entries at a time. Positions 1 to `unread` are still to be read.
         let mut unread = store.audit().extent().await?.entries;
 
         loop {
+            // Skip the runs that have no eviction in them. Zero means that there's none left.
             let last = store.last_sought(unread, &evictions).await?;
             if last == 0 {
                 return Ok(false);

@@ -69,8 +69,11 @@ impl Settings {
         }
     }
 
+    /// Returns the command in `committed`, if it's approved and no environment variable overrides it.
     fn committed_command(&self, key: Key, committed: &CommittedSettings) -> Option<String> {
-        let applies = !self.is_set_by_variable(key) && committed.trust.covers(key);
-        committed.file.value(key).filter(|_| applies)
+        if self.is_set_by_variable(key) || !committed.trust.covers(key) {
+            return None;
+        }
+        committed.file.value(key)
     }
 }

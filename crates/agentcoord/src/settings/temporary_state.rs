@@ -25,8 +25,12 @@ pub(crate) fn find_temporary_state_dir(
     environment: &Environment,
 ) -> Result<Option<PathBuf>> {
     let needs_sqlite = matches!(backend, BackendChoice::Files | BackendChoice::Fallback);
+    if needs_sqlite {
+        return Ok(None);
+    }
+
     let has_location = state_home.is_some() || workspace.git_dir.is_some();
-    if needs_sqlite || has_location && workspace.can_keep_state() {
+    if has_location && workspace.can_keep_state() {
         return Ok(None);
     }
 

@@ -1,7 +1,10 @@
 //! A person's approval of a repository's settings.
 //!
-//! An approval is a digest of the values and of the files that they name, stored in the user's state directory. Each
-//! file is read only once, so that later steps use exactly the bytes that the digest covers.
+//! Anyone can commit a settings file, so the values that run commands or move state only count once a person has seen
+//! them and run `agentcoord trust`. That stores [digests](Digests) of the values, and of the key files that they name,
+//! in the user's state directory. A value is approved for as long as a digest that covers it still matches.
+//!
+//! Each key file is read only once, so that later steps use exactly the bytes that the digests cover.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,6 +20,9 @@ use super::setting::Origin;
 use crate::approver::{KeyList, read_named};
 use crate::state_file;
 use crate::workspace::Workspace;
+
+/// How many characters of a digest are used as the name of an approvals file.
+const APPROVALS_NAME_LEN: usize = 32;
 
 /// A list of SSH keys that a setting names, as it was when the digest was computed.
 #[derive(Clone, Debug)]
@@ -38,45 +44,59 @@ pub struct Trust {
     pub values: Vec<(Key, String)>,
     /// An error here means that the values can't be approved at all.
     key_files: Result<Vec<KeyFile>, SettingsError>,
+    /// The digests of the values and key files as they are now.
     digests: Digests,
-    /// The file that lists this repository's approved digests, one per line. It needs a home directory.
+    /// The file that lists this repository's approved digests, one per line, or `None` without a home directory.
     approvals_file: Option<PathBuf>,
-    /// The digests in that file, and the one in the environment.
+    /// The digests in that file, and the one in [`TRUST_VARIABLE`].
     approved_digests: Vec<String>,
+    /// Whether [`TRUST_VARIABLE`] is set, so that an error can point out that it doesn't match.
     has_digest_variable: bool,
 }
 
-/// Subsets of the settings get their own digests, so that they stay approved when the rest changes.
+/// An approval stores four digests, each of another part of the settings, so that editing a command doesn't withdraw
+/// the approval of everything else:
+///
+/// | After a change to              | These still match                   | So these stay approved |
+/// |--------------------------------|-------------------------------------|------------------------|
+/// | `setup`                        | `without_setup`, `without_commands` | all but `setup`        |
+/// | `check`                        | `setup_only`, `without_commands`    | all but `check`        |
+/// | any other value, or a key file | `setup_only`                        | only `setup`           |
 #[derive(Clone, Debug)]
 struct Digests {
+    /// Covers all values and key files.
     everything: String,
-    /// Approves the check and all other settings, but not the setup.
+    /// Covers everything but `setup`.
     without_setup: String,
-    /// Approves the setup.
+    /// Covers `setup` and nothing else.
     setup_only: String,
-    /// Approves everything but the check and the setup. That includes other commands, such as `land.review`.
+    /// Covers everything but `check` and `setup`. That includes other commands, such as `land.review`.
     without_commands: String,
 }
 
 impl Digests {
     fn compute(values: &[(Key, String)], key_files: &[KeyFile]) -> Self {
-        let digest_where = |is_included: fn(&Key) -> bool| {
-            let included = values.iter().filter(|(key, _)| is_included(key));
-            let texts = included.flat_map(|(key, value)| [key.name.as_bytes(), value.as_bytes()]);
-            digest(texts.chain(key_files.iter().map(|file| file.contents.as_slice())))
-        };
-        let setup = values
-            .iter()
-            .find(|(key, _)| *key == SETUP)
-            .map_or("", |(_, command)| command);
+        let setup = values.iter().find(|(key, _)| *key == SETUP);
+        let setup_command = setup.map_or("", |(_, command)| command);
 
         Self {
-            everything: digest_where(|_| true),
-            without_setup: digest_where(|key| *key != SETUP),
-            setup_only: digest([SETUP.name.as_bytes(), setup.as_bytes()]),
-            without_commands: digest_where(|key| !key.is_command()),
+            everything: digest_settings(values, key_files, |_| true),
+            without_setup: digest_settings(values, key_files, |key| key != SETUP),
+            setup_only: digest([SETUP.name.as_bytes(), setup_command.as_bytes()]),
+            without_commands: digest_settings(values, key_files, |key| !key.is_command()),
         }
     }
+}
+
+/// Digests the name and value of each setting that `is_included` selects, followed by the contents of every key file.
+fn digest_settings(values: &[(Key, String)], key_files: &[KeyFile], is_included: fn(Key) -> bool) -> String {
+    let settings = values
+        .iter()
+        .filter(|(key, _)| is_included(*key))
+        .flat_map(|(key, value)| [key.name.as_bytes(), value.as_bytes()]);
+    let contents = key_files.iter().map(|file| file.contents.as_slice());
+
+    digest(settings.chain(contents))
 }
 
 impl Trust {
@@ -94,7 +114,10 @@ impl Trust {
         let approvals_file = locate_approvals(&file.path, workspace, environment);
         let digest_variable = environment.variable(TRUST_VARIABLE);
         let mut approved_digests = approvals_file.as_deref().map(read_approvals).unwrap_or_default();
-        approved_digests.extend(digest_variable.clone());
+        let has_digest_variable = digest_variable.is_some();
+        if let Some(from_variable) = digest_variable {
+            approved_digests.push(from_variable);
+        }
 
         Some(Self {
             file: file.path.clone(),
@@ -103,7 +126,7 @@ impl Trust {
             digests,
             approvals_file,
             approved_digests,
-            has_digest_variable: digest_variable.is_some(),
+            has_digest_variable,
         })
     }
 
@@ -133,22 +156,25 @@ impl Trust {
         match key {
             SETUP => self.has_approval(&self.digests.setup_only),
             CHECK => self.has_approval(&self.digests.without_setup),
-            _ => {
-                // If the file sets nothing but the check and the setup, it has no other value to approve.
-                let is_unset = self.values.iter().all(|(other, _)| other.is_command());
-                is_unset
-                    || self.has_approval(&self.digests.without_commands)
-                    || self.has_approval(&self.digests.without_setup)
-            }
+            // If the file sets nothing but the check and the setup, it has no other value to approve.
+            _ if self.sets_only_commands() => true,
+            _ => self.has_approval(&self.digests.without_commands) || self.has_approval(&self.digests.without_setup),
         }
     }
 
+    fn sets_only_commands(&self) -> bool {
+        self.values.iter().all(|(key, _)| key.is_command())
+    }
+
+    /// Whether a person has approved a digest. This is always false if the key files couldn't be read.
     fn has_approval(&self, digest: &String) -> bool {
         self.key_files.is_ok() && self.approved_digests.contains(digest)
     }
 
+    /// Returns the key file that `key` names, with the contents that the digests cover.
     pub(super) fn key_list(&self, key: Key) -> Option<KeyList> {
-        let file = self.key_files.iter().flatten().find(|file| file.key == key)?;
+        let key_files = self.key_files.as_ref().ok()?;
+        let file = key_files.iter().find(|file| file.key == key)?;
         Some(KeyList::Read(file.path.clone(), file.contents.clone()))
     }
 
@@ -202,11 +228,10 @@ pub fn approve_shown_commands(
         return Ok(true);
     }
 
-    // Another program may have changed the file in the meantime.
-    let has_seen_all = trust
-        .values
-        .iter()
-        .all(|value| trust.covers(value.0) || shown.contains(value));
+    // Another program may have changed the file in the meantime, so make sure that the person has seen every value that
+    // this would approve.
+    let mut unapproved = trust.values.iter().filter(|(key, _)| !trust.covers(*key));
+    let has_seen_all = unapproved.all(|value| shown.contains(value));
     if !is_person || !has_seen_all {
         return Ok(false);
     }
@@ -225,27 +250,34 @@ fn read_key_files(
 ) -> Result<Vec<KeyFile>, SettingsError> {
     let origin = Origin::Repository(settings_file.to_owned());
     let base = origin.base_dir().unwrap_or(settings_file);
-    let paths = values
-        .iter()
-        .filter(|(key, _)| [STATE_DIR, APPROVERS, REVOKED_APPROVERS].contains(key));
+    let resolve_path = |key: Key, value: &str| {
+        let path = environment.expand_path(value, base);
+        workspace
+            .within(&path)
+            .ok_or_else(|| SettingsError::PathOutsideRepository {
+                file: settings_file.to_owned(),
+                key,
+                given: value.to_owned(),
+            })
+    };
 
     let mut key_files = Vec::new();
-    for (key, value) in paths {
-        let Some(path) = workspace.within(&environment.expand_path(value, base)) else {
-            return Err(SettingsError::PathOutsideRepository {
-                file: settings_file.to_owned(),
-                key: *key,
-                given: value.clone(),
-            });
-        };
-
-        if *key != STATE_DIR {
-            let contents = read_named(key.name, &path)?;
-            key_files.push(KeyFile {
-                key: *key,
-                path,
-                contents,
-            });
+    for (key, value) in values {
+        match *key {
+            APPROVERS | REVOKED_APPROVERS => {
+                let path = resolve_path(*key, value)?;
+                let contents = read_named(key.name, &path)?;
+                key_files.push(KeyFile {
+                    key: *key,
+                    path,
+                    contents,
+                });
+            }
+            // A directory has no contents to approve, so only its location is checked.
+            STATE_DIR => {
+                resolve_path(*key, value)?;
+            }
+            _ => {}
         }
     }
     Ok(key_files)
@@ -257,7 +289,8 @@ fn locate_approvals(settings_file: &Path, workspace: &Workspace, environment: &E
     let relative = settings_file.strip_prefix(&workspace.root).unwrap_or(settings_file);
 
     let name = digest([repository, relative].map(|path| path.as_os_str().as_encoded_bytes()));
-    Some(environment.state_home()?.join("agentcoord/trust").join(&name[..32]))
+    let dir = environment.state_home()?.join("agentcoord/trust");
+    Some(dir.join(&name[..APPROVALS_NAME_LEN]))
 }
 
 /// A file that's missing or unreadable approves nothing, which is the safe outcome.

@@ -135,6 +135,7 @@ impl CompleteAndClaimBuilder<'_> {
             }
         }
 
+        // Either a put-back couldn't claim in the same request, or no task was ready and the caller wants to wait.
         super::claim(client, claim).await
     }
 }

@@ -156,22 +156,31 @@ pub(crate) fn truncate_result(json: String) -> String {
     if json.len() <= limits::BLOB_BYTES {
         return json;
     }
+
+    // A JSON string is cut as the text that it stands for, and any other value as its JSON source.
     let text: String = serde_json::from_str(&json).unwrap_or(json);
 
     // The limit includes the quotes and escapes.
     let max_bytes = limits::BLOB_BYTES - TRUNCATION_MARKER.len() - 2;
     let mut bytes = 0;
     let fits = |character: &char| {
-        bytes += match character {
-            '"' | '\\' | '\n' | '\r' | '\t' | '\u{8}' | '\u{c}' => 2,
-            ..' ' => 6,
-            _ => character.len_utf8(),
-        };
+        bytes += escaped_len(*character);
         bytes <= max_bytes
     };
 
     let start: String = text.chars().take_while(fits).collect();
     serde_json::Value::String(start + TRUNCATION_MARKER).to_string()
+}
+
+/// Returns how many bytes a character takes up in a JSON string.
+fn escaped_len(character: char) -> usize {
+    match character {
+        // These have a short escape, such as `\n`.
+        '"' | '\\' | '\n' | '\r' | '\t' | '\u{8}' | '\u{c}' => 2,
+        // The other control characters have a long one, such as `\u001b`.
+        ..' ' => 6,
+        _ => character.len_utf8(),
+    }
 }
 
 /// Turns text into a valid failure reason, which can't be empty or too long.

@@ -74,6 +74,14 @@ pub(crate) enum ClaimStatus {
     Over,
 }
 
+/// How a claim ended.
+struct ClaimEnd {
+    /// Whether its holder ended it.
+    is_by_holder: bool,
+    /// The task as the end of the claim left it.
+    record: TaskRecord,
+}
+
 impl Task {
     /// Waits until the claim is lost. That happens when the task is cancelled, its lease expires, another agent takes
     /// it over, or the session ends.
@@ -144,7 +152,8 @@ impl Task {
         }
         self.last_valid_csn.fetch_max(state.csn.0, Ordering::Relaxed);
 
-        let status = match record.deadline.map(|at| at.saturating_sub(state.clock.now)) {
+        let millis_left = record.deadline.map(|at| at.saturating_sub(state.clock.now));
+        let status = match millis_left {
             Some(0) => ClaimStatus::Over,
             _ if record.session.as_ref() != Some(self.client.session_id()) => ClaimStatus::Delegated,
             // The lease clock counts whole milliseconds.
@@ -192,12 +201,15 @@ impl Task {
             return expired(current.crashes + 1 >= limits::MAX_CRASHES);
         }
 
-        let (is_by_holder, record) = match self.find_end_event().await {
-            Ok(Some((verb, record))) => (HOLDER_VERBS.contains(&verb.as_str()), record),
-            // Without the log, as after a backend switch, only a finished task says whose claim finished it.
-            Ok(None) | Err(_) => (current.status.is_final() && current.agent == claimed.agent, current),
+        let ClaimEnd { is_by_holder, record } = match self.find_end_in_log().await {
+            Ok(Some(end)) => end,
+            // The log can be missing, as after a backend switch. The current record then has to do, and it only shows
+            // who ended the claim if the task is finished.
+            Ok(None) | Err(_) => ClaimEnd {
+                is_by_holder: current.status.is_final() && current.agent == claimed.agent,
+                record: current,
+            },
         };
-
         let reason = record.error.clone().unwrap_or_default();
 
         match record.status {
@@ -208,6 +220,7 @@ impl Task {
             TaskStatus::Completed => Fate::Completed,
             TaskStatus::Failed => Fate::Failed(reason),
             TaskStatus::Dead => Fate::Dead(reason),
+            // The holder has left the task unfinished. A failure counts as an attempt, unlike a release or a snooze.
             _ if record.failed_attempts > claimed.failed_attempts => Fate::Retried(reason, self.max_retry_delay()),
             _ => Fate::Released(self.time_until(record.retry_at).await),
         }
@@ -222,33 +235,42 @@ impl Task {
         Duration::from_millis(left)
     }
 
-    /// Searches the log backwards for the event that ended the claim. Returns its verb and the task as it left it, or
-    /// `None` if the log doesn't go back far enough.
-    async fn find_end_event(&self) -> Result<Option<(String, TaskRecord)>> {
+    /// Finds the event that ended the claim, which is the first change to the task after the last one that left it with
+    /// this claim's token. Returns `None` if the log doesn't go back far enough.
+    ///
+    /// The log is read backwards, a page at a time, down to where the claim is known to have been valid.
+    async fn find_end_in_log(&self) -> Result<Option<ClaimEnd>> {
         let store = self.client.store().await?;
         let last_valid_csn = self.last_valid_csn.load(Ordering::Relaxed);
         let mut last = store.state().await?.csn.0;
-        let mut end_event = None;
+        // The oldest change seen so far. It's the answer once the search gets back to the time of the claim.
+        let mut oldest_change = None;
 
         while last > last_valid_csn {
             let after = last.saturating_sub(EVENT_PAGE_SIZE).max(last_valid_csn);
             let mut events = store.events(Csn(after), (last - after) as usize).await?;
+
+            // If the start of the page has been trimmed, the backend returns later events instead.
             let is_complete = events.first().is_some_and(|event| event.csn.0 == after + 1);
             events.retain(|event| event.csn.0 <= last);
 
-            for event in events.into_iter().rev() {
-                match self.record_after(&event) {
-                    Some(record) if record.token == Some(self.token()) => return Ok(end_event),
-                    Some(record) => end_event = Some((event.verb, record)),
-                    None => {}
+            for event in events.iter().rev() {
+                let Some(record) = self.record_after(event) else {
+                    continue;
+                };
+                if record.token == Some(self.token()) {
+                    return Ok(oldest_change);
                 }
+
+                let is_by_holder = HOLDER_VERBS.contains(&event.verb.as_str());
+                oldest_change = Some(ClaimEnd { is_by_holder, record });
             }
             if !is_complete {
                 return Ok(None);
             }
             last = after;
         }
-        Ok(end_event)
+        Ok(oldest_change)
     }
 
     /// Returns this task's record after an event, if the event changed it.

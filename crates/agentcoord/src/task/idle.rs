@@ -32,6 +32,7 @@ impl Connection {
                 return Ok(counts);
             }
 
+            // Wait for a change, and skip any others that have arrived, since one read covers them all.
             events.next().await?;
             while events.ready().is_some() {}
         }
@@ -41,6 +42,7 @@ impl Connection {
     pub(crate) async fn wait_until_done(&self, session: &Id, tags: &[String]) -> Result<()> {
         let mut events = self.events(None);
         events.begin().await?;
+        // The timer is fused, so the notice appears only once.
         let mut notice = pin!(tokio::time::sleep(NOTICE_DELAY).fuse());
 
         loop {
@@ -58,6 +60,7 @@ impl Connection {
         }
     }
 
+    /// Describes what the worker still has to wait for, or returns `None` if it's done.
     async fn describe_awaited_work(&self, session: &Id, tags: &[String]) -> Result<Option<String>> {
         let Some(counts) = self.read_counts_if_idle(None).await? else {
             return Ok(Some("other tasks that are claimed or scheduled".to_owned()));
@@ -79,13 +82,14 @@ impl Connection {
         Ok(own.map(|task| format!("another agent to finish the dependencies of task {}", task.key)))
     }
 
+    /// Returns the counts if no task is scheduled, and none is claimed by a session other than `except`.
     async fn read_counts_if_idle(&self, except: Option<&Id>) -> Result<Option<Counts>> {
         let store = self.store().await?;
         let own_tasks = match except {
             Some(session) => store.tasks().of_session(session).await?,
             None => Vec::new(),
         };
-        // A task that has only been offered to the session is about to end its wait.
+        // A task that has only been offered to the session is about to end its wait, so it isn't ignored.
         let ignored = own_tasks.iter().filter(|task| task.offer.is_none()).count();
 
         let counts = store.state().await?.counts;

@@ -129,7 +129,8 @@ impl WaitTasksBuilder {
         // A closed session can't wait, but it can still read.
         let outcomes = self.wait(Duration::ZERO).await?;
         let finished = outcomes.iter().filter(|outcome| outcome.is_finished()).count();
-        if self.timeout.is_zero() || finished == outcomes.len() || (self.any && finished > 0) {
+        let is_done = finished == outcomes.len() || (self.any && finished > 0);
+        if is_done || self.timeout.is_zero() {
             Ok(outcomes)
         } else {
             Err(closing.error())
@@ -152,33 +153,41 @@ impl WaitTasksBuilder {
         progress.reread(&store).await?;
 
         // There may be no leader yet, and the wait may be too short for this process to become one.
-        if progress.has_claimed_tasks() && self.connection.evict_dead(&Blockers::Workers(None)).await > 0 {
-            progress.reread(&store).await?;
+        if progress.has_claimed_tasks() {
+            let evicted = self.connection.evict_dead(&Blockers::Workers(None)).await;
+            if evicted > 0 {
+                progress.reread(&store).await?;
+            }
         }
 
         if !timeout.is_zero() && !progress.is_done(self.any) {
-            // It takes a leader to notice dead workers and expired claims, and this may be the only process left.
-            let _candidacy = leader::join(&self.connection);
-            let follower = self.connection.task_follower();
-            let mut watch = follower.watch(progress.unfinished(), open_log(&self.connection));
-
-            while !progress.is_done(self.any) {
-                let states = match deadline {
-                    Some(deadline) => timeout_at(deadline, watch.next()).await,
-                    None => Ok(watch.next().await),
-                };
-                let Ok(states) = states else { break };
-                progress.record(&store, states?).await?;
-            }
-            drop(watch);
-
-            // The watch only reports finished tasks. Rereading also distinguishes a timeout from an outage.
-            progress.reread(&store).await?;
+            self.watch_tasks(&store, &mut progress, deadline).await?;
         }
 
         let unreachable = ended_tasks(&store, progress.unfinished()).await?;
         progress.record(&store, unreachable).await?;
         Ok(keys.iter().map(|key| progress.outcomes[key].clone()).collect())
+    }
+
+    /// Records the tasks in `progress` as they finish, until the wait is done or `deadline` has passed.
+    async fn watch_tasks(&self, store: &Store, progress: &mut Progress, deadline: Option<Instant>) -> Result<()> {
+        // It takes a leader to notice dead workers and expired claims, and this may be the only process left.
+        let _candidacy = leader::join(&self.connection);
+        let follower = self.connection.task_follower();
+        let mut watch = follower.watch(progress.unfinished(), open_log(&self.connection));
+
+        while !progress.is_done(self.any) {
+            let in_time = match deadline {
+                Some(deadline) => timeout_at(deadline, watch.next()).await,
+                None => Ok(watch.next().await),
+            };
+            let Ok(states) = in_time else { break };
+            progress.record(store, states?).await?;
+        }
+        drop(watch);
+
+        // The watch only reports finished tasks. Rereading also distinguishes a timeout from an outage.
+        progress.reread(store).await
     }
 }
 
@@ -263,6 +272,7 @@ impl Progress {
         })
     }
 
+    /// Returns whether all the tasks have finished, or at least one of them if `any` is enough.
     fn is_done(&self, any: bool) -> bool {
         self.unfinished.is_empty() || (any && self.unfinished.len() < self.outcomes.len())
     }

@@ -64,7 +64,9 @@ impl Backoff {
 
     /// Records that a task has started. The next one may follow after a pause, in case this one is slow.
     pub(super) fn record_start(&mut self, now: Instant) {
-        self.resume_at = self.resume_at.map(|_| now + self.pause);
+        if self.resume_at.is_some() {
+            self.resume_at = Some(now + self.pause);
+        }
     }
 
     /// Records any outcome that's no sign of an outage.
@@ -81,17 +83,24 @@ impl Backoff {
         if self.failed.len() < MIN_FAILED_TASKS {
             self.failed.insert(task.to_owned());
         }
-        if self.failed.len() < MIN_FAILED_TASKS || (self.resume_at.is_some() && !is_recent) {
+        if self.failed.len() < MIN_FAILED_TASKS {
+            return false;
+        }
+
+        let is_backing_off = self.resume_at.is_some();
+        if is_backing_off && !is_recent {
             return false;
         }
 
         if self.total_paused >= self.limits.total {
-            if self.resume_at.take().is_some() {
+            if is_backing_off {
+                self.resume_at = None;
                 tracing::warn!("backing off hasn't helped, so the worker is returning to full speed");
             }
             return false;
         }
 
+        // Each pause is a second longer than all the earlier ones together, so they double: 1, 2, 4, 8 and so on.
         self.pause = (self.total_paused + FIRST_PAUSE).min(self.limits.max_pause);
         self.total_paused += self.pause;
         self.resume_at = Some(now + self.pause);

@@ -38,6 +38,22 @@ enum Message {
     Send(Batch),
 }
 
+/// What happens to an outcome when it's submitted.
+enum Submission {
+    /// It starts a batch, which its slot has to send.
+    Started(Batch),
+    /// Too many batches are in flight, so its slot waits for a message.
+    Queued(oneshot::Receiver<Message>),
+}
+
+/// Whether a batch takes on the outcomes that other slots have queued.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum BatchKind {
+    Shared,
+    /// It resends one outcome of a batch that failed.
+    Solo,
+}
+
 pub(super) struct Batcher {
     client: CoordinationClient,
     tags: Vec<String>,
@@ -74,8 +90,8 @@ impl Batcher {
     /// Fails only if the whole batch fails. If just this outcome is refused, the reply says so.
     pub(super) async fn submit(self: &Arc<Self>, entry: Entry) -> Result<Reply> {
         let batch = match self.start_or_enqueue(entry) {
-            Ok(batch) => batch,
-            Err(receiver) => match receiver.await {
+            Submission::Started(batch) => batch,
+            Submission::Queued(receiver) => match receiver.await {
                 Ok(Message::Reply(reply)) => return reply,
                 Ok(Message::Send(batch)) => batch,
                 Err(_) => return Err(Error::unavailable("the worker has stopped")),
@@ -85,16 +101,16 @@ impl Batcher {
     }
 
     /// Starts a batch with this outcome. If too many are in flight, queues it instead and returns a channel to wait on.
-    fn start_or_enqueue(self: &Arc<Self>, entry: Entry) -> Result<Batch, oneshot::Receiver<Message>> {
+    fn start_or_enqueue(self: &Arc<Self>, entry: Entry) -> Submission {
         let mut queue = self.queue.lock();
         if queue.in_flight < MAX_IN_FLIGHT {
             queue.in_flight += 1;
-            return Ok(self.new_batch(entry, true));
+            return Submission::Started(self.new_batch(entry, BatchKind::Shared));
         }
 
         let (sender, receiver) = oneshot::channel();
         queue.waiting.push_back((entry, sender));
-        Err(receiver)
+        Submission::Queued(receiver)
     }
 
     /// Redis can work on one batch while the other's slots run their handlers, provided that the slots are split evenly.
@@ -107,12 +123,12 @@ impl Batcher {
         }
     }
 
-    fn new_batch(self: &Arc<Self>, entry: Entry, takes_others: bool) -> Batch {
+    fn new_batch(self: &Arc<Self>, entry: Entry, kind: BatchKind) -> Batch {
         Batch {
             batcher: Arc::clone(self),
             entries: vec![entry],
             others: Vec::new(),
-            takes_others,
+            kind,
         }
     }
 }
@@ -124,7 +140,7 @@ struct Batch {
     entries: Vec<Entry>,
     /// The slots that the other entries belong to.
     others: Vec<oneshot::Sender<Message>>,
-    takes_others: bool,
+    kind: BatchKind,
 }
 
 impl Batch {
@@ -150,7 +166,7 @@ impl Batch {
 
     /// Sends the batch, and returns the reply to its first entry.
     async fn send(mut self) -> Result<Reply> {
-        if self.takes_others {
+        if self.kind == BatchKind::Shared {
             // Batches take turns. If two left in the same write, Redis would reply to both at once, and then sit idle.
             let batcher = Arc::clone(&self.batcher);
             let _turn = batcher.collecting.lock().await;
@@ -222,7 +238,7 @@ impl Batch {
         } else {
             // A single outcome may have caused the error, so resend each of the others separately.
             self.batcher.queue.lock().in_flight += 1;
-            Message::Send(self.batcher.new_batch(entry, false))
+            Message::Send(self.batcher.new_batch(entry, BatchKind::Solo))
         };
 
         // A slot that's gone doesn't need a reply.
@@ -234,6 +250,7 @@ impl Drop for Batch {
     fn drop(&mut self) {
         let mut queue = self.batcher.queue.lock();
         queue.in_flight -= 1;
+        // Solo batches can take the count above the maximum.
         if queue.in_flight >= MAX_IN_FLIGHT {
             return;
         }
@@ -245,6 +262,7 @@ impl Drop for Batch {
         drop(queue);
 
         // If the slot is gone, the new batch is dropped too, which starts the one after it.
-        slot.send(Message::Send(self.batcher.new_batch(entry, true))).ok();
+        slot.send(Message::Send(self.batcher.new_batch(entry, BatchKind::Shared)))
+            .ok();
     }
 }

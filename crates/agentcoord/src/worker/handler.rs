@@ -39,6 +39,7 @@ pub(super) enum HandlerExit {
 }
 
 impl Handler {
+    /// Runs the handler until it returns, while watching for the end of its claim and for the worker's shutdown.
     pub(super) async fn run(&self, task: &Arc<Task>, phases: &Phases) -> HandlerExit {
         let start = Arc::clone(&self.start);
         let handler_task = Arc::clone(task);
@@ -49,6 +50,7 @@ impl Handler {
         running.spawn(async move { start(handler_task, claim_lost).await }.in_current_span());
 
         let mut notify_lost = Some(notify_lost);
+        // This is set if the claim ends while the handler is still running, and then takes precedence over its result.
         let mut fate = None;
         let result = loop {
             tokio::select! {
@@ -68,6 +70,7 @@ impl Handler {
                         drop(notify_lost.take());
                         fate = Some(found);
                     }
+                    // The handler has settled the task itself, so it may run to its end.
                     _ => fate = Some(found),
                 },
                 () = phases.wait_for(Phase::Releasing) => {

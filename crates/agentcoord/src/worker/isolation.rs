@@ -69,7 +69,9 @@ pub(super) enum Admission {
 pub(super) struct Isolation {
     /// When a task started to run alone, or to wait for that.
     since: Option<Instant>,
+    /// When the limit of one task at a time is lifted.
     until: Option<Instant>,
+    /// When a task was last snoozed because the other slots were still busy.
     postponed_at: Option<Instant>,
 }
 
@@ -79,16 +81,33 @@ impl Isolation {
         self.until.filter(|until| *until > now)
     }
 
+    /// Decides what a slot does with a task that it has claimed. `isolation_time` is `None` for an ordinary task, which
+    /// always starts.
     pub(super) fn admit(&mut self, isolation_time: Option<Duration>, others: OtherSlots, now: Instant) -> Admission {
-        let Some(isolation_time) = isolation_time else {
-            // A postponed task that doesn't come back has been cancelled, or has found another worker.
-            let is_expected = self.postponed_at.is_some_and(|at| now < at + 2 * POSTPONEMENT);
-            if others == OtherSlots::Idle || (self.until(now).is_none() && !is_expected) {
-                *self = Self::default();
-            }
-            return Admission::Start;
-        };
+        if let Some(isolation_time) = isolation_time {
+            return self.admit_suspect(isolation_time, others, now);
+        }
 
+        if others == OtherSlots::Idle || !self.is_in_progress(now) {
+            *self = Self::default();
+        }
+        Admission::Start
+    }
+
+    /// Returns whether a task is running alone, or is still waiting to.
+    fn is_in_progress(&self, now: Instant) -> bool {
+        // A postponed task that doesn't come back has been cancelled, or has found another worker.
+        let expects_postponed_task = self.postponed_at.is_some_and(|at| now < at + 2 * POSTPONEMENT);
+        self.until(now).is_some() || expects_postponed_task
+    }
+
+    /// Decides about a task that may have killed a worker. It starts at once if it has the worker to itself. Otherwise:
+    ///
+    /// 1. For [`DRAIN_TIME`], it goes back in the queue, and the worker stops claiming so that the other slots empty.
+    /// 2. For the rest of `isolation_time`, it's postponed, and the worker carries on with other tasks.
+    /// 3. After that, it starts alongside them.
+    fn admit_suspect(&mut self, isolation_time: Duration, others: OtherSlots, now: Instant) -> Admission {
+        // Only running tasks can keep it waiting for long, so without any, the clock starts over.
         if others != OtherSlots::Running {
             *self = Self::default();
         }

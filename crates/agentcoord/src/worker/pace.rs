@@ -1,4 +1,8 @@
 //! Decides when a worker's slots may claim tasks, and knows when the worker has nothing left to wait for.
+//!
+//! A slot needs a [`ClaimPermit`] to claim a task, and keeps it while it runs that task and any that it claims in the
+//! same step as recording an outcome. Three things can withhold a permit: the worker's limit on tasks, a [`Backoff`]
+//! after many failures, and the [`Isolation`] of a task that may have killed a worker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,6 +31,7 @@ struct State {
     started: u64,
     /// The slots that are making a claim, which counts against the limit in advance.
     claiming: u64,
+    /// The slots that have a permit. Each is claiming, running a task, or both.
     permits: u64,
     /// The slots that have a task.
     running: u64,
@@ -48,20 +53,44 @@ enum Gate {
 }
 
 impl State {
+    /// Decides whether a slot may claim a task.
+    ///
     /// `own_permits` is 1 if the slot already has a permit and a task, and 0 if it has neither.
     fn gate(&self, own_permits: u64, now: Instant) -> Gate {
         if self.started + self.claiming >= self.limit {
             return Gate::LimitReached;
         }
 
-        match (self.backoff.resume_at(), self.isolation.until(now)) {
-            (Some(at), _) if at > now => Gate::Closed(Some(at)),
-            (Some(_), _) if self.claiming > 0 => Gate::Closed(None),
-            (_, Some(until)) if self.permits > own_permits => Gate::Closed(Some(until)),
+        // A worker that's backing off waits out each pause, and then makes one claim at a time.
+        if let Some(resume_at) = self.backoff.resume_at() {
+            if resume_at > now {
+                return Gate::Closed(Some(resume_at));
+            }
+            if self.claiming > 0 {
+                return Gate::Closed(None);
+            }
+        }
+
+        // While a task is isolated, only one slot may have a permit.
+        let has_other_permits = self.permits > own_permits;
+        match self.isolation.until(now) {
+            Some(until) if has_other_permits => Gate::Closed(Some(until)),
             _ => Gate::Open,
         }
     }
 
+    /// Describes the other slots, as seen by one that has a permit and has just claimed a task.
+    fn other_slots(&self) -> OtherSlots {
+        if self.permits == 1 {
+            OtherSlots::Idle
+        } else if self.running == 0 {
+            OtherSlots::Claiming
+        } else {
+            OtherSlots::Running
+        }
+    }
+
+    /// Whether a backoff or an isolation may be keeping slots waiting at the gate.
     fn is_throttled(&self, now: Instant) -> bool {
         self.backoff.resume_at().is_some() || self.isolation.until(now).is_some()
     }
@@ -149,6 +178,7 @@ impl Pace {
         Delegation(Arc::clone(self))
     }
 
+    /// Updates the state for a claim that's over. `is_recent` is as for [`Backoff::record_failure`].
     fn record_fate(&self, state: &mut State, task: &Task, fate: &Fate, is_recent: bool) {
         let now = Instant::now();
         let was_throttled = state.is_throttled(now);
@@ -162,10 +192,13 @@ impl Pace {
             // A fatal failure is the task's own fault, and a snooze doesn't use up an attempt.
             Fate::Completed | Fate::Failed(_) | Fate::Released(_) => state.backoff.reset(),
             Fate::Lost { .. } => state.lost_claims.add(task),
-            Fate::Retried(..) | Fate::Dead(_) if state.backoff.record_failure(task.id(), is_recent, now) => {
-                self.interruptions.send_replace(());
+            Fate::Retried(..) | Fate::Dead(_) => {
+                let starts_pause = state.backoff.record_failure(task.id(), is_recent, now);
+                if starts_pause {
+                    self.interruptions.send_replace(());
+                }
             }
-            _ => {}
+            Fate::Delegated => {}
         }
 
         if was_throttled {
@@ -214,20 +247,21 @@ impl<'a> ClaimPermit<'a> {
         let mut state = self.pace.state.lock();
         let was_throttled = state.is_throttled(now);
 
-        let other_slots = match (state.permits, state.running) {
-            (1, _) => OtherSlots::Idle,
-            (_, 0) => OtherSlots::Claiming,
-            _ => OtherSlots::Running,
-        };
+        let other_slots = state.other_slots();
         let isolation_time = state.lost_claims.isolation_time(task);
-        let admission = state.isolation.admit(isolation_time, other_slots, now);
-        if admission == Admission::Return {
-            self.pace.interruptions.send_replace(());
+        match state.isolation.admit(isolation_time, other_slots, now) {
+            Admission::Start => {}
+            Admission::Return => {
+                // The other slots have to stop claiming, or the worker would never empty.
+                self.pace.interruptions.send_replace(());
+                return Admission::Return;
+            }
+            Admission::Postpone => return Admission::Postpone,
         }
-        if admission != Admission::Start {
-            return admission;
-        }
-        if isolation_time > Some(DRAIN_TIME) && other_slots == OtherSlots::Idle {
+
+        // The short isolation after a first crash isn't worth a warning.
+        let is_last_chance = isolation_time.is_some_and(|time| time > DRAIN_TIME);
+        if is_last_chance && other_slots == OtherSlots::Idle {
             tracing::warn!("task {} has lost two workers, so this one runs it alone", task.id());
         }
 
@@ -244,7 +278,8 @@ impl<'a> ClaimPermit<'a> {
         Admission::Start
     }
 
-    /// Returns whether the slot may claim its next task right away, while it records the current one's outcome.
+    /// Asks to claim the next task right away, while the slot records the current one's outcome. Returns whether it
+    /// may, in which case the claim counts against the worker's limit.
     pub(super) fn claim_next(&mut self) -> bool {
         let mut state = self.pace.state.lock();
         if !self.is_claiming && matches!(state.gate(1, Instant::now()), Gate::Open) {
@@ -260,6 +295,7 @@ impl<'a> ClaimPermit<'a> {
         state.running -= 1;
         self.is_running = false;
 
+        // Every pause interrupts the permits, so a task only counts as recent if its permit hasn't been interrupted.
         let was_interrupted = self.interruptions.borrow_and_update().has_changed();
         self.pace.record_fate(&mut state, task, fate, !was_interrupted);
     }

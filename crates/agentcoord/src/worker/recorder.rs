@@ -17,6 +17,14 @@ use crate::task::{ClaimStatus, EndRequest, Failure, Fate, Outcome, RetryPolicy, 
 /// How often a delegated claim is checked. Nothing wakes the worker when it ends or comes back.
 const DELEGATION_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+/// The backend's answer to an outcome.
+struct Receipt {
+    /// False if the claim was no longer valid, so that nothing was written.
+    is_recorded: bool,
+    /// The next task, if it was claimed in the same round trip.
+    next: Option<ClaimGuard>,
+}
+
 pub(super) struct Recorder {
     pub(super) client: CoordinationClient,
     batcher: Arc<Batcher>,
@@ -54,13 +62,14 @@ impl Recorder {
         }
 
         let next = match ended {
-            Ok((true, next)) => return Ok((guard.task.fate_after(&outcome), next)),
-            Ok((false, next)) => next,
+            Ok(receipt) if receipt.is_recorded => return Ok((guard.task.fate_after(&outcome), receipt.next)),
+            Ok(receipt) => receipt.next,
             Err(error) if self.client.notice_end(&error) => return Ok((Fate::session_ended(), None)),
             Err(Error::Stale { .. } | Error::NotFound { .. }) => None,
             Err(error) => return Err(error),
         };
 
+        // The outcome was refused because the claim had ended or changed hands, so find out which.
         let fate = match guard.task.check_claim().await {
             Ok((ClaimStatus::Over, record)) => guard.task.read_fate(record).await,
             Ok((ClaimStatus::Held(_) | ClaimStatus::Delegated, _)) => Fate::Delegated,
@@ -70,13 +79,13 @@ impl Recorder {
     }
 
     /// Sends a task's outcome. In the same round trip, this claims the next task if one is ready and the slot may take
-    /// it. Returns whether the claim was still valid, along with the next task.
+    /// it.
     async fn send_outcome(
         &self,
         guard: &Arc<ClaimGuard>,
         outcome: &Outcome,
         permit: &mut ClaimPermit<'_>,
-    ) -> Result<(bool, Option<ClaimGuard>)> {
+    ) -> Result<Receipt> {
         let end = match guard.task.end_request(outcome)? {
             EndRequest::Batched(end) => end,
             EndRequest::PutBack(failure) => {
@@ -84,16 +93,23 @@ impl Recorder {
                 // The reason isn't stored with the task, so log it instead.
                 let reason = failure.reason();
                 tracing::info!(task = guard.task.id(), reason, "returned a task to the queue");
-                return Ok((true, None));
+                return Ok(Receipt {
+                    is_recorded: true,
+                    next: None,
+                });
             }
         };
         // The backend would refuse the whole batch because of one invalid outcome.
         end.validate()?;
 
+        // A retryable failure may start a pause, so its slot has to ask for a new permit before it claims again.
         let may_back_off = matches!(outcome, Err(failure) if failure.policy() == RetryPolicy::Retry);
+        let wants_next = !may_back_off && self.phases.is_claiming();
+        let takes_next = if wants_next { permit.claim_next() } else { false };
+
         let entry = Entry {
             end,
-            takes_next: !may_back_off && self.phases.is_claiming() && permit.claim_next(),
+            takes_next,
             guard: Arc::clone(guard),
         };
         let (ended, claimed) = self.batcher.submit(entry).await?;
@@ -106,12 +122,18 @@ impl Recorder {
         };
 
         let Some(claimed) = claimed else {
-            return Ok((is_recorded, None));
+            return Ok(Receipt {
+                is_recorded,
+                next: None,
+            });
         };
         let next = Task::read(self.client.clone(), claimed).await.inspect_err(|error| {
             tracing::warn!(%error, "could not read the next task; returning it to the queue");
         });
-        Ok((is_recorded, next.ok().map(ClaimGuard::new)))
+        Ok(Receipt {
+            is_recorded,
+            next: next.ok().map(ClaimGuard::new),
+        })
     }
 
     /// Follows a claim that its handler has delegated, until it's over or the worker stops.

@@ -50,6 +50,14 @@ pub(super) struct SlotConfig {
     pub(super) on_fate: OnFate,
 }
 
+/// How a slot's attempt to claim a task ended.
+enum ClaimAttempt {
+    Claimed(ClaimGuard),
+    NothingReady,
+    /// The slot has to give up its permit, because the worker is backing off or isolating a task.
+    Interrupted,
+}
+
 /// State shared by all slots of a worker.
 pub(super) struct Slots {
     config: SlotConfig,
@@ -141,6 +149,10 @@ impl Slots {
         }
     }
 
+    /// Claims a task once the worker's pace allows it. Returns `None` if the worker won't start any more tasks.
+    ///
+    /// In a worker that stops by itself, a slot first claims without waiting. If nothing is ready, it lines up to be
+    /// the idle waiter, which waits for a task and stops the worker if none can come.
     async fn find_task(&self) -> Result<Option<(ClaimPermit<'_>, ClaimGuard)>> {
         let mut idle_waiter = None;
 
@@ -153,20 +165,22 @@ impl Slots {
                 }
             };
 
-            let claimed = tokio::select! {
+            let attempt = tokio::select! {
                 biased;
-                () = permit.interrupted() => None,
-                claimed = claim => Some(claimed?),
+                () = permit.interrupted() => ClaimAttempt::Interrupted,
+                claimed = claim => claimed?.map_or(ClaimAttempt::NothingReady, ClaimAttempt::Claimed),
             };
 
-            match claimed {
-                Some(Some(guard)) => return Ok(Some((permit, guard))),
-                Some(None) if idle_waiter.is_none() => {
+            match attempt {
+                ClaimAttempt::Claimed(guard) => return Ok(Some((permit, guard))),
+                ClaimAttempt::NothingReady if idle_waiter.is_none() => {
+                    // The worker can't become idle while this slot holds on to its permit.
                     drop(permit);
                     idle_waiter = Some(self.idle_waiter.lock().await);
                 }
-                Some(None) => {}
-                None => self.wait_for_withdrawals().await,
+                // If the idle waiter has stopped the worker, there won't be another permit.
+                ClaimAttempt::NothingReady => {}
+                ClaimAttempt::Interrupted => self.wait_for_withdrawals().await,
             }
         }
         Ok(None)
@@ -257,16 +271,20 @@ impl Slots {
         delegated: &mut JoinSet<()>,
     ) -> Result<Option<ClaimGuard>> {
         let task = &guard.task;
-        let admission = match self.wait_for_earlier_run(task).await {
-            true => Admission::Return,
-            false => permit.start(task),
+        let must_claim_again = self.wait_for_earlier_run(task).await;
+        let admission = if must_claim_again {
+            Admission::Return
+        } else {
+            permit.start(task)
         };
+
         // If the snooze fails, the task simply returns to the queue.
         if admission == Admission::Postpone && task.snooze(POSTPONEMENT, POSTPONED_NOTE).await.is_ok() {
             guard.settle();
             self.pace.expect_return(POSTPONEMENT);
         }
         if admission != Admission::Start {
+            // Unless the task was snoozed, dropping the guard returns it to the queue.
             drop(guard);
             self.wait_for_withdrawals().await;
             return Ok(None);
@@ -295,8 +313,10 @@ impl Slots {
         Ok(next)
     }
 
-    /// Waits while another slot is still running a task under an earlier claim, and returns whether that ended. The
-    /// current claim has then lost part of its lease, so the task has to be claimed again.
+    /// Waits while another slot is still running a task under an earlier claim.
+    ///
+    /// Returns whether the task has to be claimed again, because the wait has used up part of its lease. That's false
+    /// if there was no earlier run, or if it outlasts [`EARLIER_RUN_TIMEOUT`], in which case the two runs overlap.
     async fn wait_for_earlier_run(&self, task: &Task) -> bool {
         if !self.running.borrow().contains(task.id()) {
             return false;
