@@ -202,12 +202,16 @@ impl Fault {
         matches!(self, Self::Refused { code, .. } if code == "OOM")
     }
 
+    /// Returns the host and port in a cluster's redirect, such as `MOVED 3999 10.0.0.7:6379`.
     pub(crate) fn moved_to(&self) -> Option<(&str, u16)> {
         let Self::Refused { code, detail } = self else {
             return None;
         };
+        if code != "MOVED" {
+            return None;
+        }
 
-        let (_, address) = detail.split_once(' ').filter(|_| code == "MOVED")?;
+        let (_slot, address) = detail.split_once(' ')?;
         let (host, port) = address.rsplit_once(':')?;
         Some((host, port.parse().ok()?))
     }

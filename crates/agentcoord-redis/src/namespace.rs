@@ -237,6 +237,7 @@ pub(crate) async fn inspect_server(conn: &ServerConnection, meta_key: &str) -> R
         return Err(Fault::wrong_address(format!("{url} is a sentinel: use {form}")));
     }
 
+    // The server's error doesn't say which key is corrupt, so fill that in.
     let fields = fields.map_err(|error| match Fault::from_call(error) {
         Fault::Corrupt { detail, .. } => Fault::Corrupt {
             key: meta_key.to_owned(),
@@ -257,10 +258,13 @@ pub(crate) async fn inspect_server(conn: &ServerConnection, meta_key: &str) -> R
         _ => Role::Primary,
     };
 
+    // A section that the server hides counts as empty.
     let server = server.unwrap_or_default();
     let run_id = match server.lines().find_map(|line| line.strip_prefix("run_id:")) {
+        Some(run_id) => run_id.trim().to_owned(),
         None if role == Role::Primary => substitute_run_id(conn, meta_key).await?,
-        run_id => run_id.unwrap_or_default().trim().to_owned(),
+        // A substitute has to be stored, and a replica doesn't accept writes.
+        None => String::new(),
     };
 
     let mut info: String = [memory, persistence, replication].into_iter().flatten().collect();
@@ -365,6 +369,7 @@ async fn try_write(conn: &ServerConnection, probe_key: &str, version: &str) -> R
             conn.server
         ))),
         Err(fault @ Fault::Unusable { .. }) => Err(fault),
+        // The expected reply is an error saying that the function doesn't exist.
         _ => Ok(()),
     }
 }

@@ -38,96 +38,121 @@ pub async fn read_snapshot(
     raw.into_snapshot()
 }
 
+/// Encoded records, by table name and key.
+type RawRecords = BTreeMap<(String, String), Vec<u8>>;
+
 /// A generation's contents as they're stored, which may be in an earlier release's format.
 #[derive(Default)]
 struct RawSnapshot {
+    /// The shared state, or `None` if the generation has none.
     state: Option<Vec<u8>>,
-    records: BTreeMap<(String, String), Vec<u8>>,
+    records: RawRecords,
     blobs: BTreeMap<String, Vec<u8>>,
 }
 
 impl RawSnapshot {
+    /// Decodes the contents, converting them to the current format if necessary.
     fn into_snapshot(self) -> Result<Snapshot> {
         let Self { state, records, blobs } = self;
-        let snapshot = match state {
-            // Part of the generation was flushed or deleted.
-            None if !records.is_empty() => {
+
+        let mut snapshot = match state {
+            Some(state) if formats::is_earlier(&state) => {
+                let state = Some(state);
+                Earlier { state, records }.upgrade()?
+            }
+            Some(state) => decode_current_format(&state, records)?,
+            // Nothing has been written yet.
+            None if records.is_empty() => Snapshot::default(),
+            // There are records but no state, so part of the generation was flushed or deleted.
+            None => {
                 return Err(Error::Corrupt {
                     key: "shared state".to_owned(),
                     source: None,
                 });
             }
-            None => Snapshot::default(),
-            Some(state) if formats::is_earlier(&state) => Earlier {
-                state: Some(state),
-                records,
-            }
-            .upgrade()?,
-            Some(state) => {
-                let parse_record = |((table, key), bytes): ((String, String), Vec<u8>)| {
-                    Some((Table::parse(&table)?, key, ByteBuf::from(bytes)))
-                };
-                let records = records.into_iter().filter_map(parse_record).collect();
-                Snapshot {
-                    state: decode(&state, "shared state")?,
-                    records,
-                    ..Snapshot::default()
-                }
-            }
         };
 
-        Ok(Snapshot {
-            blobs: blobs.into_iter().map(|(name, bytes)| (name, bytes.into())).collect(),
-            ..snapshot
-        })
+        snapshot.blobs = blobs.into_iter().map(|(name, bytes)| (name, bytes.into())).collect();
+        Ok(snapshot)
     }
 }
 
+/// Builds a snapshot without blobs. Records in tables that this release doesn't know are left out.
+fn decode_current_format(state: &[u8], records: RawRecords) -> Result<Snapshot> {
+    let mut snapshot = Snapshot {
+        state: decode(state, "shared state")?,
+        ..Snapshot::default()
+    };
+
+    for ((table_name, key), bytes) in records {
+        if let Some(table) = Table::parse(&table_name) {
+            snapshot.records.push((table, key, ByteBuf::from(bytes)));
+        }
+    }
+    Ok(snapshot)
+}
+
+/// Reads a generation. Its state and some of its records are fields of the hot hash, and every other record or blob has
+/// a key of its own.
 #[boxed]
 async fn read_all(conn: &ServerConnection, keys: &Keys) -> Result<RawSnapshot, Fault> {
-    let mut raw = RawSnapshot::default();
+    let mut raw = read_hot_hash(conn, keys).await?;
 
-    let (fields,): (Vec<(String, Vec<u8>)>,) = conn.send_page(redis::pipe().hgetall(keys.hot())).await?;
+    let mut cursor = Cursor::new(keys.pattern());
+    while let Some(names) = cursor.next(conn).await? {
+        read_page(conn, keys, &names, &mut raw).await?;
+    }
+    Ok(raw)
+}
+
+/// Reads the shared state, and the records that are stored next to it.
+async fn read_hot_hash(conn: &ServerConnection, keys: &Keys) -> Result<RawSnapshot, Fault> {
+    type Fields = Vec<(String, Vec<u8>)>;
+
+    // The hash may be large, so it's read as a page, which has a longer timeout than a single command.
+    let (fields,): (Fields,) = conn.send_page(redis::pipe().hgetall(keys.hot())).await?;
+
+    let mut raw = RawSnapshot::default();
     for (field, bytes) in fields {
-        if let Some(record) = Keys::parse_field(&field) {
-            raw.records.insert(record, bytes);
+        if let Some(table_and_key) = Keys::parse_field(&field) {
+            raw.records.insert(table_and_key, bytes);
         } else if field == STATE_FIELD {
             raw.state = Some(bytes);
         }
     }
-
-    let mut cursor = Cursor::new(keys.pattern());
-    while let Some(names) = cursor.next(conn).await? {
-        let stored: Vec<(String, KeyKind)> = names
-            .into_iter()
-            .filter_map(|name| keys.parse(&name).map(|stored| (name, stored)))
-            .collect();
-        if stored.is_empty() {
-            continue;
-        }
-
-        let mut pipe = redis::pipe();
-        for (name, _) in &stored {
-            pipe.get(name);
-        }
-        let values: Vec<Option<Vec<u8>>> = conn.send_page(&pipe).await?;
-
-        for ((_, stored), bytes) in stored.into_iter().zip(values) {
-            // The key was deleted after SCAN found it.
-            let Some(bytes) = bytes else { continue };
-            match stored {
-                KeyKind::Record(table, key) => raw.records.insert((table, key), bytes),
-                KeyKind::Blob(name) => raw.blobs.insert(name, bytes),
-            };
-        }
-    }
-
     Ok(raw)
 }
 
-/// Iterates over the keys of a generation with SCAN.
+/// Reads the records and blobs among `names` into `raw`, in one round trip. Skips other keys, such as the index.
+async fn read_page(conn: &ServerConnection, keys: &Keys, names: &[String], raw: &mut RawSnapshot) -> Result<(), Fault> {
+    let mut pipe = redis::pipe();
+    let mut kinds = Vec::new();
+    for name in names {
+        if let Some(kind) = keys.parse(name) {
+            pipe.get(name);
+            kinds.push(kind);
+        }
+    }
+    if kinds.is_empty() {
+        return Ok(());
+    }
+
+    let values: Vec<Option<Vec<u8>>> = conn.send_page(&pipe).await?;
+    for (kind, value) in kinds.into_iter().zip(values) {
+        // A key has no value if it was deleted after SCAN found it.
+        let Some(bytes) = value else { continue };
+        match kind {
+            KeyKind::Record(table, key) => raw.records.insert((table, key), bytes),
+            KeyKind::Blob(name) => raw.blobs.insert(name, bytes),
+        };
+    }
+    Ok(())
+}
+
+/// Iterates over the keys that match a pattern, using SCAN.
 pub(crate) struct Cursor {
     pattern: String,
+    /// Where the next SCAN continues, or `None` once the scan is complete.
     position: Option<u64>,
     /// Roughly how many keys the server examines for each batch.
     pub(crate) page_size: usize,
@@ -156,6 +181,7 @@ impl Cursor {
             .arg(self.page_size);
         let (next, names): (u64, Vec<String>) = conn.call(&command).await?;
 
+        // Redis marks the end of a scan by returning to position 0.
         self.position = (next != 0).then_some(next);
         Ok(Some(names))
     }

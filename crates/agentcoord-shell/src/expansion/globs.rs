@@ -29,7 +29,11 @@ const MATCH_OPTIONS: MatchOptions = MatchOptions {
 pub(super) fn expand_glob(word: &str, cwd: Option<&Path>, listings: &Listings, budget: &Budget) -> Vec<String> {
     let text = unescape(word);
     let is_pattern = find_unescaped(word, &['*', '?', '[']).is_some() && word.len() <= MAX_PATTERN_BYTES;
-    if !is_pattern || text.contains(UNKNOWN) || (cwd.is_none() && !path_in_sh(&text).is_absolute()) {
+    if !is_pattern || text.contains(UNKNOWN) {
+        return vec![text];
+    }
+    // A relative pattern can't be matched without knowing the working directory.
+    if cwd.is_none() && !path_in_sh(&text).is_absolute() {
         return vec![text];
     }
 
@@ -42,9 +46,14 @@ pub(super) fn expand_glob(word: &str, cwd: Option<&Path>, listings: &Listings, b
         return vec![UNKNOWN.into()];
     };
 
+    if matches.is_empty() {
+        return vec![text];
+    }
+
     let to_path = |name: &str| walk.cwd.join(path_in_sh(name));
     let may_match_nothing = matches.iter().all(|name| listings.may_be_removed(&to_path(name)));
-    if matches.is_empty() || (may_match_nothing && !matches.contains(&text) && listings.exists(&to_path(&text))) {
+    let names_another_file = || !matches.contains(&text) && listings.exists(&to_path(&text));
+    if may_match_nothing && names_another_file() {
         matches.push(text);
     }
     matches
@@ -58,6 +67,7 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
+    /// Matches one component of the word at a time, extending each of the paths that have matched so far.
     fn find_matches(&self, word: &str) -> Option<Vec<String>> {
         // The `glob` crate would misread a class such as `[[:digit:]]`.
         if word.contains("[:") {
@@ -76,7 +86,9 @@ impl Walk<'_> {
                 self.list_entries(&paths, &pattern, separator)?
             } else {
                 let name = unescape(component);
-                self.budget.try_spend(paths.len() * word.len()).then_some(())?;
+                if !self.budget.try_spend(paths.len() * word.len()) {
+                    return None;
+                }
                 paths.iter().map(|dir| format!("{dir}{name}{separator}")).collect()
             };
         }
@@ -86,7 +98,7 @@ impl Walk<'_> {
         Some(paths)
     }
 
-    /// Follows `**`, which is recursive in Zsh. In Bash, it matches a part of the same files.
+    /// Returns `dirs` and every directory below them, which is what `**` means in Zsh. Bash matches a subset of those.
     fn add_subdirectories(&self, mut dirs: Vec<String>) -> Option<Vec<String>> {
         let any_name = to_pattern("*")?;
         let mut all = Vec::new();

@@ -109,7 +109,7 @@ impl<'a> Scope<'a> {
         state.cwd = state.dir_stack.pop().flatten();
     }
 
-    /// Sets a variable. Only an array has other than one item.
+    /// Sets a variable. An ordinary one has a single item, and an array may have any number.
     pub(crate) fn set_variable(&mut self, name: &str, items: Vec<String>) {
         self.state_mut().variables.insert(name.into(), items.into());
     }
@@ -134,7 +134,9 @@ impl<'a> Scope<'a> {
         }
         if (&ours.cwd, &ours.dir_stack, &ours.resume_dir) != (&theirs.cwd, &theirs.dir_stack, &theirs.resume_dir) {
             let state = self.state_mut();
-            (state.cwd, state.dir_stack, state.resume_dir) = (None, Vec::new(), None);
+            state.cwd = None;
+            state.dir_stack = Vec::new();
+            state.resume_dir = None;
         }
     }
 
@@ -183,24 +185,34 @@ impl<'a> Scope<'a> {
 
     /// Returns whether the known start of a name, as in `/tmp/log.$$`, already leads away from the project.
     fn is_outside_project(&self, name: &str) -> bool {
-        let check = || {
-            let (dir, stem) = name.split_once(UNKNOWN)?.0.rsplit_once('/')?;
-            let dir = Some(path_in_sh(dir)).filter(|dir| dir.is_absolute())?;
-            let dir = self.resolve_links(&dir)?;
-            let project = self.resolve_links(self.env.cwd)?;
-
-            let may_lead_to_project = project
-                .strip_prefix(&dir)
-                .is_ok_and(|rest| rest.to_string_lossy().starts_with(stem));
-            Some(!may_lead_to_project && !dir.starts_with(&project) && agentcoord_git::find_root(&dir).is_none())
+        let Some((dir, name_start)) = split_known_start(name) else {
+            return false;
         };
-        check() == Some(true)
+        let Some(dir) = self.resolve_links(&dir) else {
+            return false;
+        };
+        let Some(project) = self.resolve_links(self.env.cwd) else {
+            return false;
+        };
+
+        // For a project in `/src/shop`, `/src/sh$X` may still turn out to be the project, but `/src/log$X` can't.
+        let may_lead_to_project = project
+            .strip_prefix(&dir)
+            .is_ok_and(|rest| rest.to_string_lossy().starts_with(name_start));
+        if may_lead_to_project || dir.starts_with(&project) {
+            return false;
+        }
+
+        // Any other checkout counts as part of the project too.
+        agentcoord_git::find_root(&dir).is_none()
     }
 
     /// Returns `None` if the directory doesn't exist, or looking it up is too expensive.
     fn resolve_links(&self, dir: &Path) -> Option<PathBuf> {
-        let is_usable = self.budget.try_spend(RESOLVE_COST) && dir.is_dir();
-        is_usable.then(|| real(dir).ok())?
+        if !self.budget.try_spend(RESOLVE_COST) || !dir.is_dir() {
+            return None;
+        }
+        real(dir).ok()
     }
 
     /// Returns the arguments that a program gets for a word. Parts of them may be [`UNKNOWN`].
@@ -231,6 +243,7 @@ impl<'a> Scope<'a> {
         unescape(&expand_variables(word, Splitting::Never, |name| self.lookup(name)).join(" "))
     }
 
+    /// Returns a variable's value, or `None` if it's unknown or too expensive to expand.
     fn lookup(&self, name: &str) -> Option<Value> {
         let value = match (self.state.variables.get(name), name) {
             (Some(value), _) => Rc::clone(value),
@@ -247,4 +260,14 @@ impl<'a> Scope<'a> {
         let pay = |item: &String| self.budget.try_spend(item.len() + Budget::WORD_COST);
         value.iter().all(pay).then_some(value)
     }
+}
+
+/// Splits what precedes the first unknown part of a name into an absolute directory and the start of an entry's name.
+/// For `/tmp/log.$$`, these are `/tmp` and `log.`.
+fn split_known_start(name: &str) -> Option<(PathBuf, &str)> {
+    let (known, _) = name.split_once(UNKNOWN)?;
+    let (dir, name_start) = known.rsplit_once('/')?;
+
+    let dir = path_in_sh(dir);
+    dir.is_absolute().then_some((dir, name_start))
 }

@@ -1,4 +1,7 @@
 //! Replaces the variables in a word with their values.
+//!
+//! The parser has already rewritten each variable as `${NAME}` if it was quoted, or `${=NAME}` if it wasn't. See
+//! [`Word`].
 
 use std::rc::Rc;
 
@@ -7,7 +10,7 @@ use crate::syntax::word::{UNKNOWN, Word, escape, find_unescaped, is_variable_nam
 /// Variables that only the system sets. If the environment lacks one, it really is unset.
 const SYSTEM_VARIABLES: &[&str] = &["RUNNER_TEMP", "TEMP", "TMP", "TMPDIR", "XDG_RUNTIME_DIR"];
 
-/// A variable's value. Only an array has other than one item.
+/// A variable's value. An ordinary variable has a single item, and an array may have any number.
 pub(super) type Value = Rc<[String]>;
 
 /// Whether the values of unquoted variables are split into several words.
@@ -29,7 +32,10 @@ pub(super) fn expand_variables(word: &str, splitting: Splitting, lookup: impl Fn
     if let Some(after) = word.strip_prefix('~') {
         // With a name after it, this is another user's home directory.
         let is_own_home = after.is_empty() || after.starts_with('/');
-        words.push_value(lookup("HOME").filter(|_| is_own_home), Splitting::Never);
+        match lookup("HOME") {
+            Some(home) if is_own_home => words.push_items(&home, Splitting::Never),
+            _ => words.push_unknown(),
+        }
         rest = after;
     }
 
@@ -37,15 +43,19 @@ pub(super) fn expand_variables(word: &str, splitting: Splitting, lookup: impl Fn
         words.push_literal(&rest[..start]);
 
         let (reference, after) = rest[start + 1..].split_once('}').unwrap_or_default();
-        let (name, splitting) = match reference.strip_prefix("{=") {
-            Some(name) => (name, splitting),
+        let (name, value_splitting) = match reference.strip_prefix("{=") {
+            Some(unquoted_name) => (unquoted_name, splitting),
             None => (reference.trim_start_matches('{'), Splitting::Never),
         };
-        words.push_value(evaluate(name, &lookup), splitting);
+        match evaluate(name, &lookup) {
+            Some(value) => words.push_items(&value, value_splitting),
+            None => words.push_unknown(),
+        }
         rest = after;
     }
 
     words.push_literal(rest);
+    // An empty word was written as `''`, which is still an argument.
     if word.is_empty() {
         words.current = Some(Word::new());
     }
@@ -53,21 +63,24 @@ pub(super) fn expand_variables(word: &str, splitting: Splitting, lookup: impl Fn
     words.finished
 }
 
-/// Returns the value of `NAME` or `NAME:-default`.
+/// Returns the value of `NAME` or `NAME:-default`, or `None` if it's unknown.
 fn evaluate(reference: &str, lookup: impl Fn(&str) -> Option<Value>) -> Option<Value> {
-    let lookup = |name: &str| Some(name).filter(|name| is_variable_name(name)).and_then(&lookup);
+    let value_of = |name: &str| if is_variable_name(name) { lookup(name) } else { None };
     let Some((name, default)) = reference.split_once(":-") else {
-        return lookup(reference);
+        return value_of(reference);
     };
 
-    match lookup(name) {
-        Some(value) if value.iter().any(|item| !item.is_empty()) => Some(value),
+    let default_value = || -> Value { Rc::from([default.to_owned()]) };
+    match value_of(name) {
+        Some(value) if value.iter().all(String::is_empty) => Some(default_value()),
+        Some(value) => Some(value),
+        None if SYSTEM_VARIABLES.contains(&name) => Some(default_value()),
         // An earlier command or a sourced file may have set it.
-        None if !SYSTEM_VARIABLES.contains(&name) => None,
-        _ => Some(Rc::from([default.to_owned()])),
+        None => None,
     }
 }
 
+/// Collects the words that one word expands to.
 #[derive(Default)]
 struct Words {
     finished: Vec<Word>,
@@ -82,10 +95,15 @@ impl Words {
         }
     }
 
-    fn push_value(&mut self, value: Option<Value>, splitting: Splitting) {
-        let Some(items) = value.filter(|_| splitting != Splitting::Unknown) else {
-            return self.current.get_or_insert_default().push(UNKNOWN);
-        };
+    fn push_unknown(&mut self) {
+        self.current.get_or_insert_default().push(UNKNOWN);
+    }
+
+    /// Appends a variable's value. Each item of an array after the first starts a new word.
+    fn push_items(&mut self, items: &[String], splitting: Splitting) {
+        if splitting == Splitting::Unknown {
+            return self.push_unknown();
+        }
 
         for (index, item) in items.iter().enumerate() {
             if index > 0 {
@@ -100,6 +118,7 @@ impl Words {
         }
     }
 
+    /// Appends the value of an unquoted variable, in which whitespace separates words and wildcards still work.
     fn push_unquoted(&mut self, text: &str) {
         for c in text.chars() {
             match c {

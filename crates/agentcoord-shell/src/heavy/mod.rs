@@ -95,19 +95,23 @@ fn find_launched_tool(call: &Call) -> Option<Call> {
         "cargo" => operands.first() == Some(&"xtask"),
         program => program == "py" || program.starts_with("python"),
     };
-    Call::from_words(&operands).filter(|_| is_launcher)
+    if is_launcher { Call::from_words(&operands) } else { None }
+}
+
+/// Removes the version that a package runner accepts, as in `npx jest@29`.
+fn strip_version(program: &str) -> &str {
+    program.split_once('@').map_or(program, |(name, _version)| name)
 }
 
 fn find_tool(program: &str) -> Option<&'static BuildTool> {
-    // A package runner accepts a version, as in `npx jest@29`.
-    let name = program.split('@').next()?;
+    let name = strip_version(program);
     BUILD_TOOLS.iter().find(|tool| tool.names.contains(&name))
 }
 
-/// Returns the program and its task if the call is a heavy one.
+/// Returns the program and its task if the call is a heavy one. A tool that's heavy by default is named without a task.
 fn match_build_tool(call: &Call) -> Option<String> {
     let tool = find_tool(&call.program)?;
-    let program = call.program.split('@').next()?;
+    let program = strip_version(&call.program);
 
     let arguments = Arguments::parse(&call.arguments, &tool.syntax);
     if is_light_by_option(tool, &call.arguments, &arguments) {
@@ -116,6 +120,7 @@ fn match_build_tool(call: &Call) -> Option<String> {
 
     // What follows `--` goes to another program. `cargo test -- --list` still has to build it.
     let own_operands = &arguments.operands[..arguments.operands_before_dashes.unwrap_or(arguments.operands.len())];
+    // A toolchain such as `+nightly` isn't a task, and neither is a variable such as `CC=clang`.
     let mut operands = own_operands
         .iter()
         .copied()
@@ -130,45 +135,23 @@ fn match_build_tool(call: &Call) -> Option<String> {
         Tasks::Subcommand { prefixes, heavy } => operands
             .find(|word| !prefixes.contains(word))
             .filter(|word| heavy.contains(word))?,
-        Tasks::Targets => {
-            let kinds: Vec<TaskKind> = operands.map(classify_task).collect();
-            // Targets run in order, so `make build server` does build, and in `make up test`, `up` has to finish.
-            let is_light = (kinds.last() == Some(&TaskKind::Endless) && !kinds.contains(&TaskKind::Heavy))
-                || (!kinds.is_empty() && kinds.iter().all(|kind| *kind == TaskKind::Quick));
-            return (!is_light).then(|| program.to_owned());
-        }
-        Tasks::Recipes => operands
-            .skip_while(|word| *word == "run")
-            .take_while(|word| classify_task(word) != TaskKind::Endless)
-            .find(|word| classify_task(word) == TaskKind::Heavy)?,
+        Tasks::Targets => return are_targets_heavy(operands).then(|| program.to_owned()),
+        Tasks::Recipes => find_heavy_recipe(operands)?,
         Tasks::Named { options, max_operands } => {
             let selected = arguments.values(options).flat_map(|list| list.split(','));
-            // In `turbo run build`, `run` isn't a task.
-            let mut operands = operands.peekable();
-            let verb = operands.next_if(|first| matches!(*first, "run" | "run-many"));
-            // In `nx run test-app:dev`, the task follows the name of its project.
-            let classify = |task: &str| match task.split_once(':') {
-                Some((_, target)) if program == "nx" && verb == Some("run") => classify_task(target),
-                _ => classify_task(task),
-            };
-
-            let tasks: Vec<&str> = operands.take(max_operands).chain(selected).collect();
-            if tasks.iter().any(|task| classify(task) == TaskKind::Endless) {
-                return None;
-            }
-            tasks.into_iter().find(|task| classify(task) == TaskKind::Heavy)?
+            find_heavy_named_task(program, operands, max_operands, selected)?
         }
         Tasks::Script => {
             let script = find_script_name(operands)?;
-            // npm only runs scripts, but one that's named after a tool most likely runs it.
-            let can_run_tool = program != "npm" || own_operands.first() == Some(&"run");
-            if find_tool(script).is_some_and(|tool| !matches!(tool.tasks, Tasks::Script)) && can_run_tool {
-                // These package managers also run installed tools, as in `yarn jest`.
+            if runs_installed_tool(program, script, own_operands) {
                 let start = call.arguments.iter().position(|word| word == script)?;
                 return match_build_tool(&Call::from_words(&call.arguments[start..])?);
             }
             // As a subcommand, `install` only downloads packages.
-            Some(script).filter(|script| *script != "install" && classify_task(script) == TaskKind::Heavy)?
+            if script == "install" || classify_task(script) != TaskKind::Heavy {
+                return None;
+            }
+            script
         }
     };
 
@@ -179,9 +162,64 @@ fn match_build_tool(call: &Call) -> Option<String> {
     Some(format!("{program} {task}"))
 }
 
+/// Returns whether `make` with these targets is heavy. It is, unless their names say otherwise.
+fn are_targets_heavy<'a>(targets: impl Iterator<Item = &'a str>) -> bool {
+    let kinds: Vec<TaskKind> = targets.map(classify_task).collect();
+
+    // Targets run in order, so `make build server` does build, and in `make up test`, `up` has to finish.
+    match kinds.last() {
+        // The default target usually builds everything.
+        None => true,
+        Some(TaskKind::Endless) => kinds.contains(&TaskKind::Heavy),
+        Some(_) => kinds.iter().any(|kind| *kind != TaskKind::Quick),
+    }
+}
+
+/// Returns the first heavy recipe, as in `just fmt test` or `mise run test`. Those after a server never get to run.
+fn find_heavy_recipe<'a>(operands: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    operands
+        .skip_while(|word| *word == "run")
+        .take_while(|word| classify_task(word) != TaskKind::Endless)
+        .find(|word| classify_task(word) == TaskKind::Heavy)
+}
+
+/// Returns the first heavy task among the operands and those `selected` by options, unless any of them never ends.
+fn find_heavy_named_task<'a>(
+    program: &str,
+    operands: impl Iterator<Item = &'a str>,
+    max_operands: usize,
+    selected: impl Iterator<Item = &'a str>,
+) -> Option<&'a str> {
+    // In `turbo run build`, `run` isn't a task.
+    let mut operands = operands.peekable();
+    let verb = operands.next_if(|first| matches!(*first, "run" | "run-many"));
+
+    // In `nx run test-app:dev`, the task follows the name of its project.
+    let starts_with_project = program == "nx" && verb == Some("run");
+    let classify = |task: &str| match task.split_once(':') {
+        Some((_project, target)) if starts_with_project => classify_task(target),
+        _ => classify_task(task),
+    };
+
+    let tasks: Vec<&str> = operands.take(max_operands).chain(selected).collect();
+    if tasks.iter().any(|task| classify(task) == TaskKind::Endless) {
+        return None;
+    }
+    tasks.into_iter().find(|task| classify(task) == TaskKind::Heavy)
+}
+
+/// Returns whether a package manager's `script` is really a build tool, as in `yarn jest`.
+fn runs_installed_tool(package_manager: &str, script: &str, operands: &[&str]) -> bool {
+    // npm only runs scripts, but one that's named after a tool, as in `npm run jest`, most likely runs it.
+    if package_manager == "npm" && operands.first() != Some(&"run") {
+        return false;
+    }
+    find_tool(script).is_some_and(|tool| !matches!(tool.tasks, Tasks::Script))
+}
+
 /// Returns whether an option makes the tool finish immediately, or never.
 fn is_light_by_option(tool: &BuildTool, words: &[String], arguments: &Arguments<'_>) -> bool {
-    // Only a package manager passes these on to another tool, as in `npm test -- --watch`.
+    // Options after `--` only count for a package manager, which passes them on, as in `npm test -- --watch`.
     let passes_options_on = matches!(tool.tasks, Tasks::Script);
     if passes_options_on && opens_ui(words) {
         return true;
@@ -197,12 +235,12 @@ fn is_light_by_option(tool: &BuildTool, words: &[String], arguments: &Arguments<
 
 /// Returns whether `--ui` opens a test runner's window. For Mocha and turbo, it takes a value and means something else.
 fn opens_ui(words: &[String]) -> bool {
-    let mut rest = words.iter().map(String::as_str).skip_while(|word| *word != "--ui");
-    rest.next().is_some()
-        && !matches!(
-            rest.next(),
-            Some("bdd" | "exports" | "qunit" | "stream" | "tdd" | "tui")
-        )
+    let Some(index) = words.iter().position(|word| word == "--ui") else {
+        return false;
+    };
+
+    let value = words.get(index + 1).map(String::as_str);
+    !matches!(value, Some("bdd" | "exports" | "qunit" | "stream" | "tdd" | "tui"))
 }
 
 /// Looks past the extra words in `npm run test` and `yarn workspace web test`.

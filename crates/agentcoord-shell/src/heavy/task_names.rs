@@ -41,24 +41,15 @@ pub(super) enum TaskKind {
     Unknown,
 }
 
+/// Guesses what a task does. If its words disagree, the first rule below that applies decides.
 pub(super) fn classify_task(name: &str) -> TaskKind {
-    // In Gradle's `:test-app:bootRun`, only the last part names the task.
-    let task = name.strip_prefix(':').and_then(|path| path.rsplit(':').next());
-    // The same goes for turbo's `test-app#dev`.
-    let task = task.or_else(|| name.rsplit('#').next());
-    let words = split_task_name(task.unwrap_or(name));
+    let words = split_task_name(strip_project(name));
     let has_any = |wanted: &[&str]| words.iter().any(|word| wanted.contains(&word.as_str()));
 
-    let is_job = |word: &String| HEAVY_WORDS.contains(&word.as_str()) && !ENVIRONMENT_WORDS.contains(&word.as_str());
-    let starts_server = match words.first().map(String::as_str) {
-        Some("preview" | "start") => true,
-        Some("dev") => !words.iter().any(is_job),
-        // Spring Boot has `bootTestRun` and `spring-boot:test-run`.
-        _ => has_any(&["boot"]) && has_any(&["run"]),
-    };
-
     // sbt repeats a task that starts with a tilde.
-    if name.starts_with('~') || starts_server || has_any(ENDLESS_WORDS) {
+    let repeats = name.starts_with('~') || has_any(ENDLESS_WORDS);
+
+    if repeats || always_starts_server(&words) {
         TaskKind::Endless
     } else if has_any(HEAVY_WORDS) {
         TaskKind::Heavy
@@ -68,6 +59,26 @@ pub(super) fn classify_task(name: &str) -> TaskKind {
         TaskKind::Quick
     } else {
         TaskKind::Unknown
+    }
+}
+
+/// Removes the project from a name such as Gradle's `:test-app:bootRun` or turbo's `test-app#dev`.
+fn strip_project(name: &str) -> &str {
+    let separator = if name.starts_with(':') { ':' } else { '#' };
+    name.rsplit_once(separator).map_or(name, |(_project, task)| task)
+}
+
+/// Returns whether the words name a server even if one of them is heavy, as in `start:test`.
+fn always_starts_server(words: &[String]) -> bool {
+    let has = |wanted: &str| words.iter().any(|word| word == wanted);
+    let is_job = |word: &String| HEAVY_WORDS.contains(&word.as_str()) && !ENVIRONMENT_WORDS.contains(&word.as_str());
+
+    match words.first().map(String::as_str) {
+        Some("preview" | "start") => true,
+        // `dev:e2e` is a server, but `dev:build` is a job.
+        Some("dev") => !words.iter().any(is_job),
+        // Spring Boot has `bootTestRun` and `spring-boot:test-run`.
+        _ => has("boot") && has("run"),
     }
 }
 

@@ -86,10 +86,12 @@ impl<'a> Interpreter<'a> {
         scopes
     }
 
+    /// Visits each node in every state that the shell may be in, and replaces `scopes` with the resulting states.
     fn visit_nodes(&mut self, nodes: &[Node], scopes: &mut Scopes<'a>) {
         for node in nodes {
             self.budget.spend(Budget::WORD_COST);
 
+            // The last state is always followed. The others are dropped once the budget runs out.
             let before = mem::take(scopes);
             let last = before.len() - 1;
             for (index, scope) in before.into_iter().enumerate() {
@@ -101,7 +103,9 @@ impl<'a> Interpreter<'a> {
         }
     }
 
+    /// Removes duplicate states, and merges the earliest ones into one so that at most [`MAX_SCOPES`] remain.
     fn merge_scopes(&self, scopes: &mut Scopes<'a>) {
+        // Work backwards, so that the last state, which has taken every branch, stays exact.
         for scope in mem::take(scopes).into_iter().rev() {
             if scopes.contains(&scope) {
                 continue;
@@ -140,7 +144,7 @@ impl<'a> Interpreter<'a> {
         vec![scope]
     }
 
-    /// Visits steps that run up to `rounds` times.
+    /// Visits steps that run up to `rounds` times. Returns the states before the first round and after each one.
     fn visit_optional(&mut self, body: &[Node], rounds: usize, scope: Scope<'a>) -> Scopes<'a> {
         let mut outcomes = vec![scope.clone()];
         let mut scopes = vec![scope];
@@ -201,33 +205,63 @@ impl<'a> Interpreter<'a> {
         // A function may not be defined here, or its changes may be local, so the name counts as a program too.
         let function_outcomes = self.call_function(&words[0], assignments, &scope);
 
-        // After `cd DIR &&`, the rest only runs if it has succeeded.
-        let previous_dir = scope.cwd();
-        let can_enter = |dir: &Path| command.is_checked || self.can_enter(dir);
-        if !apply_builtin(&call.program, &call.arguments, can_enter, &mut scope) {
+        let was_builtin = self.visit_builtin(&call, command, &mut scope);
+        if !was_builtin {
             // Assignments before a program only apply to that program, and not even to its arguments.
             let mut program_scope = scope.clone();
             apply_assignments(assignments, &mut program_scope);
             self.visit_program(&call, command, program_scope);
-        } else if !self.has_run_program && scope.cwd().is_some_and(|dir| !dir.is_dir()) {
-            scope.resume_later_in(previous_dir);
         }
         [vec![scope], function_outcomes].concat()
     }
 
+    /// Applies a builtin that changes the directory or variables, such as `cd`. Returns whether the call is one.
+    fn visit_builtin(&self, call: &Call, command: &Command, scope: &mut Scope<'a>) -> bool {
+        let previous_dir = scope.cwd();
+
+        // After `cd DIR &&`, the rest only runs if it has succeeded.
+        let can_enter = |dir: &Path| command.is_checked || self.predict_cd_succeeds(dir);
+        if !apply_builtin(&call.program, &call.arguments, can_enter, scope) {
+            return false;
+        }
+
+        // If the directory is missing and nothing can have created it, the `cd` is bound to fail. In `cd gone && a; b`,
+        // `b` then runs in the previous directory.
+        if !self.has_run_program && scope.cwd().is_some_and(|dir| !dir.is_dir()) {
+            scope.resume_later_in(previous_dir);
+        }
+        true
+    }
+
     /// Predicts whether a directory will exist at this point. If it doesn't, the script carries on in the wrong one.
-    fn can_enter(&self, dir: &Path) -> bool {
-        let removed = &self.effects.removed_dirs;
-        let find_removal = || removed.iter().rposition(|gone| dir.starts_with(gone));
-        let last_removal = self.budget.try_spend(removed.len()).then(find_removal).flatten();
-        if self.has_made_dirs || (dir.is_dir() && last_removal.is_none()) {
+    /// Raises a doubt if the answer depends on what an earlier program has done.
+    fn predict_cd_succeeds(&self, dir: &Path) -> bool {
+        let last_removal = self.find_last_removal(dir);
+        if self.has_made_dirs {
+            return true;
+        }
+        if dir.is_dir() && last_removal.is_none() {
             return true;
         }
 
-        if self.has_run_program {
-            self.budget.raise_doubt(Doubt::UnknownTargets);
+        // The directory is missing, so only an earlier program could have created it.
+        if !self.has_run_program {
+            return false;
         }
-        self.has_run_program && last_removal.is_none_or(|index| index < self.doubtful_removals)
+        self.budget.raise_doubt(Doubt::UnknownTargets);
+
+        // Assume that one has, unless the directory was removed after the last program that could have.
+        last_removal.is_none_or(|index| index < self.doubtful_removals)
+    }
+
+    /// Returns the last index in `effects.removed_dirs` that covers `dir`. Finds nothing if the search is too
+    /// expensive.
+    fn find_last_removal(&self, dir: &Path) -> Option<usize> {
+        let removed = &self.effects.removed_dirs;
+        if !self.budget.try_spend(removed.len()) {
+            return None;
+        }
+        removed.iter().rposition(|gone| dir.starts_with(gone))
     }
 
     fn visit_program(&mut self, call: &Call, command: &Command, mut scope: Scope<'a>) {
@@ -238,7 +272,8 @@ impl<'a> Interpreter<'a> {
             self.budget.raise_doubt(Doubt::UnknownTargets);
         }
 
-        if !is_reader(call) && !FILE_TOOLS.contains(&call.program.as_str()) {
+        let may_create_dirs = !is_reader(call) && !FILE_TOOLS.contains(&call.program.as_str());
+        if may_create_dirs {
             self.doubtful_removals = self.effects.removed_dirs.len();
         }
 

@@ -17,8 +17,10 @@ pub(super) struct Interpreter<'a> {
     pub(super) script_depth: usize,
     /// Until a program other than a mere reader has run, the directories are exactly as we see them.
     pub(super) has_run_program: bool,
+    /// Whether a program such as `mkdir` has run. From then on, every `cd` is expected to succeed.
     pub(super) has_made_dirs: bool,
-    /// How many of the removed directories a later program may have created again.
+    /// How many entries at the start of `effects.removed_dirs` were followed by a program that may have created them
+    /// again. The others are certainly gone.
     pub(super) doubtful_removals: usize,
     pub(super) deferred: Deferred<'a>,
 }

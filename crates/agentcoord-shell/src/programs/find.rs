@@ -11,6 +11,8 @@ use crate::syntax::word::UNKNOWN;
 const EXEC_ACTIONS: &[&str] = &["-exec", "-execdir", "-ok", "-okdir"];
 
 const FD_EXEC_OPTIONS: &[&str] = &["--exec", "--exec-batch"];
+/// The short options of `fd` that take no value.
+const FD_FLAGS: &str = "aFgHiILpsu";
 const FD_PLACEHOLDERS: &[&str] = &["{}", "{/}", "{//}", "{.}", "{/.}"];
 
 /// The operators with which an action can apply to files that fail an earlier test.
@@ -29,9 +31,11 @@ pub(super) fn check_actions(words: &[String], scope: &Scope<'_>) {
         scope.budget().raise_doubt(Doubt::UnknownTargets);
     }
 
+    // Each action has the form `-exec COMMAND… ;` or `-exec COMMAND… +`, and `{}` stands for the files that were found.
     for action in words.split(|word| EXEC_ACTIONS.contains(&word.as_str())).skip(1) {
         let command = action.iter().take_while(|word| !matches!(word.as_str(), ";" | "+"));
-        let removes_cache = finds_only_caches && command.clone().filter(|word| !word.starts_with('-')).eq(["rm", "{}"]);
+        let without_options = command.clone().filter(|word| !word.starts_with('-'));
+        let removes_cache = finds_only_caches && without_options.eq(["rm", "{}"]);
 
         if !removes_cache {
             let command: Vec<String> = command.map(|word| word.replace("{}", &UNKNOWN.to_string())).collect();
@@ -52,41 +56,52 @@ fn finds_only_caches(words: &[String]) -> bool {
 
 /// Raises a doubt if a command that `fd` runs writes files.
 pub(super) fn check_fd_commands(words: &[String], scope: &Scope<'_>) {
+    // A `;` ends a command, and another may follow.
     for part in words.split(|word| word == ";") {
-        let Some(start) = part.iter().position(|word| is_fd_exec_option(word)) else {
-            continue;
-        };
-
-        let attached = part[start].split_once('=').map(|(_, program)| program);
-        let given = attached.into_iter().chain(part[start + 1..].iter().map(String::as_str));
-        let has_placeholder = |word: &str| FD_PLACEHOLDERS.iter().any(|placeholder| word.contains(placeholder));
-
-        let mut command: Vec<String> = given
-            .clone()
-            .map(|word| {
-                if has_placeholder(word) {
-                    UNKNOWN.into()
-                } else {
-                    word.to_owned()
-                }
-            })
-            .collect();
-        if !given.into_iter().any(has_placeholder) {
-            command.push(UNKNOWN.into());
+        if let Some(start) = part.iter().position(|word| is_fd_exec_option(word)) {
+            check_command(&build_fd_command(&part[start], &part[start + 1..]), scope);
         }
-        check_command(&command, scope);
     }
+}
+
+/// Returns the command that follows an option such as `--exec`, with [`UNKNOWN`] in place of the files that `fd` finds.
+fn build_fd_command(option: &str, rest: &[String]) -> Vec<String> {
+    // The program may be attached to the option, as in `--exec=rm`.
+    let attached = option.split_once('=').map(|(_, program)| program);
+
+    let mut command: Vec<String> = Vec::new();
+    let mut has_placeholder = false;
+    for word in attached.into_iter().chain(rest.iter().map(String::as_str)) {
+        if FD_PLACEHOLDERS.iter().any(|placeholder| word.contains(placeholder)) {
+            has_placeholder = true;
+            command.push(UNKNOWN.into());
+        } else {
+            command.push(word.to_owned());
+        }
+    }
+
+    // Without a placeholder, `fd` appends the files.
+    if !has_placeholder {
+        command.push(UNKNOWN.into());
+    }
+    command
 }
 
 fn is_fd_exec_option(word: &str) -> bool {
     let name = word.split('=').next().unwrap_or(word);
-    // A cluster such as `-Hx` ends with it. In `-tx` and `-etsx`, the letter is part of a value.
-    let flags = name
+    if FD_EXEC_OPTIONS.contains(&name) {
+        return true;
+    }
+
+    // The short forms, `-x` and `-X`, may follow other flags, as in `-Hx`. In `-tx` and `-etsx`, the `x` belongs to a
+    // value.
+    let earlier_letters = name
         .strip_prefix('-')
         .and_then(|cluster| cluster.strip_suffix(['x', 'X']));
-    FD_EXEC_OPTIONS.contains(&name) || flags.is_some_and(|flags| flags.chars().all(|flag| "aFgHiILpsu".contains(flag)))
+    earlier_letters.is_some_and(|letters| letters.chars().all(|letter| FD_FLAGS.contains(letter)))
 }
 
+/// Raises a doubt if a command that's run on the files that were found may write anything.
 fn check_command(command: &[String], scope: &Scope<'_>) {
     let Some(call) = find_call(command) else { return };
 

@@ -20,6 +20,7 @@ struct Wrapper {
     dir_options: &'static str,
 }
 
+/// Builds a plain wrapper. `short` and `long` list its options in the notation of [`Syntax`].
 const fn wrapper(names: &'static [&'static str], short: &'static str, long: &'static str) -> Wrapper {
     Wrapper {
         names,
@@ -97,54 +98,70 @@ impl Call {
         let words = self.arguments.as_slice();
 
         match self.program.as_str() {
-            "mise" | "dotenv" => return Self::from_words(&words[words.iter().position(|word| word == "--")? + 1..]),
+            "mise" | "dotenv" => Self::from_words(words_after(words, &["--"])?),
             "nix" if words.iter().any(|word| word == "develop" || word == "shell") => {
-                let option = words.iter().position(|word| word == "-c" || word == "--command")?;
-                return Self::from_words(&words[option + 1..]);
+                Self::from_words(words_after(words, &["-c", "--command"])?)
             }
             "nix-shell" => {
-                let option = words.iter().position(|word| word == "--run" || word == "--command")?;
-                return Self::from_words(&["sh", "-c", words.get(option + 1)?]);
+                let script = words_after(words, &["--run", "--command"])?.first()?;
+                Self::from_words(&["sh", "-c", script.as_str()])
             }
             // `uv tool run` takes the same options as `uv run`.
-            "uv" if words.first().is_some_and(|first| first == "tool") => {
-                return Some(Self {
-                    program: self.program.clone(),
-                    arguments: words[1..].to_vec(),
-                    dir: self.dir.clone(),
-                });
-            }
-            program if program == "py" || program.starts_with("python") => {
-                // `-m` ends Python's own options, so the module is the first operand.
-                let arguments = Arguments::parse(words, &Syntax::new("+W:X:", ""));
-                return Self::from_words(&arguments.operands).filter(|_| arguments.has("-m"));
-            }
-            _ => {}
+            "uv" if words.first().is_some_and(|first| first == "tool") => Some(Self {
+                program: self.program.clone(),
+                arguments: words[1..].to_vec(),
+                dir: self.dir.clone(),
+            }),
+            program if program == "py" || program.starts_with("python") => self.unwrap_python_module(),
+            _ => self.unwrap_listed_wrapper(),
+        }
+    }
+
+    /// Returns the call to the module in `python -m MODULE`.
+    fn unwrap_python_module(&self) -> Option<Self> {
+        let arguments = Arguments::parse(&self.arguments, &Syntax::new("+W:X:", ""));
+        if !arguments.has("-m") {
+            return None;
         }
 
+        // `-m` ends Python's own options, so the module is the first operand.
+        Self::from_words(&arguments.operands)
+    }
+
+    /// Returns the call that this one wraps, if its program is in [`WRAPPERS`].
+    fn unwrap_listed_wrapper(&self) -> Option<Self> {
         let wrapper = WRAPPERS
             .iter()
             .find(|wrapper| wrapper.names.contains(&self.program.as_str()))?;
-        let outer = Arguments::parse(words, &wrapper.syntax);
+        let outer = Arguments::parse(&self.arguments, &wrapper.syntax);
+        // `command -v` only looks a program up.
         if self.program == "command" && outer.has("-v -V") {
             return None;
         }
 
-        // More options may follow a subcommand.
-        let inner = match outer.operands.split_first()? {
-            _ if wrapper.subcommands.is_empty() => None,
-            (first, rest) if wrapper.subcommands.contains(first) => Some(Arguments::parse(rest, &wrapper.syntax)),
-            _ => return None,
+        // More options may follow a subcommand, as in `uv --quiet run --directory app pytest`.
+        let after_subcommand;
+        let arguments = if wrapper.subcommands.is_empty() {
+            &outer
+        } else {
+            let (subcommand, rest) = outer.operands.split_first()?;
+            if !wrapper.subcommands.contains(subcommand) {
+                return None;
+            }
+            after_subcommand = Arguments::parse(rest, &wrapper.syntax);
+            &after_subcommand
         };
-        let arguments = inner.as_ref().unwrap_or(&outer);
 
+        // Assignments may come before the command, as in `env CI=1 make`.
         let operands = arguments.operands.iter().copied().skip(wrapper.own_operands);
         let mut command: Vec<&str> = operands.skip_while(|word| split_assignment(word).is_some()).collect();
+        // `flock FILE -c SCRIPT` runs the script in a shell.
         if self.program == "flock" && command.first() == Some(&"-c") {
             command.insert(0, "sh");
         }
 
         let mut call = Self::from_words(&command)?;
+        // The directory option that's closest to the command wins. Without one, an enclosing wrapper's still applies.
         let dir = arguments
             .value(wrapper.dir_options)
             .or(outer.value(wrapper.dir_options));
@@ -161,11 +178,18 @@ impl Call {
             return self.arguments.push(UNKNOWN.into());
         };
 
+        // A bare `xargs -i` uses the default placeholder.
         let placeholder = if placeholder.is_empty() { "{}" } else { placeholder };
         for argument in &mut self.arguments {
             *argument = argument.replace(placeholder, &UNKNOWN.to_string());
         }
     }
+}
+
+/// Returns the words after the first one that's among `markers`.
+fn words_after<'a>(words: &'a [String], markers: &[&str]) -> Option<&'a [String]> {
+    let index = words.iter().position(|word| markers.contains(&word.as_str()))?;
+    Some(&words[index + 1..])
 }
 
 /// Lists the calls in a command's words, from the outermost wrapper to the program that does the work.

@@ -46,6 +46,7 @@ enum Action {
     Dd,
 }
 
+/// Builds a row of the table. `short` and `long` list the program's options in the notation of [`Syntax`].
 const fn writer(names: &'static [&'static str], action: Action, short: &'static str, long: &'static str) -> Writer {
     let syntax = Syntax::new(short, long);
     Writer { names, syntax, action }
@@ -111,7 +112,7 @@ pub(super) fn add_effects(program: &str, words: &[String], scope: &Scope<'_>, ef
     match writer.action {
         Action::Write => effects.files.extend(resolve(operands, scope)),
         Action::Rewrite { skip, read_only } => {
-            // `dos2unix -iso` selects a character set.
+            // `dos2unix -iso` selects a character set, although it parses as the read-only `-i` with the value `so`.
             if !arguments.has(read_only) || arguments.value("-i") == Some("so") {
                 effects.files.extend(resolve(operands.skip(skip), scope));
             }
@@ -122,21 +123,7 @@ pub(super) fn add_effects(program: &str, words: &[String], scope: &Scope<'_>, ef
         Action::Remove => add_removed(&arguments.operands, scope, effects),
         // `install -d` only creates directories.
         Action::Copy if program == "install" && arguments.has("-d --directory") => {}
-        Action::Copy | Action::Move => {
-            let links_here = program == "ln" && arguments.operands.len() == 1;
-            let target_dir = arguments.value("-t --target-directory").or(links_here.then_some("."));
-            let Some(mut transfer) = Transfer::new(&arguments.operands, target_dir) else {
-                return;
-            };
-
-            if arguments.has("-T --no-target-directory") {
-                transfer.copies_entries = |_| true;
-            }
-            if matches!(writer.action, Action::Move) {
-                add_removed(transfer.sources, scope, effects);
-            }
-            effects.files.extend(transfer.written_paths(scope));
-        }
+        Action::Copy | Action::Move => add_transfer_effects(program, writer.action, &arguments, scope, effects),
         Action::Rsync => add_rsync_effects(&arguments, scope, effects),
         Action::Edit { in_place, script } if arguments.has(in_place) => {
             let files = edited_files(&arguments, script, scope);
@@ -192,6 +179,33 @@ fn find_ruined_git_dir(path: &Path) -> Option<&Path> {
     git_dir.ends_with(".git").then_some(git_dir)
 }
 
+/// Adds the effects of `cp`, `mv`, `ln` or `install`.
+fn add_transfer_effects(
+    program: &str,
+    action: Action,
+    arguments: &Arguments<'_>,
+    scope: &Scope<'_>,
+    effects: &mut Effects,
+) {
+    let target_dir = match arguments.value("-t --target-directory") {
+        // With a single operand, `ln` creates the link in the working directory.
+        None if program == "ln" && arguments.operands.len() == 1 => Some("."),
+        given => given,
+    };
+    let Some(mut transfer) = Transfer::new(&arguments.operands, target_dir) else {
+        return;
+    };
+
+    // `cp -rT a b` copies the entries of `a` into `b`, instead of creating `b/a`.
+    if arguments.has("-T --no-target-directory") {
+        transfer.copies_entries = |_| true;
+    }
+    if matches!(action, Action::Move) {
+        add_removed(transfer.sources, scope, effects);
+    }
+    effects.files.extend(transfer.written_paths(scope));
+}
+
 fn add_rsync_effects(arguments: &Arguments<'_>, scope: &Scope<'_>, effects: &mut Effects) {
     let Some(mut transfer) = Transfer::new(&arguments.operands, None) else {
         return;
@@ -216,6 +230,8 @@ fn add_rsync_effects(arguments: &Arguments<'_>, scope: &Scope<'_>, effects: &mut
 
 /// Lists the files that an in-place editor rewrites.
 fn edited_files(arguments: &Arguments<'_>, script_options: &str, scope: &Scope<'_>) -> Vec<PathBuf> {
+    // Unless an option gives the script, the first operand is the script. An empty operand is the suffix in
+    // `sed -i ''`.
     let script_count = usize::from(!arguments.has(script_options));
     let names = arguments.operands.iter().copied().filter(|name| !name.is_empty());
 

@@ -64,6 +64,7 @@ fn add_index_changes(call: &GitCall<'_>, files: &[PathBuf], effects: &mut Effect
         _ => return,
     };
 
+    // Removing or moving a submodule also edits the nearest `.gitmodules` above it.
     for submodule in removed.iter().filter(|path| path.join(".git").exists()) {
         let mut lists = submodule.ancestors().skip(1).map(|dir| dir.join(".gitmodules"));
         effects.files.extend(lists.find(|list| list.exists()));
@@ -87,7 +88,7 @@ fn find_history_rewrite(call: &GitCall<'_>) -> Option<HistoryRewrite> {
     let arguments = &call.arguments;
 
     let (RepoCommand { dir, command }, base) = match call.subcommand {
-        // With paths, it only changes the index.
+        // `git reset REVISION` moves the branch. With paths, as in `git reset -- FILE`, it only changes the index.
         "reset" if arguments.operands.len() == 1 && arguments.operands_before_dashes != Some(0) => {
             let revision = call.first_operand().filter(|operand| !call.is_path(operand))?;
             (call.describe(None), revision)
@@ -169,6 +170,7 @@ fn add_removals(call: &GitCall<'_>, effects: &mut Effects) {
     }
 }
 
+/// Predicts what a call changes in its checkout. A call that switches branches or moves a ref counts as tree-wide.
 fn predict_change(call: &GitCall<'_>, read_stdin: impl FnOnce() -> String) -> CheckoutChange {
     use CheckoutChange::{Files, Nothing, TreeWide};
 
@@ -194,10 +196,7 @@ fn predict_change(call: &GitCall<'_>, read_stdin: impl FnOnce() -> String) -> Ch
         // Without the pre-commit hook, the commit could include other agents' unfinished work.
         "commit" if arguments.has("-n --no-verify") => TreeWide(call.describe(Some("--no-verify"))),
         "pull" | "rebase" | "merge" if uses_autostash(call) => TreeWide(call.describe(Some("--autostash"))),
-        "clean" if !arguments.has("-n --dry-run") => match call.named_paths() {
-            Some(paths) if !paths.is_empty() => Files(paths.into_iter().filter(|path| path.exists()).collect()),
-            _ => TreeWide(call.describe(None)),
-        },
+        "clean" if !arguments.has("-n --dry-run") => predict_clean(call),
         "bisect" if !matches!(action, Some("log" | "view" | "visualize" | "terms")) => TreeWide(call.describe(None)),
         "stash" => predict_stash(call),
         "mv" => Transfer::new(operands, None).map_or(Nothing, |transfer| Files(transfer.written_paths(scope))),
@@ -240,6 +239,16 @@ fn predict_checkout(call: &GitCall<'_>) -> CheckoutChange {
         CheckoutChange::TreeWide(call.describe(None))
     } else {
         change_matching_files(call, pathspecs, None)
+    }
+}
+
+/// Limits `git clean` to the paths that it names. With a pattern or without any path, it may remove files anywhere.
+fn predict_clean(call: &GitCall<'_>) -> CheckoutChange {
+    match call.named_paths() {
+        Some(paths) if !paths.is_empty() => {
+            CheckoutChange::Files(paths.into_iter().filter(|path| path.exists()).collect())
+        }
+        _ => CheckoutChange::TreeWide(call.describe(None)),
     }
 }
 

@@ -1,5 +1,9 @@
 //! The parser for PowerShell, which produces the tree of an equivalent `sh` command line.
 //!
+//! The text is read one character at a time. Characters build up a word, words build up a [`Statement`], and each
+//! finished statement becomes a node. For example, `$f = 'a.txt'; Remove-Item $f` becomes the tree of
+//! `ps_F=(a.txt); rm -- "$ps_F"`. Each `(…)` or `{…}` is read by a nested [`Lexer`].
+//!
 //! Backslashes become slashes, because the only words that matter are paths.
 
 mod cmdlets;
@@ -55,12 +59,13 @@ struct Lexer {
     /// The word being read, or `None` between words.
     word: Option<Word>,
     word_role: WordRole,
-    /// The values of the statements so far.
+    /// The values of the statements so far. In a group such as `(Join-Path a b)`, this is what the group evaluates to.
     output: List,
     /// Whether this is the `$x in …` of a `foreach` loop.
     is_loop_header: bool,
     /// Whether the last node is the assignment of a loop's items to its variable, so that the next block is its body.
     expects_loop_body: bool,
+    /// Whether the text has a `<` operator, which shows that it's meant for `sh`.
     has_sh_syntax: bool,
 }
 
@@ -88,9 +93,9 @@ impl Lexer {
         nested
     }
 
-    /// Reads what follows a `{`.
+    /// Reads what follows a `{`. Unless it's the body of a `foreach` loop, its statements count as running once.
     fn read_block(&mut self, chars: &mut Chars<'_>) {
-        let header = self.nodes.pop_if(|_| mem::take(&mut self.expects_loop_body));
+        let header = self.take_loop_header();
         self.end_statement();
         let body = self.read_nested(chars, '}').nodes;
 
@@ -100,6 +105,19 @@ impl Lexer {
         }
     }
 
+    /// Removes the node for the `($x in …)` that has just been read, if any. It assigns the loop's items to its
+    /// variable.
+    fn take_loop_header(&mut self) -> Option<Node> {
+        if !self.expects_loop_body {
+            return None;
+        }
+
+        let header = self.nodes.pop()?;
+        self.expects_loop_body = false;
+        Some(header)
+    }
+
+    /// Handles an unquoted character, and reads the rest of any construct that it starts.
     fn read_char(&mut self, c: char, chars: &mut Chars<'_>) {
         if !c.is_whitespace() {
             self.statement.mode.get_or_insert(Mode::from_first_char(c));
@@ -109,13 +127,11 @@ impl Lexer {
         match c {
             '\'' | '"' => self.read_quoted(c, chars),
             '@' if starts_word => self.read_after_at_sign(chars),
-            '`' => match chars.find(|c| *c != '\r') {
-                Some('\n') | None => self.end_word(),
-                Some(c) => self.push_char(c),
-            },
+            '`' => self.read_escape(chars),
             '$' => self.read_variable(chars),
             '(' => self.read_group(chars),
-            '#' if starts_word => while chars.next_if(|c| *c != '\n').is_some() {},
+            '#' if starts_word => skip_line_comment(chars),
+            // This is a block comment, `<# … #>`.
             '<' if chars.next_if_eq(&'#').is_some() => {
                 read_until("#>", chars);
             }
@@ -129,23 +145,35 @@ impl Lexer {
             // A list continues on the next line after a comma.
             '\n' if starts_word && self.word_role == WordRole::ListItem => {}
             '|' => self.start_pipeline_stage(),
-            // This is the call operator.
+            // This is the call operator, as in `& 'my tool.exe'`.
             '&' if starts_word && self.statement.arguments.is_empty() => {}
             '&' => {
                 self.end_statement();
+                // `&&` only separates statements, while a single `&` starts a background job.
                 if chars.next_if_eq(&'&').is_none() {
                     self.nodes.push(Node::Background);
                 }
             }
             '{' => self.read_block(chars),
+            // A loop's `{` may be on the line after its header.
             '\n' if self.expects_loop_body => {}
             ';' | '\n' | '}' | ')' => self.end_statement(),
             ' ' | '\t' | '\r' => self.end_word(),
+            // The tilde is left unescaped, so that it expands to the home directory.
             '~' if starts_word => self.word = Some(c.into()),
             c => self.push_char(c),
         }
     }
 
+    /// Reads what follows a backtick, which either continues the line or makes the next character literal.
+    fn read_escape(&mut self, chars: &mut Chars<'_>) {
+        match chars.find(|c| *c != '\r') {
+            Some('\n') | None => self.end_word(),
+            Some(c) => self.push_char(c),
+        }
+    }
+
+    /// Reads the rest of a string. Variables and escapes only work between double quotes.
     fn read_quoted(&mut self, quote: char, chars: &mut Chars<'_>) {
         // Even `''` is a word.
         self.word.get_or_insert_default();
@@ -184,11 +212,11 @@ impl Lexer {
     fn read_variable(&mut self, chars: &mut Chars<'_>) {
         let name = match chars.next_if(|c| matches!(c, '(' | '{')) {
             Some('(') => return self.read_group(chars),
-            Some(_) => read_until("}", chars),
+            Some(_brace) => read_until("}", chars),
             None => iter::from_fn(|| chars.next_if(|c| c.is_alphanumeric() || matches!(c, '_' | ':'))).collect(),
         };
 
-        let is_member_access = self.word.is_none() && starts_member_access(chars);
+        let is_member_access = self.read_member_access(chars);
         let word = self.word.get_or_insert_default();
         if is_member_access {
             word.push_str(UNKNOWN_WORD);
@@ -203,9 +231,10 @@ impl Lexer {
         self.nodes.append(&mut group.nodes);
         self.expects_loop_body = group.is_loop_header;
 
-        let is_member_access = self.word.is_none() && starts_member_access(chars);
+        let is_member_access = self.read_member_access(chars);
         let word = self.word.get_or_insert_default();
 
+        // In `[IO.File]::WriteAllText($file, $text)`, the word so far is the method and the group is its arguments.
         if is_writing_method(word) {
             let file = group.output.first().map_or(UNKNOWN_WORD, String::as_str);
             self.statement.output_files.push(file.to_owned());
@@ -218,6 +247,19 @@ impl Lexer {
         }
     }
 
+    /// Returns whether the variable or group that was just read is followed by a property or an index, as in
+    /// `$file.Name`. That makes its value unknown. In the middle of a word, as in `out/$name.txt`, a dot is just text.
+    fn read_member_access(&self, chars: &mut Chars<'_>) -> bool {
+        if self.word.is_some() {
+            return false;
+        }
+
+        // `.Path` is the path itself, so it's consumed and the value stays known.
+        skip_path_property(chars);
+        matches!(chars.peek(), Some('.' | '['))
+    }
+
+    /// Reads what follows a `>`, as in `> FILE`, `2>> FILE` or `2>&1`.
     fn read_redirection(&mut self, chars: &mut Chars<'_>) {
         // A number or `*` directly before the operator names a stream, and so does the character after `>&`.
         self.word
@@ -278,11 +320,13 @@ impl Lexer {
         }
     }
 
+    /// Adds the word that's being read to the statement, in the place that its role calls for.
     fn end_word(&mut self) {
         let Some(word) = self.word.take() else { return };
         let is_foreach_keyword = word == "in" && self.statement.is_expression();
 
         match (mem::take(&mut self.word_role), self.statement.arguments.last_mut()) {
+            // `> $null` discards the output.
             (WordRole::OutputFile, _) if word == to_sh_variable("null") => {}
             (WordRole::OutputFile, _) => self.statement.output_files.push(word),
             (WordRole::ListItem, Some(list)) => list.push(word),
@@ -294,6 +338,7 @@ impl Lexer {
         }
     }
 
+    /// Turns the statement into a command. Its value is assigned to its variable, or else added to the output.
     fn end_statement(&mut self) {
         self.end_word();
         self.word_role = WordRole::Argument;
@@ -342,15 +387,19 @@ fn to_sh_variable(name: &str) -> Word {
     }
 }
 
-/// Returns whether a property or an index comes next. Skips `.Path` first, since that's the path itself.
-fn starts_member_access(chars: &mut Chars<'_>) -> bool {
+/// Skips `.Path` if it comes next.
+fn skip_path_property(chars: &mut Chars<'_>) {
     const PATH_PROPERTY: &str = ".path";
 
     let upcoming: String = chars.clone().take(PATH_PROPERTY.len()).collect();
     if upcoming.eq_ignore_ascii_case(PATH_PROPERTY) {
         chars.nth(PATH_PROPERTY.len() - 1);
     }
-    matches!(chars.peek(), Some('.' | '['))
+}
+
+/// Skips to the end of the line, but not past the line break.
+fn skip_line_comment(chars: &mut Chars<'_>) {
+    while chars.next_if(|c| *c != '\n').is_some() {}
 }
 
 /// Reads past `terminator`, and returns the text before it.

@@ -49,17 +49,7 @@ impl Parser<'_> {
             if document.strips_tabs {
                 self.eat_while(|c| c == '\t');
             }
-
-            // Bash also accepts the end of a substitution directly after the delimiter.
-            if let Some(after) = self.rest.strip_prefix(&document.delimiter)
-                && (after.is_empty()
-                    || after.starts_with('\n')
-                    || after.starts_with("\r\n")
-                    || (self.substitutions > 0 && after.starts_with(')')))
-            {
-                self.rest = after;
-                self.eat("\r");
-                self.eat("\n");
+            if self.eat_delimiter(&document.delimiter) {
                 break;
             }
 
@@ -67,5 +57,24 @@ impl Parser<'_> {
             body.extend(self.next_char());
         }
         body
+    }
+
+    /// Skips the line that ends a here-document, if it comes next.
+    fn eat_delimiter(&mut self, delimiter: &str) -> bool {
+        let Some(after) = self.rest.strip_prefix(delimiter) else {
+            return false;
+        };
+
+        let ends_line = after.is_empty() || after.starts_with('\n') || after.starts_with("\r\n");
+        // Bash also accepts the end of a substitution directly after the delimiter, as in `EOF)`.
+        let ends_substitution = self.substitutions > 0 && after.starts_with(')');
+        if !ends_line && !ends_substitution {
+            return false;
+        }
+
+        self.rest = after;
+        self.eat("\r");
+        self.eat("\n");
+        true
     }
 }

@@ -118,42 +118,56 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses pipelines that are joined by `&&` and `||`.
+    ///
+    /// What follows `||` may not run, so it becomes a [`Node::Branch`]. What follows `&&` only becomes one after a
+    /// test, as in `[ -f a ] && rm a`, because other commands are expected to succeed. A branch ends at the next `||`.
     fn parse_and_or_list(&mut self) {
+        // The index of the first node in the current branch, if there is one.
         let mut branch_start = None;
+        // Whether the current run of `&&` includes a `cd`.
         let mut depends_on_cd = false;
 
         loop {
             depends_on_cd |= self.is_at_keyword("cd") || self.is_at_keyword("pushd");
-            let is_test = self.rest.starts_with("((") || TEST_COMMANDS.iter().any(|test| self.is_at_keyword(test));
+            let is_test = self.is_at_test();
             self.parse_pipeline();
 
-            if !self.rest.starts_with("&&") && mem::take(&mut depends_on_cd) {
-                self.nodes.push(Node::Resume);
-            }
-            if self.eat("||") {
-                if let Some(start) = branch_start {
-                    self.wrap_from(start, Node::Branch);
+            if self.eat("&&") {
+                if is_test && branch_start.is_none() {
+                    branch_start = Some(self.nodes.len());
                 }
-                branch_start = Some(self.nodes.len());
-            } else if !self.eat("&&") {
-                break;
-            } else if is_test {
-                branch_start.get_or_insert(self.nodes.len());
+                self.skip_blank_lines();
+                continue;
             }
-            self.skip_blank_lines();
-        }
 
-        if let Some(start) = branch_start {
-            self.wrap_from(start, Node::Branch);
+            // The run of `&&` ends here, so this is where the script resumes if its `cd` fails.
+            if depends_on_cd {
+                self.nodes.push(Node::Resume);
+                depends_on_cd = false;
+            }
+            if let Some(start) = branch_start {
+                self.wrap_from(start, Node::Branch);
+            }
+
+            if !self.eat("||") {
+                return;
+            }
+            branch_start = Some(self.nodes.len());
+            self.skip_blank_lines();
         }
     }
 
+    fn is_at_test(&self) -> bool {
+        self.rest.starts_with("((") || TEST_COMMANDS.iter().any(|test| self.is_at_keyword(test))
+    }
+
+    /// Parses commands that are joined by `|`. If there are several, each one runs in a subshell.
     fn parse_pipeline(&mut self) {
         let mut start = self.nodes.len();
         self.parse_command(Vec::new());
 
         let mut has_several_stages = false;
-        while !self.rest.starts_with("||") && (self.eat("|&") || self.eat("|")) {
+        while self.eat_pipe() {
             let piped = self.nodes[start..].last_mut().and_then(take_output);
             self.wrap_from(start, Node::Subshell);
             self.skip_blank_lines();
@@ -166,6 +180,14 @@ impl<'a> Parser<'a> {
         if has_several_stages {
             self.wrap_from(start, Node::Subshell);
         }
+    }
+
+    /// Skips `|` or `|&` if it comes next, but not `||`.
+    fn eat_pipe(&mut self) -> bool {
+        if self.rest.starts_with("||") {
+            return false;
+        }
+        self.eat("|&") || self.eat("|")
     }
 
     /// Moves the nodes from `start` on into a new node.
