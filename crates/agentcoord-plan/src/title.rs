@@ -21,10 +21,29 @@ impl TaskLabel {
     }
 }
 
-/// Returns a title's label, how that's spelled, and the rest of the title. `OAuth2 login` has no label.
-pub(crate) fn split_label(title: &str) -> Option<(Label, &str, &str)> {
+/// A title that starts with a label, such as `Task 2: Add a reader`.
+pub(crate) struct LabelledTitle<'a> {
+    pub(crate) label: Label,
+    /// The label as it's written: `Task 2`.
+    pub(crate) spelling: &'a str,
+    /// What follows the label and its punctuation: `Add a reader`.
+    pub(crate) rest: &'a str,
+}
+
+/// Splits the label off a title, if it has one.
+pub(crate) fn split_label(title: &str) -> Option<LabelledTitle<'_>> {
     let (label, rest) = parse_title_label(title)?;
-    let is_label = label.is_explicit() || label.is_bare() || rest.starts_with([':', '.']);
-    let text = title[..title.len() - rest.len()].trim_start_matches(|letter: char| !letter.is_alphanumeric());
-    is_label.then(|| (label, text, rest.trim_start_matches([':', '.', ')', '-', ' '])))
+
+    // A word that merely ends in a number, as in `OAuth2 login`, only counts if punctuation sets it apart.
+    let is_unmistakable = label.is_explicit() || label.is_bare();
+    if !is_unmistakable && !rest.starts_with([':', '.']) {
+        return None;
+    }
+
+    let prefix = &title[..title.len() - rest.len()];
+    Some(LabelledTitle {
+        label,
+        spelling: prefix.trim_start_matches(|letter: char| !letter.is_alphanumeric()),
+        rest: rest.trim_start_matches([':', '.', ')', '-', ' ']),
+    })
 }

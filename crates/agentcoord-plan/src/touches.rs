@@ -10,7 +10,7 @@ const MAX_EXTENSION_BYTES: usize = 4;
 
 /// Returns the first paths in an item's title and description, as many as a task can touch.
 pub(crate) fn find_touched_paths(item: &Item) -> Vec<String> {
-    // Code blocks are full of paths that are only imported or run.
+    // Code blocks are full of paths that are only imported or run. Every second piece between the fences is one.
     let prose = item.description.iter().flat_map(|text| text.split("```").step_by(2));
     let words = [item.title.as_str()]
         .into_iter()
@@ -35,14 +35,19 @@ fn parse_path(word: &str) -> Option<String> {
     let path = code.unwrap_or(word).split(':').next()?;
     let (_, extension) = path.rsplit_once('.').filter(|(stem, _)| !stem.is_empty())?;
 
-    let is_extension = extension.len() <= MAX_EXTENSION_BYTES
-        && extension.starts_with(|c: char| c.is_ascii_lowercase())
-        && !extension.contains('/');
     let is_plain = path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c));
-    if !is_extension || !is_plain || (code.is_none() && !path.contains('/')) {
+    if !is_plain || !is_extension(extension) {
+        return None;
+    }
+    if code.is_none() && !path.contains('/') {
         return None;
     }
 
     // No task can touch a path outside the worktree.
     LockPath::parse(path).ok().map(|path| path.to_string())
+}
+
+/// Returns whether the text after a word's last dot looks like a file extension, such as `rs` or `mp4`.
+fn is_extension(text: &str) -> bool {
+    text.len() <= MAX_EXTENSION_BYTES && text.starts_with(|c: char| c.is_ascii_lowercase()) && !text.contains('/')
 }

@@ -35,6 +35,7 @@ impl From<Error> for CallError {
 impl CallError {
     /// Looks up who holds a lock that was refused, to fill in the exception's fields.
     pub(crate) async fn of_lock(error: Error, client: &CoordinationClient) -> Self {
+        // The refusal is what matters. If the lookup fails, the exception just doesn't name the holder.
         let holder = match &error {
             Error::Held {
                 noun: Noun::Lock,
@@ -59,6 +60,7 @@ impl CallError {
         }
     }
 
+    /// Returns whether this error means that `client`'s session has ended. If so, the client takes note of that.
     pub(crate) fn is_end_of(&self, client: &CoordinationClient) -> bool {
         self.lost_hold.is_none() && client.notice_end(&self.error)
     }
@@ -175,7 +177,10 @@ fn held(py: Python<'_>, path: &str, holder: Option<&Lock>, is_own: bool) -> PyEr
     );
 
     let until = holder.and_then(|lock| lock.deadline_at).map(moment);
-    error.value(py).setattr("until", until).err().unwrap_or(error)
+    if let Err(failure) = error.value(py).setattr("until", until) {
+        return failure;
+    }
+    error
 }
 
 /// Creates an exception from one of the classes in `agentcoord.errors`.

@@ -66,15 +66,19 @@ pub(crate) fn open(
             builder = builder.use_settings();
         }
 
+        // The settings that the program has overridden, and so needs no warning about.
         let mut explicit = Vec::new();
         if let Some(name) = backend {
             let invalid = || Error::invalid("backend", &name, "one of auto, sqlite, redis, fallback");
             builder = builder.backend(BackendChoice::from_name(&name).ok_or_else(invalid)?);
             explicit.push(keys::BACKEND);
         }
-        let adopted_url = Environment::process()
-            .variable(GENERIC_REDIS_VARIABLE)
-            .filter(|_| redis_url.is_none() && use_settings != Some(true));
+        // The generic variable only applies if the program has neither passed a URL nor asked for the settings.
+        let adopted_url = if redis_url.is_none() && use_settings != Some(true) {
+            Environment::process().variable(GENERIC_REDIS_VARIABLE)
+        } else {
+            None
+        };
         if let Some(url) = redis_url {
             builder = builder.redis_url(url);
             explicit.push(keys::REDIS_URL);
@@ -435,7 +439,9 @@ async fn create_tasks(writer: Writer, tasks: Vec<TaskOptions>) -> Result<Vec<Str
         }
     });
 
-    Ok(create.await??.into_iter().map(|task| task.key).collect())
+    // The outer error means that nothing was created, and the inner one that only some of the tasks were.
+    let outcome = create.await?;
+    Ok(outcome?.into_iter().map(|task| task.key).collect())
 }
 
 /// A message in the agent's inbox.

@@ -119,6 +119,9 @@ impl RedisUrl {
     }
 
     /// Parses what follows `redis+sentinel://` in a URL. Returns `None` if it's malformed.
+    ///
+    /// For example, `ann:pw@one,two:7000/main/2` has the login `ann:pw`, the sentinels `one` and `two:7000`, the
+    /// primary `main` and the database 2. Each sentinel becomes an ordinary URL, such as `redis://ann:pw@one:26379/2`.
     fn parse_sentinels(scheme: &str, rest: &str) -> Result<Option<Self>> {
         let Some((authority, path)) = rest.split_once('/') else {
             return Ok(None);
@@ -130,6 +133,7 @@ impl RedisUrl {
 
         let mut urls = Vec::new();
         for host in hosts.split(',') {
+            // The colons inside an IPv6 address such as `[::1]` don't introduce a port.
             let has_port = host.rsplit(']').next().is_some_and(|end| end.contains(':'));
             let port = if has_port { "" } else { DEFAULT_SENTINEL_PORT };
             let text = format!("{scheme}://{login}@{host}{port}/{db}?{query}");
@@ -151,7 +155,7 @@ impl RedisUrl {
             .map(Self::host_and_port)
             .map(|(host, port)| format_address(host, port))
             .collect();
-        // Every sentinel has the same path and certificate files.
+        // Every sentinel has the same database and certificate files, so take what follows the first one's address.
         let suffix = first
             .redacted
             .split_once("://")

@@ -15,7 +15,7 @@ pub(crate) fn ancestors(parents: &[Option<usize>], index: usize) -> impl Iterato
 
 /// Makes each parent wait for its children, and each child wait for whatever its ancestors wait for.
 ///
-/// `parents` has an element for each of the first items, and mustn't contain a cycle.
+/// `parents[i]` is the parent of `items[i]`. Items past the end of `parents` aren't nested. There mustn't be a cycle.
 pub(crate) fn link_nested_items(items: &mut Vec<Item>, parents: &[Option<usize>]) {
     let mut children = vec![Vec::new(); parents.len()];
     for (child, &parent) in parents.iter().enumerate() {
@@ -31,22 +31,28 @@ pub(crate) fn link_nested_items(items: &mut Vec<Item>, parents: &[Option<usize>]
     outermost_first.sort_by_cached_key(|&index| ancestors(parents, index).count());
 
     for parent in outermost_first {
+        // A child mustn't inherit a dependency on something inside its parent, or it could end up waiting for itself.
         let is_inside = |index: usize| index < parents.len() && ancestors(parents, index).any(|outer| outer == parent);
         let mut dependencies = items[parent].dependencies.clone();
         dependencies.retain(|&dependency| !is_inside(dependency));
-        let predecessors = items[parent].predecessors.clone();
 
-        let dependencies = (!dependencies.is_empty()).then(|| {
+        // The children refer to one group for each list, rather than each getting a copy of it.
+        if !dependencies.is_empty() {
             let group = add_group(items, Vec::new());
             items[group].dependencies = dependencies;
-            group
-        });
-        let predecessors = (!predecessors.is_empty()).then(|| add_group(items, predecessors));
-
-        for &child in &children[parent] {
-            items[child].dependencies.extend(dependencies);
-            items[child].predecessors.extend(predecessors);
+            for &child in &children[parent] {
+                items[child].dependencies.push(group);
+            }
         }
+
+        let predecessors = items[parent].predecessors.clone();
+        if !predecessors.is_empty() {
+            let group = add_group(items, predecessors);
+            for &child in &children[parent] {
+                items[child].predecessors.push(group);
+            }
+        }
+
         items[parent].parts.append(&mut children[parent]);
     }
 }

@@ -1,4 +1,14 @@
 //! Reads how an agent has split a plan. Nothing in its answer is trusted, and a task's text is cut from the plan here.
+//!
+//! An answer looks like this, where `K1` is the first task of the last run:
+//!
+//! ```json
+//! {"tasks": [{"id": 1, "title": "Add a reader", "lines": [[10, 24]], "after": ["K1"]}],
+//!  "skipped": [{"lines": [[80, 82]], "kind": "person", "why": "needs an account"}],
+//!  "done": [{"id": "K1", "lines": [[3, 8]]}]}
+//! ```
+//!
+//! Each entry is cut out as a [`Part`], those parts are merged with the earlier tasks, and the result is checked.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -41,11 +51,20 @@ struct Entry {
 #[derive(Default)]
 struct Assembly {
     parts: Vec<Part>,
-    /// The positions of those that are new work, and so need a label.
+    /// The positions of the parts that are new work, and so need a label.
     new: BTreeSet<usize>,
-    /// Where each ID in the answer leads. That's nowhere for a finished task that has no part today.
-    positions: HashMap<String, Option<usize>>,
+    /// What each ID in the answer refers to.
+    targets: HashMap<String, Target>,
     rulings: BTreeMap<PartKey, Ruling>,
+}
+
+/// What an ID such as `1` or `K2` refers to.
+#[derive(Clone, Copy)]
+enum Target {
+    /// The part at this position.
+    Part(usize),
+    /// A finished task that has no part today.
+    Finished,
 }
 
 impl PlanFile {
@@ -60,6 +79,7 @@ impl PlanFile {
 
         let mut mistakes = assembly.add_waits(&answer.tasks);
         mistakes.extend(self.check_coverage(&assembly.parts));
+        mistakes.extend(describe_duplicates(&assembly.parts));
         mistakes.extend(describe_cycles(&assembly.parts));
         if !mistakes.is_empty() {
             return Err(mistakes);
@@ -83,110 +103,132 @@ impl PlanFile {
         })
     }
 
-    /// Cuts each entry's text from the plan. Also returns the IDs of the tasks.
+    /// Cuts each entry's text from the plan. Also returns the IDs of the listed tasks, in the same order.
     fn cut_listed(&self, earlier: &EarlierRun<'_>, answer: &Answer) -> Result<(Listed, Vec<String>), Vec<String>> {
-        let known: HashMap<String, usize> = (0..earlier.tasks.len()).map(name_earlier).zip(0..).collect();
-        let mut listed = Listed::default();
-        let mut ids = Vec::new();
+        let earlier_positions: HashMap<String, usize> = (0..earlier.tasks.len()).map(name_earlier).zip(0..).collect();
         let mut mistakes = Vec::new();
 
-        for task in &answer.tasks {
-            let id = to_id(&task.id);
-            // Such an entry only says what an earlier task has to wait for.
-            if task.lines.is_empty() && known.contains_key(&id) {
+        let (tasks, ids) = self.cut_tasks(&answer.tasks, &earlier_positions, &mut mistakes);
+        let skipped = self.cut_skipped(&answer.skipped, &mut mistakes);
+        let done = self.cut_done(&answer.done, earlier, &earlier_positions, &mut mistakes);
+
+        // Stop here, because the later checks would only report the consequences of these mistakes.
+        if !mistakes.is_empty() {
+            return Err(mistakes);
+        }
+        Ok((Listed { tasks, skipped, done }, ids))
+    }
+
+    /// Cuts out the entries of `tasks`, and returns their parts and their IDs.
+    fn cut_tasks(
+        &self,
+        entries: &[Entry],
+        earlier_positions: &HashMap<String, usize>,
+        mistakes: &mut Vec<String>,
+    ) -> (Vec<Part>, Vec<String>) {
+        let mut tasks = Vec::new();
+        let mut ids = Vec::new();
+
+        for entry in entries {
+            let id = to_id(&entry.id);
+            // An entry for an earlier task needs no lines or title. It may only say what that task has to wait for.
+            let is_earlier = earlier_positions.contains_key(&id);
+            if is_earlier && entry.lines.is_empty() {
                 continue;
             }
-            match self.cut(&task.lines, &task.title) {
-                _ if ids.contains(&id) => mistakes.push(format!("several tasks have the ID {id}")),
+            if ids.contains(&id) {
+                mistakes.push(format!("several tasks have the ID {id}"));
+                continue;
+            }
+
+            match self.cut(&entry.lines, &entry.title) {
                 Err(problem) => mistakes.push(format!("task {id} {problem}")),
                 Ok(part) if part.is_ticked => mistakes.push(format!("task {id} is already ticked")),
-                Ok(part) if part.title.is_empty() && !known.contains_key(&id) => {
-                    mistakes.push(format!("task {id} has no title"));
+                Ok(part) if part.title.is_empty() => {
+                    if !is_earlier {
+                        mistakes.push(format!("task {id} has no title"));
+                    }
                 }
-                Ok(part) if part.title.is_empty() => {}
                 Ok(part) => {
-                    listed.tasks.push(part);
+                    tasks.push(part);
                     ids.push(id);
                 }
             }
         }
-        for skipped in &answer.skipped {
-            match self.read_ranges(&skipped.lines) {
-                // An empty checkbox has no text to leave out.
+        (tasks, ids)
+    }
+
+    /// Cuts out the entries of `skipped`.
+    fn cut_skipped(&self, entries: &[Entry], mistakes: &mut Vec<String>) -> Vec<Part> {
+        let mut skipped = Vec::new();
+
+        for entry in entries {
+            match self.read_ranges(&entry.lines) {
                 Ok(lines) => {
-                    let part = self.cut_lines(lines, "", None);
-                    listed.skipped.extend(part.map(|part| self.leave_out(part, skipped)));
+                    // An empty checkbox has no text to leave out.
+                    if let Some(part) = self.cut_lines(lines, "", None) {
+                        skipped.push(self.leave_out(part, entry));
+                    }
                 }
                 Err(problem) => mistakes.push(format!("an entry in `skipped` {problem}")),
             }
         }
+        skipped
+    }
 
-        let mut claims: BTreeMap<String, Vec<Vec<usize>>> = BTreeMap::new();
-        for entry in &answer.done {
-            claims.entry(to_id(&entry.id)).or_default().extend(entry.lines.clone());
+    /// Cuts out the entries of `done`, and returns their parts by the position of the earlier task.
+    fn cut_done(
+        &self,
+        entries: &[Entry],
+        earlier: &EarlierRun<'_>,
+        earlier_positions: &HashMap<String, usize>,
+        mistakes: &mut Vec<String>,
+    ) -> BTreeMap<usize, Part> {
+        // An agent may give several entries for one task.
+        let mut ranges_by_id: BTreeMap<String, Vec<Vec<usize>>> = BTreeMap::new();
+        for entry in entries {
+            ranges_by_id
+                .entry(to_id(&entry.id))
+                .or_default()
+                .extend(entry.lines.clone());
         }
-        for (id, lines) in claims {
-            let Some(&position) = known.get(&id) else {
+
+        let mut done = BTreeMap::new();
+        for (id, ranges) in ranges_by_id {
+            let Some(&position) = earlier_positions.get(&id) else {
                 mistakes.push(format!("`done` has {id}, which isn't an earlier task"));
                 continue;
             };
             let task = &earlier.tasks[position];
-            match self.cut(&lines, &task.part.title) {
-                _ if task.standing == Standing::Unfinished => {
-                    mistakes.push(format!("`done` has {id}, which was never finished"));
+            if task.standing == Standing::Unfinished {
+                mistakes.push(format!("`done` has {id}, which was never finished"));
+                continue;
+            }
+
+            match self.cut(&ranges, &task.part.title) {
+                Ok(part) => {
+                    done.insert(position, part);
                 }
-                Ok(part) => drop(listed.done.insert(position, part)),
                 Err(problem) => mistakes.push(format!("{id} in `done` {problem}")),
             }
         }
-
-        // Anything else would only follow from these.
-        if mistakes.is_empty() {
-            Ok((listed, ids))
-        } else {
-            Err(mistakes)
-        }
+        done
     }
 
+    /// Merges what the answer lists with the earlier tasks. The listed tasks come first, in the order of `ids`.
     fn assemble(&self, earlier: &EarlierRun<'_>, listed: Listed, ids: Vec<String>) -> Assembly {
         let mut assembly = Assembly {
             parts: listed.tasks.clone(),
             new: (0..listed.tasks.len()).collect(),
             ..Assembly::default()
         };
-        let mut finished_lines = BTreeSet::new();
-        let mut new_keys = HashMap::new();
 
-        for (number, task) in earlier.tasks.iter().enumerate() {
-            let fate = self.find_fate(earlier, number, &listed);
-            let position = assembly.place(fate, task.part);
+        let finished_lines = self.place_earlier_tasks(&mut assembly, earlier, &listed);
+        assembly.mark_repeats(&listed.tasks, &earlier.tasks);
 
-            if let Some(position) = position {
-                let part = &assembly.parts[position];
-                new_keys.insert(&task.part.key, part.key.clone());
-                if task.standing != Standing::Unfinished && !assembly.new.contains(&position) {
-                    finished_lines.extend(part.lines.iter().copied());
-                }
-            }
-            if position.is_some() || task.standing != Standing::Unfinished {
-                assembly.positions.insert(name_earlier(number), position);
-            }
-        }
-        assembly.positions.extend(ids.into_iter().zip((0..).map(Some)));
-
-        for key in assembly.parts.iter_mut().flat_map(|part| &mut part.after) {
-            if let Some(new) = new_keys.get(key) {
-                key.clone_from(new);
-            }
-        }
-        // A new task can have the key of a finished one that has moved, if their texts are the same.
-        for part in &listed.tasks {
-            let is_twin = |task: &&EarlierTask<'_>| task.standing == Standing::Done && task.part.key == part.key;
-            if let Some(twin) = earlier.tasks.iter().find(is_twin) {
-                assembly
-                    .rulings
-                    .insert(part.key.clone(), Ruling::Again(twin.part.key.clone()));
-            }
+        // If a listed task has reused an ID such as `K1`, it takes that ID over.
+        for (position, id) in ids.into_iter().enumerate() {
+            assembly.targets.insert(id, Target::Part(position));
         }
 
         // What's finished isn't left for anyone, even if it's in a section that's skipped as a whole.
@@ -204,7 +246,45 @@ impl PlanFile {
         assembly
     }
 
-    /// Lists the steps that were left for a person, and that an answer with these `parts` passes over. They still are.
+    /// Carries out the fate of each earlier task. Returns the indices of the lines whose work is finished.
+    fn place_earlier_tasks(
+        &self,
+        assembly: &mut Assembly,
+        earlier: &EarlierRun<'_>,
+        listed: &Listed,
+    ) -> BTreeSet<usize> {
+        let mut finished_lines = BTreeSet::new();
+        let mut new_keys = HashMap::new();
+
+        for (number, task) in earlier.tasks.iter().enumerate() {
+            let is_finished = task.standing != Standing::Unfinished;
+            let fate = self.find_fate(earlier, number, listed);
+            let Some(position) = assembly.place(fate, task.part) else {
+                if is_finished {
+                    assembly.targets.insert(name_earlier(number), Target::Finished);
+                }
+                continue;
+            };
+            assembly.targets.insert(name_earlier(number), Target::Part(position));
+
+            let part = &assembly.parts[position];
+            new_keys.insert(&task.part.key, part.key.clone());
+            if is_finished && !assembly.new.contains(&position) {
+                finished_lines.extend(part.lines.iter().copied());
+            }
+        }
+
+        // A task's key changes with its text, but whatever waited for it still has the old key.
+        for key in assembly.parts.iter_mut().flat_map(|part| &mut part.after) {
+            if let Some(new) = new_keys.get(key) {
+                key.clone_from(new);
+            }
+        }
+        finished_lines
+    }
+
+    /// Lists the steps that the last run left for a person, and that none of `parts` mentions. They still need a
+    /// person.
     fn list_overlooked(&self, earlier: &EarlierRun<'_>, parts: &[Part]) -> Vec<Part> {
         let needs_person = |part: &&Part| {
             let left_out = part.left_out.as_ref();
@@ -222,12 +302,13 @@ impl PlanFile {
             .collect()
     }
 
+    /// Makes a part of the lines that an entry cites. An error completes a sentence about that entry.
     fn cut(&self, ranges: &[Vec<usize>], title: &str) -> Result<Part, String> {
         let part = self.cut_lines(self.read_ranges(ranges)?, title, None);
         Ok(part.ok_or("has no lines with text")?)
     }
 
-    /// Returns the indices of the lines that an entry cites.
+    /// Returns the indices of the lines that an entry cites. A range is `[first, last]` or `[line]`, counted from 1.
     fn read_ranges(&self, ranges: &[Vec<usize>]) -> Result<BTreeSet<usize>, String> {
         let count = self.lines.len();
         let mut lines = BTreeSet::new();
@@ -246,6 +327,7 @@ impl PlanFile {
         Ok(lines)
     }
 
+    /// Makes a part of the lines with these indices, unless they're all blank.
     fn cut_lines(
         &self,
         lines: impl IntoIterator<Item = usize>,
@@ -274,50 +356,66 @@ impl PlanFile {
         to_title(self.lines[index].title.as_ref().unwrap_or(&self.text[index]))
     }
 
-    /// An open checkbox is only excused if the importer agrees that the plan itself says so.
+    /// Marks a part as left out, for the reason that its entry in `skipped` gives.
     fn leave_out(&self, mut part: Part, entry: &Entry) -> Part {
-        let is_excused = |item: &&Part| item.is_ticked || item.left_out.as_ref().is_some_and(|one| !one.is_required);
-        let excused = self.items.iter().filter(is_excused);
-        let excused: BTreeSet<usize> = excused.flat_map(|item| self.list_open_boxes(item)).collect();
-        let has_open_box = self.list_open_boxes(&part).iter().any(|line| !excused.contains(line));
-
         let is_deferred = entry.kind == "deferred";
         let needs_person = !is_deferred && entry.kind != "finished";
+
+        // The agent's word isn't enough to excuse an open checkbox. The importer has to agree that the plan says so.
+        let excused = self.list_excused_boxes();
+        let has_required_box = self
+            .list_open_boxes(&part)
+            .iter()
+            .any(|number| !excused.contains(number));
+
         part.left_out = Some(LeftOut {
             reason: to_title(&entry.why),
-            is_required: needs_person || has_open_box,
+            is_required: needs_person || has_required_box,
             is_deferred,
         });
         part
     }
 
+    /// Returns the line numbers of the open checkboxes that the importer takes to be done or optional.
+    fn list_excused_boxes(&self) -> BTreeSet<usize> {
+        let is_optional = |item: &Part| item.left_out.as_ref().is_some_and(|left_out| !left_out.is_required);
+        let excused = self.items.iter().filter(|item| item.is_ticked || is_optional(item));
+        excused.flat_map(|item| self.list_open_boxes(item)).collect()
+    }
+
+    /// Checks that each open checkbox with any text belongs to exactly one part, and returns the mistakes.
     fn check_coverage(&self, parts: &[Part]) -> Vec<String> {
-        let mut uses = vec![0; self.lines.len() + 1];
+        let mut uses = vec![0; self.lines.len()];
         for number in parts.iter().flat_map(|part| self.list_open_boxes(part)) {
-            uses[number] += 1;
+            uses[number - 1] += 1;
+        }
+
+        let mut omitted = Vec::new();
+        let mut repeated = Vec::new();
+        for (index, line) in self.lines.iter().enumerate() {
+            if !line.is_open || line.words.is_empty() {
+                continue;
+            }
+            match uses[index] {
+                0 => omitted.push(index + 1),
+                1 => {}
+                _ => repeated.push(index + 1),
+            }
         }
 
         let mut mistakes = Vec::new();
-        let open = (1..=self.lines.len()).filter(|number| self.lines[number - 1].is_open);
-        let open = open.filter(|number| !self.lines[number - 1].words.is_empty());
-        let wrong = open.filter(|number| uses[*number] != 1);
-        let (omitted, repeated): (Vec<_>, Vec<_>) = wrong.partition(|number| uses[*number] == 0);
         for (numbers, problem) in [(omitted, "aren't listed"), (repeated, "are listed more than once")] {
             if !numbers.is_empty() {
                 let numbers = summarize(numbers, MAX_LISTED_LINES);
                 mistakes.push(format!("the unchecked checkboxes on these lines {problem}: {numbers}"));
             }
         }
-
-        let mut keys = BTreeSet::new();
-        let twins = parts.iter().filter(|part| !keys.insert(&part.key));
-        mistakes.extend(twins.map(|part| format!("`{}` has exactly the same lines as another entry", part.title)));
         mistakes
     }
 }
 
 impl Assembly {
-    /// Carries out the fate of an earlier task. Returns the position of the part that stands for it.
+    /// Carries out the fate of an earlier task. Returns the position of the part that stands for it, if any does.
     fn place(&mut self, fate: Fate, old: &Part) -> Option<usize> {
         let end = self.parts.len();
         let (position, ruling) = match fate {
@@ -363,23 +461,34 @@ impl Assembly {
         Some(position)
     }
 
-    /// Has the tasks wait for what the answer says, and returns its mistakes.
+    /// Marks the listed tasks that do a completed task again. A new task can have the key of a completed one that has
+    /// moved, if their texts are the same.
+    fn mark_repeats(&mut self, listed: &[Part], earlier: &[EarlierTask<'_>]) {
+        for part in listed {
+            let is_twin = |task: &EarlierTask<'_>| task.standing == Standing::Done && task.part.key == part.key;
+            if earlier.iter().any(is_twin) {
+                self.rulings.insert(part.key.clone(), Ruling::Again(part.key.clone()));
+            }
+        }
+    }
+
+    /// Makes each task wait for what its entry lists in `after`, and returns the mistakes.
     fn add_waits(&mut self, tasks: &[Entry]) -> Vec<String> {
         let mut mistakes = Vec::new();
         for task in tasks {
             let id = to_id(&task.id);
-            let Some(&Some(position)) = self.positions.get(&id) else {
+            let Some(&Target::Part(position)) = self.targets.get(&id) else {
                 continue;
             };
             for other in task.after.iter().map(to_id) {
-                match self.positions.get(&other) {
-                    Some(&Some(awaited)) => {
+                match self.targets.get(&other) {
+                    Some(&Target::Part(awaited)) => {
                         let key = self.parts[awaited].key.clone();
                         if !self.parts[position].after.contains(&key) {
                             self.parts[position].after.push(key);
                         }
                     }
-                    Some(None) => {}
+                    Some(Target::Finished) => {}
                     None => mistakes.push(format!("task {id} waits for {other}, which isn't a task")),
                 }
             }
@@ -388,13 +497,36 @@ impl Assembly {
     }
 }
 
-/// Finds the JSON among whatever else the agent has said.
+/// Finds the JSON among whatever else the agent has said, by trying each `{`. If none works, returns the first error.
 fn parse_answer(text: &str) -> serde_json::Result<Answer> {
-    let parse = |start: usize| Answer::deserialize(&mut serde_json::Deserializer::from_str(&text[start..]));
-    let mut attempts = text.match_indices('{').map(|(start, _)| parse(start));
+    let mut first_error = None;
 
-    let first = attempts.next().unwrap_or_else(|| serde_json::from_str(text));
-    first.or_else(|error| attempts.find_map(Result::ok).ok_or(error))
+    for (start, _) in text.match_indices('{') {
+        // Unlike `serde_json::from_str`, this ignores any text after the JSON.
+        match Answer::deserialize(&mut serde_json::Deserializer::from_str(&text[start..])) {
+            Ok(answer) => return Ok(answer),
+            Err(error) if first_error.is_none() => first_error = Some(error),
+            Err(_) => {}
+        }
+    }
+
+    match first_error {
+        Some(error) => Err(error),
+        // There's no object at all, so let the parser say what it finds instead.
+        None => serde_json::from_str(text),
+    }
+}
+
+fn describe_duplicates(parts: &[Part]) -> Vec<String> {
+    let mut keys = BTreeSet::new();
+    let mut mistakes = Vec::new();
+
+    for part in parts {
+        if !keys.insert(&part.key) {
+            mistakes.push(format!("`{}` has exactly the same lines as another entry", part.title));
+        }
+    }
+    mistakes
 }
 
 fn describe_cycles(parts: &[Part]) -> Vec<String> {

@@ -52,7 +52,7 @@ pub enum Ruling {
 pub struct AgentSplit {
     /// In the plan's order.
     pub parts: Vec<Part>,
-    /// By the keys of those parts. There's none for a finished task that the answer doesn't mention.
+    /// The rulings, by the keys of those parts. There's none for a finished task that the answer doesn't mention.
     pub rulings: BTreeMap<PartKey, Ruling>,
 }
 
@@ -88,51 +88,80 @@ impl PlanFile {
     /// Decides what becomes of the earlier task at `position`.
     pub(super) fn find_fate(&self, earlier: &EarlierRun<'_>, position: usize, listed: &Listed) -> Fate {
         let task = &earlier.tasks[position];
-        let unchanged = self.find(task.part);
-
         if let Some(claimed) = listed.done.get(&position) {
-            let reworded = self.list_reworded_boxes(claimed, task.part, earlier.version);
-            return match (reworded.first(), unchanged) {
-                (Some(index), _) => Fate::Reworded(self.retitle(claimed.clone(), *index)),
-                (None, Some(unchanged)) if self.has_same_text(claimed, &unchanged) => Fate::Same(unchanged),
-                (None, _) => Fate::Same(claimed.clone()),
-            };
+            return self.judge_claim(claimed, task.part, earlier.version);
         }
 
-        let mut tasks = listed.tasks.iter();
-        let Some(unchanged) = unchanged else {
-            let moved = match (task.standing, earlier.version) {
-                (Standing::Unfinished, Some(old)) => tasks.position(|new| self.has_words_of(new, task.part, old)),
-                _ => None,
-            };
-            return moved.map_or(Fate::Dropped, Fate::Moved);
-        };
-        if task.standing == Standing::Done {
-            return match tasks.position(|new| self.takes_over(new, &unchanged)) {
+        match self.find(task.part) {
+            Some(unchanged) => self.judge_unchanged(unchanged, task.standing, listed),
+            None => self.judge_changed(task, earlier.version, listed),
+        }
+    }
+
+    /// Decides on a finished task, `old`, when the answer claims that some of today's text is the same work.
+    fn judge_claim(&self, claimed: &Part, old: &Part, earlier: Option<&Self>) -> Fate {
+        // An open checkbox that's new or reworded asks for more work, whatever the agent says.
+        if let Some(&index) = self.list_reworded_boxes(claimed, old, earlier).first() {
+            return Fate::Reworded(self.retitle(claimed.clone(), index));
+        }
+
+        match self.find(old) {
+            Some(unchanged) if self.has_same_text(claimed, &unchanged) => Fate::Same(unchanged),
+            _ => Fate::Same(claimed.clone()),
+        }
+    }
+
+    /// Decides on a task whose text is still in the plan.
+    fn judge_unchanged(&self, unchanged: Part, standing: Standing, listed: &Listed) -> Fate {
+        if standing == Standing::Done {
+            return match listed.tasks.iter().position(|new| self.takes_over(new, &unchanged)) {
                 Some(position) => Fate::Repeated(position),
                 None => Fate::Unmentioned(unchanged),
             };
         }
 
-        // Unfinished work keeps its branch, and only a person takes a cancellation back.
+        // Listing the task again doesn't make it new. Unfinished work keeps its branch, and only a person can undo a
+        // cancellation.
+        if let Some(position) = listed.tasks.iter().position(|new| self.has_same_text(new, &unchanged)) {
+            return Fate::Relisted(unchanged, position);
+        }
+
         let is_skipped = listed
             .skipped
             .iter()
             .any(|skipped| self.takes_over(skipped, &unchanged));
-        match tasks.position(|new| self.has_same_text(new, &unchanged)) {
-            Some(position) => Fate::Relisted(unchanged, position),
-            None if is_skipped && task.standing == Standing::Unfinished => Fate::Dropped,
-            None => Fate::Unmentioned(unchanged),
+        if is_skipped && standing == Standing::Unfinished {
+            Fate::Dropped
+        } else {
+            Fate::Unmentioned(unchanged)
         }
     }
 
-    /// An agent may or may not count a task's heading among its lines.
-    fn has_same_text(&self, one: &Part, other: &Part) -> bool {
-        let body = |part| self.list_body(part).collect::<Vec<_>>();
-        one.lines == other.lines || !body(one).is_empty() && body(one) == body(other)
+    /// Decides on a task whose text or heading has changed. It only survives if it's unfinished and has merely moved.
+    fn judge_changed(&self, task: &EarlierTask<'_>, earlier: Option<&Self>, listed: &Listed) -> Fate {
+        let (Standing::Unfinished, Some(earlier)) = (task.standing, earlier) else {
+            return Fate::Dropped;
+        };
+
+        let moved = listed
+            .tasks
+            .iter()
+            .position(|new| self.has_words_of(new, task.part, earlier));
+        moved.map_or(Fate::Dropped, Fate::Moved)
     }
 
-    /// Tasks may share headings and remarks, so it takes a checkbox or all of the text.
+    /// Returns whether two parts have the same lines, apart from headings, which an agent may or may not include.
+    fn has_same_text(&self, one: &Part, other: &Part) -> bool {
+        if one.lines == other.lines {
+            return true;
+        }
+
+        let body: Vec<usize> = self.list_body(one).collect();
+        !body.is_empty() && self.list_body(other).eq(body)
+    }
+
+    /// Returns whether `new` has all the text of `old`, or one of its open checkboxes. A smaller overlap doesn't count,
+    /// because tasks may share headings and remarks.
     fn takes_over(&self, new: &Part, old: &Part) -> bool {
         let lines: BTreeSet<usize> = new.lines.iter().copied().collect();
         let mut body: Vec<usize> = self.list_body(old).collect();

@@ -1,4 +1,7 @@
 //! Compares two versions of a plan by their words, wherever those are. Nothing here goes by similarity.
+//!
+//! A line's *words* are its text without whitespace, list marker or checkbox. Its *context* is the headings and list
+//! items that it's under. Checkboxes with the same words are *twins*, and are identified by the indices of their lines.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,73 +21,110 @@ pub enum Boxes {
     Absent,
 }
 
+/// Where the checkboxes of an earlier part are now.
+enum FoundBoxes {
+    /// The part is unchanged.
+    InPlace(Vec<usize>),
+    /// The part has moved or been cut in two, so its checkboxes were found by their words.
+    Followed(Vec<usize>),
+}
+
+/// Identifies a checkbox in any version of the plan.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct BoxText {
+    context: String,
+    words: String,
+}
+
+/// What has to stay the same about a checkbox for it to count as unchanged.
+#[derive(PartialEq, Eq)]
+struct BoxShape {
+    words: String,
+    /// How many checkboxes have these words in the same context, including this one.
+    twins: usize,
+}
+
 impl PlanFile {
-    /// Like [`Self::tick`], for the parts of an `earlier` version. Their checkboxes are also found around new steps, and
-    /// under other headings.
+    /// Like [`Self::tick`], for the parts of an `earlier` version. Their checkboxes are also found around new steps,
+    /// and under other headings.
     #[must_use]
     pub fn tick_edited(&self, parts: &[&Part], earlier: &Self) -> Option<Vec<u8>> {
-        // Under another heading, and next to other work, "Update the changelog" may well be about that work.
-        let known: BTreeSet<String> = earlier.read_items().into_values().collect();
-        let mut items = self.read_items().into_iter();
-        let has_new_item = items.any(|(index, words)| self.lines[index].is_open && !known.contains(&words));
-        let is_safe = |part: &Part, boxes: &[usize]| {
-            let has_moved = earlier.find(part).is_none_or(|old| {
-                let mut pairs = earlier.list_boxes(&old).zip(boxes);
-                pairs.any(|(old, new)| earlier.lines[old].context != self.lines[*new].context)
-            });
-            !has_moved || !has_new_item
-        };
-
-        let found: Vec<Option<Vec<usize>>> = parts.iter().map(|part| self.find_boxes(part, Some(earlier))).collect();
+        let found: Vec<Option<FoundBoxes>> = parts.iter().map(|part| self.find_boxes(part, Some(earlier))).collect();
         let is_all_there = found.iter().all(Option::is_some);
+        let has_new_work = self.has_new_open_box(earlier);
+
         let mut boxes = Vec::new();
         for (part, found) in parts.iter().zip(found) {
-            match (self.find_unmoved_boxes(part, Some(earlier)), found) {
-                (Some(unmoved), _) => boxes.extend(unmoved),
-                (None, Some(followed)) if is_all_there && is_safe(part, &followed) => boxes.extend(followed),
-                (None, _) => {}
+            match found {
+                Some(FoundBoxes::InPlace(indices)) => boxes.extend(indices),
+                Some(FoundBoxes::Followed(indices)) => {
+                    // Under another heading, and next to new work, "Update the changelog" may well be about that work.
+                    let may_be_new_work = has_new_work && self.has_changed_context(part, &indices, earlier);
+                    if is_all_there && !may_be_new_work {
+                        boxes.extend(indices);
+                    }
+                }
+                None => {}
             }
         }
         self.tick_boxes(boxes.into_iter())
     }
 
+    /// Returns whether there's an open checkbox whose words the `earlier` version didn't have.
+    fn has_new_open_box(&self, earlier: &Self) -> bool {
+        let known: BTreeSet<String> = earlier.read_items().into_values().collect();
+        let mut items = self.read_items().into_iter();
+        items.any(|(index, words)| self.lines[index].is_open && !known.contains(&words))
+    }
+
+    /// Returns whether any of a part's checkboxes, which are now at `boxes`, had another context in the `earlier`
+    /// version.
+    fn has_changed_context(&self, part: &Part, boxes: &[usize], earlier: &Self) -> bool {
+        let Some(old_part) = earlier.find(part) else {
+            return true;
+        };
+
+        let mut pairs = earlier.list_boxes(&old_part).zip(boxes);
+        pairs.any(|(old, new)| earlier.lines[old].context != self.lines[*new].context)
+    }
+
     /// Ticks the checkboxes that have been ticked between two other versions, unless they belong to one of `except`.
     #[must_use]
     pub fn copy_ticks(&self, [before, after]: [&Self; 2], except: &[&Part]) -> Option<Vec<u8>> {
-        let list_ticked = |version: &Self| -> BTreeSet<(String, String)> {
-            let items = version.list_items_outside(except).into_iter();
-            items
-                .filter(|(index, _)| version.lines[*index].is_ticked)
-                .map(|(_, item)| item)
-                .collect()
-        };
-        let new_ticks = &list_ticked(after) - &list_ticked(before);
+        let ticked_before = before.list_ticks_outside(except);
+        let ticked_after = after.list_ticks_outside(except);
 
-        let items = self.list_items_outside(except).into_iter();
-        self.tick_boxes(
-            items
-                .filter(|(_, item)| new_ticks.contains(item))
-                .map(|(index, _)| index),
-        )
+        let boxes = self.list_boxes_outside(except).into_iter();
+        let newly_ticked = boxes.filter(|(_, text)| ticked_after.contains(text) && !ticked_before.contains(text));
+        self.tick_boxes(newly_ticked.map(|(index, _)| index))
     }
 
-    /// Lists the index, the context and the words of each checkbox that belongs to none of the parts.
-    fn list_items_outside(&self, parts: &[&Part]) -> Vec<(usize, (String, String))> {
+    /// Lists the ticked checkboxes that belong to none of the parts.
+    fn list_ticks_outside(&self, parts: &[&Part]) -> BTreeSet<BoxText> {
+        let boxes = self.list_boxes_outside(parts).into_iter();
+        let ticked = boxes.filter(|(index, _)| self.lines[*index].is_ticked);
+        ticked.map(|(_, text)| text).collect()
+    }
+
+    /// Lists the index and the text of each checkbox that belongs to none of the parts.
+    fn list_boxes_outside(&self, parts: &[&Part]) -> Vec<(usize, BoxText)> {
         let found = parts.iter().filter_map(|part| self.find(part));
         let taken: BTreeSet<usize> = found.flat_map(|part| part.lines).collect();
-        let items = self
-            .read_items()
-            .into_iter()
-            .filter(|(index, _)| !taken.contains(index));
-        items
-            .map(|(index, words)| (index, (self.lines[index].context.clone(), words)))
-            .collect()
+
+        let mut boxes = Vec::new();
+        for (index, words) in self.read_items() {
+            if !taken.contains(&index) {
+                let context = self.lines[index].context.clone();
+                boxes.push((index, BoxText { context, words }));
+            }
+        }
+        boxes
     }
 
     /// Reads the checkboxes of a part of the `earlier` version, if all its text is still here.
     #[must_use]
     pub fn read_boxes(&self, part: &Part, earlier: Option<&Self>) -> Option<Boxes> {
-        let boxes = self.find_boxes(part, earlier)?;
+        let (FoundBoxes::InPlace(boxes) | FoundBoxes::Followed(boxes)) = self.find_boxes(part, earlier)?;
         Some(if boxes.is_empty() {
             Boxes::Absent
         } else if boxes.iter().any(|index| self.lines[*index].is_open) {
@@ -94,36 +134,41 @@ impl PlanFile {
         })
     }
 
-    fn find_boxes(&self, part: &Part, earlier: Option<&Self>) -> Option<Vec<usize>> {
-        self.find_unmoved_boxes(part, earlier)
-            .or_else(|| self.follow_boxes(part, earlier?))
+    fn find_boxes(&self, part: &Part, earlier: Option<&Self>) -> Option<FoundBoxes> {
+        match self.find_unmoved_boxes(part, earlier) {
+            Some(boxes) => Some(FoundBoxes::InPlace(boxes)),
+            None => self.follow_boxes(part, earlier?).map(FoundBoxes::Followed),
+        }
     }
 
-    /// A part is still found if lines have been added right after it, but under a checkbox, those ask for more. And if
-    /// a checkbox has gained a twin, it's unclear which of them is the part's.
+    /// Finds the checkboxes of a part, provided that both it and they are unchanged.
     fn find_unmoved_boxes(&self, part: &Part, earlier: Option<&Self>) -> Option<Vec<usize>> {
-        let describe = |version: &Self| -> Option<Vec<(String, usize)>> {
-            let (part, items) = (version.find(part)?, version.read_items());
-            let count_twins = |index: usize| {
-                let context = &version.lines[index].context;
-                let twins = items.iter().filter(|(_, words)| **words == items[&index]);
-                twins
-                    .filter(|(twin, _)| version.lines[**twin].context == *context)
-                    .count()
-            };
-            Some(
-                version
-                    .list_boxes(&part)
-                    .map(|index| (items[&index].clone(), count_twins(index)))
-                    .collect(),
-            )
-        };
+        let found = self.find(part)?;
 
-        let now = describe(self)?;
-        if earlier.and_then(describe).is_some_and(|before| before != now) {
+        // Finding the part isn't enough. Lines may have been added under its last checkbox, and those ask for more. And
+        // if a checkbox has gained a twin, it's unclear which of the two belongs to the part.
+        if let Some(earlier) = earlier
+            && let Some(old) = earlier.find(part)
+            && earlier.describe_boxes(&old) != self.describe_boxes(&found)
+        {
             return None;
         }
-        Some(self.list_boxes(&self.find(part)?).collect())
+        Some(self.list_boxes(&found).collect())
+    }
+
+    /// Describes each checkbox of a part of this version.
+    fn describe_boxes(&self, part: &Part) -> Vec<BoxShape> {
+        let items = self.read_items();
+        let describe = |index: usize| {
+            let words = items[&index].clone();
+            let mut twins = list_twins(&items, &words);
+            twins.retain(|&twin| self.lines[twin].context == self.lines[index].context);
+            BoxShape {
+                words,
+                twins: twins.len(),
+            }
+        };
+        self.list_boxes(part).map(describe).collect()
     }
 
     /// Returns whether `part` has exactly the words that `old` had in the `earlier` version, apart from headings.
@@ -147,6 +192,7 @@ impl PlanFile {
         for index in self.list_boxes(part).filter(|index| self.lines[*index].is_open) {
             let words = self.own_words(index);
             match known.iter().position(|known| *known == words) {
+                // Each old line accounts for only one checkbox, so an added twin counts as new.
                 Some(position) => drop(known.swap_remove(position)),
                 None => reworded.push(index),
             }
@@ -161,6 +207,7 @@ impl PlanFile {
         let (ticked, open): (Vec<usize>, Vec<usize>) = earlier
             .list_boxes(&old)
             .partition(|index| earlier.lines[*index].is_ticked);
+        // If a twin was open already, today's open checkbox may be that one.
         let has = |boxes: &[usize], words: &str| boxes.iter().any(|index| earlier.own_words(*index) == words);
 
         self.list_boxes(part)
@@ -189,25 +236,30 @@ impl PlanFile {
     fn follow_boxes(&self, old: &Part, earlier: &Self) -> Option<Vec<usize>> {
         let old = earlier.find(old)?;
         let present: BTreeSet<&str> = (0..self.lines.len()).map(|index| self.words_of(index)).collect();
-        if !earlier
+        let has_all_text = earlier
             .list_body(&old)
-            .all(|index| present.contains(earlier.words_of(index)))
-        {
+            .all(|index| present.contains(earlier.words_of(index)));
+        if !has_all_text {
             return None;
         }
 
-        // Steps such as "Run the tests" recur, so they're told apart by their order.
-        let (before, now) = (earlier.read_items(), self.read_items());
-        let follow = |index: usize| {
-            let list_twins = |items: &BTreeMap<usize, String>| -> Vec<usize> {
-                let twins = items.iter().filter(|(_, words)| **words == before[&index]);
-                twins.map(|(twin, _)| *twin).collect()
-            };
-            let (old_twins, new_twins) = (list_twins(&before), list_twins(&now));
-            let position = old_twins.iter().position(|twin| *twin == index)?;
-            (old_twins.len() == new_twins.len()).then(|| new_twins[position])
-        };
-        earlier.list_boxes(&old).map(follow).collect()
+        // Steps such as "Run the tests" recur, so they're told apart by their order. That only works if there are as
+        // many of them as before.
+        let old_items = earlier.read_items();
+        let new_items = self.read_items();
+        let mut boxes = Vec::new();
+        for index in earlier.list_boxes(&old) {
+            let words = &old_items[&index];
+            let old_twins = list_twins(&old_items, words);
+            let new_twins = list_twins(&new_items, words);
+            if old_twins.len() != new_twins.len() {
+                return None;
+            }
+
+            let position = old_twins.iter().position(|&twin| twin == index)?;
+            boxes.push(new_twins[position]);
+        }
+        Some(boxes)
     }
 
     /// Counts the lines outside `parts` that may ask for new work: open checkboxes, and text that `earlier` lacks.
@@ -225,7 +277,8 @@ impl PlanFile {
         self.list_rest(parts).filter(is_new).count()
     }
 
-    /// Counts the ticked checkboxes of the `earlier` version, outside its `parts`, that are still here, and that aren't.
+    /// Counts the ticked checkboxes of the `earlier` version, outside its `parts`. Returns how many of them are still
+    /// here, and how many are gone.
     #[must_use]
     pub fn count_earlier_ticks(&self, earlier: &Self, parts: &[Part]) -> (usize, usize) {
         let present: BTreeSet<&str> = self.lines.iter().map(|line| line.words.as_str()).collect();
@@ -280,4 +333,10 @@ impl PlanFile {
         }
         items
     }
+}
+
+/// Lists the indices of the checkboxes that have these words. `items` comes from [`PlanFile::read_items`].
+fn list_twins(items: &BTreeMap<usize, String>, words: &str) -> Vec<usize> {
+    let twins = items.iter().filter(|(_, other)| other.as_str() == words);
+    twins.map(|(index, _)| *index).collect()
 }

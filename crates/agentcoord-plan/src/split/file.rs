@@ -1,4 +1,7 @@
 //! One version of a plan, in which parts can be found and ticked.
+//!
+//! Text is compared by its *words*, which leave out whitespace, list markers and checkboxes. That way, a part is still
+//! found after its lines have been wrapped differently, renumbered or ticked.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
@@ -26,8 +29,9 @@ pub struct PlanFile {
     /// What the importer makes of it. That's nothing if it can't read the file.
     pub(super) items: Vec<Part>,
     item_by_key: HashMap<PartKey, usize>,
-    /// The words of all lines, and the offset at which each line's begin, followed by their total length.
+    /// The words of all lines, joined together. For the lines `- [ ] Add a` and `reader`, that's `Addareader`.
     words: String,
+    /// Where each line starts in `words`, followed by the total length. In the example above, that's `[0, 4, 10]`.
     offsets: Vec<usize>,
     bytes: Vec<u8>,
 }
@@ -110,22 +114,20 @@ impl PlanFile {
         self.tick_boxes(found.flat_map(|part| part.lines))
     }
 
-    /// Opens the checkboxes of the parts that are here, except those that were ticked in the `original` version already.
-    /// Returns the new content, unless that would be the same.
+    /// Opens the checkboxes of the parts that are here, except those that were ticked in the `original` version
+    /// already. Returns the new content, unless that would be the same.
     #[must_use]
     pub fn untick(&self, parts: &[&Part], original: Option<&Self>) -> Option<Vec<u8>> {
         let mut numbers = BTreeSet::new();
         for part in parts {
             let Some(here) = self.find(part) else { continue };
-            let mut was_ticked = Vec::new();
-            if let Some(original) = original
-                && let Some(there) = original.find(part)
-            {
-                was_ticked.extend(there.lines.iter().map(|index| original.lines[*index].is_ticked));
-            }
+            let original_ticks = original
+                .map(|original| original.list_tick_states(part))
+                .unwrap_or_default();
 
             for (position, index) in here.lines.into_iter().enumerate() {
-                if self.lines[index].is_ticked && was_ticked.get(position) != Some(&true) {
+                let was_ticked = original_ticks.get(position) == Some(&true);
+                if self.lines[index].is_ticked && !was_ticked {
                     numbers.insert(index + 1);
                 }
             }
@@ -137,6 +139,15 @@ impl PlanFile {
         untick_lines(&self.bytes, &Vec::from_iter(numbers))
     }
 
+    /// Returns whether each of a part's lines is ticked. The list is empty if the part isn't here.
+    fn list_tick_states(&self, part: &Part) -> Vec<bool> {
+        let Some(found) = self.find(part) else {
+            return Vec::new();
+        };
+        found.lines.iter().map(|index| self.lines[*index].is_ticked).collect()
+    }
+
+    /// Ticks the open checkboxes on the lines with these indices. Returns the new content, unless there are none.
     pub(super) fn tick_boxes(&self, lines: impl Iterator<Item = usize>) -> Option<Vec<u8>> {
         let open = lines.filter(|index| self.lines[*index].is_open);
         let numbers: BTreeSet<usize> = open.map(|index| index + 1).collect();
@@ -198,13 +209,12 @@ impl PlanFile {
     pub fn list_unused_headings(&self, parts: &[Part]) -> Vec<String> {
         let find_heading = |index: usize| self.lines[..index].iter().rfind(|line| line.is_heading)?.title.clone();
         let is_text = |index: &usize| {
-            let Line {
-                words,
-                is_heading,
-                is_ticked,
-                ..
-            } = &self.lines[*index];
-            !is_heading && !is_ticked && !words.starts_with("```") && words.contains(char::is_alphanumeric)
+            let line = &self.lines[*index];
+            if line.is_heading || line.is_ticked {
+                return false;
+            }
+            let is_code_fence = line.words.starts_with("```");
+            !is_code_fence && line.words.contains(char::is_alphanumeric)
         };
 
         let mut headings: Vec<String> = self.list_rest(parts).filter(is_text).filter_map(find_heading).collect();
@@ -233,6 +243,7 @@ impl PlanFile {
         let mut ranges: Vec<Range<usize>> = Vec::new();
         for index in lines.into_iter().filter(|index| !self.words_of(*index).is_empty()) {
             match ranges.last_mut() {
+                // Equal offsets mean that there are only blank lines between the last passage and this line.
                 Some(last) if self.offsets[last.end] == self.offsets[index] => last.end = index + 1,
                 _ => ranges.push(index..index + 1),
             }
@@ -240,6 +251,7 @@ impl PlanFile {
         ranges
     }
 
+    /// Digests the words of some lines, along with the headings and list items that the first one is under.
     pub(super) fn digest_lines(&self, range: Range<usize>) -> String {
         let context: String = self.lines[range.start].context.split_whitespace().collect();
         short_digest([
@@ -248,6 +260,7 @@ impl PlanFile {
         ])
     }
 
+    /// Describes a range of lines, so that it can be found in later versions.
     pub(super) fn to_passage(&self, range: &Range<usize>) -> Passage {
         let digest = self.digest_lines(range.clone());
         let bytes = self.offsets[range.end] - self.offsets[range.start];
@@ -266,6 +279,7 @@ impl PlanFile {
         }
 
         let passages: Vec<String> = ranges.iter().map(|range| self.text[range.clone()].join("\n")).collect();
+        // `max_by_key` picks the last of several equally long passages, so reverse them to get the first.
         let longest = ranges
             .iter()
             .rev()
@@ -288,6 +302,7 @@ impl PlanFile {
             let is_ticked = line.checkbox.is_some_and(|checkbox| self.lines[checkbox].is_ticked);
             !is_ticked && line.words.contains(char::is_alphanumeric)
         };
+        // The title comes from the first line that has text and isn't ticked, or failing that, from the very first.
         if let Some(first) = part.lines.iter().find(is_telling).or(part.lines.first()) {
             part.title = self.title_of(*first);
         }
@@ -295,14 +310,19 @@ impl PlanFile {
         part.open_boxes = open.map(|number| self.title_of(number - 1)).collect();
     }
 
-    /// Lists the places where whole lines have these words, however they're wrapped.
+    /// Lists the ranges of whole lines whose words have this digest and are `bytes` long, however they're wrapped.
     fn search(&self, digest: &str, bytes: usize) -> impl Iterator<Item = Range<usize>> {
         let starts = (0..self.lines.len()).filter(|index| !self.words_of(*index).is_empty());
-        starts.filter_map(move |start| {
-            let wanted = self.offsets[start].checked_add(bytes)?;
-            let end = self.offsets.partition_point(|offset| *offset < wanted).max(start);
-            (self.offsets.get(end) == Some(&wanted) && self.digest_lines(start..end) == digest).then_some(start..end)
-        })
+        let candidates = starts.filter_map(move |start| self.find_lines_of_length(start, bytes));
+        candidates.filter(move |range| self.digest_lines(range.clone()) == digest)
+    }
+
+    /// Finds the lines from `start` onwards whose words add up to exactly `bytes`. Returns `None` if no line ends
+    /// there.
+    fn find_lines_of_length(&self, start: usize, bytes: usize) -> Option<Range<usize>> {
+        let end_offset = self.offsets[start].checked_add(bytes)?;
+        let end = self.offsets.partition_point(|offset| *offset < end_offset).max(start);
+        (self.offsets.get(end) == Some(&end_offset)).then_some(start..end)
     }
 
     pub(super) fn words_of(&self, index: usize) -> &str {

@@ -5,43 +5,60 @@ use std::collections::BTreeSet;
 use super::file::PlanFile;
 use super::part::Part;
 use crate::formats::prose::Label;
-use crate::title::split_label;
+use crate::title::{LabelledTitle, split_label};
 
 impl PlanFile {
-    /// Finds the label that a task starts with. Under a heading without one, it has to be the only one of its kind.
-    fn find_label(&self, task: &Part) -> Option<(Label, &str)> {
-        let lines = task.lines.iter().filter(|index| **index >= task.start);
-        let mut labels = lines.filter_map(|index| Some((*index, split_label(self.lines[*index].title.as_ref()?)?)));
-        let (index, (label, text, _)) = labels.next()?;
-        (index == task.start || labels.all(|(_, (other, ..))| other.kind != label.kind)).then_some((label, text))
-    }
-
-    /// Starts the title of each new task with its author's label, or else with a free one such as `T3`.
+    /// Starts the title of each of the new `tasks` with its author's label, or else with a free one such as `T3`. The
+    /// `kept` tasks already have theirs.
     pub(super) fn label_tasks(&self, kept: &[&Part], mut tasks: Vec<&mut Part>) {
-        let mut used: BTreeSet<Label> = kept
-            .iter()
-            .filter_map(|part| Some(split_label(&part.title)?.0))
-            .collect();
+        let kept_titles = kept.iter().filter_map(|part| split_label(&part.title));
+        let mut used: BTreeSet<Label> = kept_titles.map(|title| title.label).collect();
         tasks.sort_by_key(|task| task.start);
 
-        let mut find_own = |task: &Part| {
-            let (label, text) = self.find_label(task)?;
-            used.insert(label).then_some(text)
-        };
-        let own: Vec<Option<&str>> = tasks.iter().map(|task| find_own(task)).collect();
+        // If several tasks start with the same label, the first one gets it.
+        let mut unlabelled = Vec::new();
+        for task in tasks {
+            match self.find_label(task) {
+                Some(own) if !used.contains(&own.label) => {
+                    apply_label(task, own.spelling);
+                    used.insert(own.label);
+                }
+                _ => unlabelled.push(task),
+            }
+        }
 
         // A new label mustn't look like one that the plan uses for something else.
-        used.extend(
-            self.lines
-                .iter()
-                .filter_map(|line| Some(split_label(line.title.as_ref()?)?.0)),
-        );
-        let numbered = (1..).map(|number| format!("T{number}"));
-        let mut free = numbered.filter(|text| split_label(text).is_some_and(|(label, ..)| !used.contains(&label)));
+        let titles_in_plan = (0..self.lines.len()).filter_map(|index| self.read_label(index));
+        used.extend(titles_in_plan.map(|title| title.label));
 
-        for (task, own) in tasks.iter_mut().zip(own) {
-            let label = own.map(str::to_owned).or_else(|| free.next()).unwrap_or_default();
-            task.rename(format!("{label}: {}", task.bare_title()));
+        let is_free = |spelling: &String| split_label(spelling).is_some_and(|title| !used.contains(&title.label));
+        let free_labels = (1..).map(|number| format!("T{number}")).filter(is_free);
+        for (task, spelling) in unlabelled.into_iter().zip(free_labels) {
+            apply_label(task, &spelling);
         }
     }
+
+    /// Finds the label that the plan's author gave a task.
+    fn find_label(&self, task: &Part) -> Option<LabelledTitle<'_>> {
+        if let Some(title) = self.read_label(task.start) {
+            return Some(title);
+        }
+
+        // A label further down only counts if it's the only one of its kind. `Step 1` is just a step if `Step 2`
+        // follows.
+        let later_lines = task.lines.iter().filter(|&&index| index > task.start);
+        let mut titles = later_lines.filter_map(|&index| self.read_label(index));
+        let first = titles.next()?;
+        let is_unique = titles.all(|other| other.label.kind != first.label.kind);
+        is_unique.then_some(first)
+    }
+
+    /// Reads the label of the heading or list item that starts on a line.
+    fn read_label(&self, index: usize) -> Option<LabelledTitle<'_>> {
+        split_label(self.lines[index].title.as_ref()?)
+    }
+}
+
+fn apply_label(task: &mut Part, spelling: &str) {
+    task.rename(format!("{spelling}: {}", task.bare_title()));
 }

@@ -21,6 +21,7 @@ impl PlanFile {
         let mut parts = kept.clone();
         for item in self.items.iter().filter(|item| find_owner(item).is_none()) {
             let mut item = item.clone();
+            // If it waits for an item that a kept task covers, it has to wait for that task instead.
             for key in &mut item.after {
                 if let Some(owner) = self.find_item(key).and_then(find_owner) {
                     key.clone_from(&owner.key);
@@ -29,17 +30,22 @@ impl PlanFile {
             parts.push(item);
         }
 
-        let open = parts.iter().filter(|part| !part.is_ticked && part.left_out.is_none());
-        let find_problem = |part: &Part| {
-            Some(format!(
-                "`{}`: {}",
-                part.title,
-                seal_and_validate(part.task.clone()?).err()?
-            ))
-        };
-        let mut reasons: Vec<String> = open.filter_map(find_problem).collect();
+        self.validate_tasks(&parts)?;
+        Ok(parts)
+    }
+
+    /// Checks that the backend would accept the task of each part that's still to be done.
+    fn validate_tasks(&self, parts: &[Part]) -> Result<(), PlanError> {
+        let mut reasons = Vec::new();
+        for part in parts.iter().filter(|part| !part.is_ticked && part.left_out.is_none()) {
+            if let Some(task) = &part.task
+                && let Err(error) = seal_and_validate(task.clone())
+            {
+                reasons.push(format!("`{}`: {error}", part.title));
+            }
+        }
         if reasons.is_empty() {
-            return Ok(parts);
+            return Ok(());
         }
 
         let count = reasons.len();
@@ -56,6 +62,7 @@ impl PlanFile {
             .collect();
         let mut count = 0;
 
+        // `self.items` has one part for each of the plan's items apart from groups, in the same order.
         let items = plan.items_mut().iter_mut().filter(|item| !item.is_group());
         for (item, own) in items.zip(&self.items).filter(|(item, _)| item.is_open()) {
             if let Some((_, is_done)) = found.iter().find(|(part, _)| part.covers(own)) {
@@ -66,16 +73,10 @@ impl PlanFile {
         count
     }
 
+    /// Makes a part of each of the importer's items, apart from groups.
     pub(super) fn list_items(&self, plan: &Plan) -> Vec<Part> {
         let items = plan.items();
-        let mut twins: HashMap<Vec<String>, usize> = HashMap::new();
-        let mut keys = Vec::new();
-        for item in items {
-            let digests = self.digest_item(item);
-            let count = twins.entry(digests.clone()).or_default();
-            keys.push(PartKey::derive(&digests, *count));
-            *count += 1;
-        }
+        let keys = self.derive_keys(items);
 
         let mut parts = Vec::new();
         for (index, order) in plan.find_order().into_iter().enumerate() {
@@ -84,37 +85,38 @@ impl PlanFile {
                 continue;
             }
 
-            let left_out = match &order {
-                Err(obstacle) => Some(LeftOut {
-                    reason: format!(
-                        "it waits for {} ({})",
-                        items[*obstacle].title,
-                        items[*obstacle].state.name()
-                    ),
-                    is_required: true,
-                    is_deferred: false,
-                }),
-                Ok(_) => self.explain_state(item),
-            };
-            parts.push(Part {
-                after: order
-                    .unwrap_or_default()
-                    .into_iter()
-                    .map(|other| keys[other].clone())
-                    .collect(),
+            let passages = self.group_lines(item.lines.iter().copied());
+            let mut part = Part {
                 task: Some(desired_task(item)),
                 is_ticked: item.state == ItemState::Done,
-                lines: self
-                    .group_lines(item.lines.iter().copied())
-                    .into_iter()
-                    .flatten()
-                    .collect(),
+                lines: passages.into_iter().flatten().collect(),
                 start: item.lines.first().copied().unwrap_or_default(),
-                left_out,
                 ..Part::named(keys[index].clone(), &item.title)
-            });
+            };
+            match order {
+                Ok(awaited) => {
+                    part.after = awaited.into_iter().map(|other| keys[other].clone()).collect();
+                    part.left_out = self.explain_state(item);
+                }
+                Err(obstacle) => part.left_out = Some(explain_obstacle(&items[obstacle])),
+            }
+            parts.push(part);
         }
         parts
+    }
+
+    /// Returns the key of each item. Items with the same text are numbered, so that their keys differ.
+    fn derive_keys(&self, items: &[Item]) -> Vec<PartKey> {
+        let mut twins: HashMap<Vec<String>, usize> = HashMap::new();
+        let mut keys = Vec::new();
+
+        for item in items {
+            let digests = self.digest_item(item);
+            let count = twins.entry(digests.clone()).or_default();
+            keys.push(PartKey::derive(&digests, *count));
+            *count += 1;
+        }
+        keys
     }
 
     fn digest_item(&self, item: &Item) -> Vec<String> {
@@ -123,13 +125,14 @@ impl PlanFile {
             return ranges.into_iter().map(|range| self.digest_lines(range)).collect();
         }
 
-        // It comes from JSON or YAML. Its description ends with its ID and its context.
+        // An item without lines comes from JSON or YAML. Its description ends with its ID and its context.
         let texts = [item.title.as_str(), item.description.as_deref().unwrap_or_default()];
         vec![short_digest(
             texts.map(|text| text.split_whitespace().collect::<String>()),
         )]
     }
 
+    /// Says why an item's state keeps it from being a task, if it does.
     fn explain_state(&self, item: &Item) -> Option<LeftOut> {
         let has_open_box = item
             .checkbox
@@ -148,5 +151,14 @@ impl PlanFile {
             is_required,
             is_deferred: false,
         })
+    }
+}
+
+/// Says why an item is left out when it waits for `obstacle`, which has no task.
+fn explain_obstacle(obstacle: &Item) -> LeftOut {
+    LeftOut {
+        reason: format!("it waits for {} ({})", obstacle.title, obstacle.state.name()),
+        is_required: true,
+        is_deferred: false,
     }
 }

@@ -112,7 +112,7 @@ impl Part {
     /// Returns its title without a label such as `T3`.
     #[must_use]
     pub fn bare_title(&self) -> &str {
-        split_label(&self.title).map_or(&self.title, |(.., rest)| rest)
+        split_label(&self.title).map_or(&self.title, |title| title.rest)
     }
 
     pub(super) fn rename(&mut self, title: String) {
@@ -124,7 +124,10 @@ impl Part {
 
     /// Returns whether it has all the text of one of the importer's items.
     pub(super) fn covers(&self, item: &Self) -> bool {
-        self.key == item.key || !item.lines.is_empty() && item.lines.iter().all(|line| self.lines.contains(line))
+        if self.key == item.key {
+            return true;
+        }
+        !item.lines.is_empty() && item.lines.iter().all(|line| self.lines.contains(line))
     }
 
     /// Returns whether an agent has chosen its text.

@@ -77,7 +77,8 @@ impl Ticks {
 
         let (matches, _) = find_imported_tasks(store, plan.key(), items).await?;
         let has_tasks = !matches.orphans.is_empty() || matches.by_item.iter().any(Option::is_some);
-        if !has_tasks && tracked.is_none() && items.iter().any(Item::is_open) {
+        let is_unknown_plan = !has_tasks && tracked.is_none();
+        if is_unknown_plan && items.iter().any(Item::is_open) {
             return Err(TickError::NotImported { file: file.to_owned() });
         }
 
@@ -99,9 +100,15 @@ impl Ticks {
             lines.sort_unstable();
             lines.dedup();
         }
-        ticks.new = tick_lines(&ticks.old, &lines)
-            .filter(|new| parse_plan(new, file, path).is_ok_and(|new| differs_only_in(&lines, items, new.items())))
-            .ok_or_else(|| TickError::SideEffects { file: file.to_owned() })?;
+        ticks.new = match tick_lines(&ticks.old, &lines) {
+            Some(new)
+                if parse_plan(&new, file, path).is_ok_and(|after| differs_only_in(&lines, items, after.items())) =>
+            {
+                new
+            }
+            // The ticked plan can't be written or parsed, or it means something else.
+            _ => return Err(TickError::SideEffects { file: file.to_owned() }),
+        };
         Ok(ticks)
     }
 
@@ -122,6 +129,7 @@ impl Ticks {
     /// Adds the tasks of a run, and returns the lines to tick for them.
     fn add_parts(&mut self, file: &PlanFile, tracked: &[TrackedPart]) -> Vec<usize> {
         let found: Vec<Option<Part>> = tracked.iter().map(|one| file.find(&one.part)).collect();
+        // The plan counts as replaced if at least half of the run's parts are gone.
         let is_replaced = found.iter().flatten().count() * 2 <= found.len();
         let mut lines = Vec::new();
 
@@ -155,14 +163,16 @@ impl Ticks {
         let turnover = Turnover::new(items, matches);
         let is_completed = |task: &&ImportedTask| task.progress() == Progress::Completed;
 
-        let titles = |is_ticked: bool| -> HashSet<&str> {
-            let items = items
-                .iter()
-                .filter(|item| item.checkbox.is_some_and(|b| b.is_ticked == is_ticked));
-            items.map(|item| item.title.as_str()).collect()
-        };
-        let ticked_titles = titles(true);
-        let unticked_titles = titles(false);
+        let mut ticked_titles = HashSet::new();
+        let mut unticked_titles = HashSet::new();
+        for item in items {
+            let Some(checkbox) = item.checkbox else { continue };
+            if checkbox.is_ticked {
+                ticked_titles.insert(item.title.as_str());
+            } else {
+                unticked_titles.insert(item.title.as_str());
+            }
+        }
 
         for (item, task) in items.iter().zip(&matches.by_item) {
             let (Some(checkbox), Some(task)) = (item.checkbox, task.as_ref().filter(is_completed)) else {
@@ -189,6 +199,7 @@ impl Ticks {
             }
         }
 
+        // These tasks no longer match any item.
         for task in matches.orphans.iter().filter(is_completed) {
             // People move the items that they tick to a section such as "Done".
             let title = task.record.title.as_str();
@@ -242,7 +253,8 @@ fn parse_plan(bytes: &[u8], file: &str, path: &str) -> Result<Plan, TickError> {
     })
 }
 
-/// Whether a later import would read the same items, except that those on `lines` are ticked.
+/// Whether a later import would read the same items, except that those on `lines` are ticked. `lines` must be
+/// sorted.
 fn differs_only_in(lines: &[usize], old: &[Item], new: &[Item]) -> bool {
     let old = old.iter().filter_map(|item| {
         let mut checkbox = item.checkbox?;
