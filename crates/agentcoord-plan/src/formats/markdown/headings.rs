@@ -4,11 +4,13 @@ use pulldown_cmark::HeadingLevel;
 
 use super::blocks::{Block, BlockKind};
 
+/// The words that can come before the number of a step.
 const STEP_LABELS: &[(&str, StepKind)] = &[
     ("step ", StepKind::Task),
     ("task ", StepKind::Task),
     ("story ", StepKind::Story),
 ];
+/// A heading that contains one of these words introduces the plan.
 const PLAN_WORDS: &[&str] = &[
     "plan",
     "steps",
@@ -20,6 +22,9 @@ const PLAN_WORDS: &[&str] = &[
     "roadmap",
     "next",
 ];
+
+/// What can come between the number of a step and its title.
+const TITLE_SEPARATORS: &[char] = &[':', ')', '-', '–', '—', ' '];
 
 /// What a heading calls its step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,21 +44,35 @@ pub(super) fn parse_step(block: &Block) -> Option<(StepKind, &str)> {
     };
 
     let (kind, numbered) = strip_step_label(&block.title).unwrap_or((StepKind::Number, &block.title));
-    if !numbered.starts_with(|c: char| c.is_ascii_digit()) {
+    let (number, rest) = split_number(numbered)?;
+
+    let title = rest.trim_start_matches(TITLE_SEPARATORS);
+    if !rest.starts_with(TITLE_SEPARATORS) || title.is_empty() {
         return None;
     }
 
-    let number_length = numbered.find(|c: char| !c.is_ascii_digit() && c != '.')?;
-    let (number, rest) = numbered.split_at(number_length);
-    let title = rest.trim_start_matches([':', ')', '-', '–', '—', ' ']);
-    let has_separator = title.len() < rest.len();
-
-    // Above level 3, a bare number belongs to a chapter rather than a step.
-    let is_bare_step = level >= HeadingLevel::H3 && (number.contains('.') || rest.starts_with([')', ':']));
-    let is_step = kind != StepKind::Number || is_bare_step;
-    (is_step && has_separator && !title.is_empty()).then_some((kind, title))
+    let is_step = match kind {
+        StepKind::Task | StepKind::Story => true,
+        // `## 2. Design` is a chapter rather than a step.
+        StepKind::Number if level < HeadingLevel::H3 => false,
+        // Punctuation tells `### 2. Add a reader` from `### 3 bugs to fix`.
+        StepKind::Number => number.contains('.') || rest.starts_with([')', ':']),
+    };
+    is_step.then_some((kind, title))
 }
 
+/// Splits `2.1: Add a reader` into `2.1` and `: Add a reader`. Returns `None` unless the text starts with a number and
+/// something follows it.
+fn split_number(text: &str) -> Option<(&str, &str)> {
+    if !text.starts_with(|c: char| c.is_ascii_digit()) {
+        return None;
+    }
+
+    let length = text.find(|c: char| !c.is_ascii_digit() && c != '.')?;
+    Some(text.split_at(length))
+}
+
+/// Removes a word such as `Step` from the start of a heading, and returns the kind of step that it names.
 fn strip_step_label(heading: &str) -> Option<(StepKind, &str)> {
     STEP_LABELS.iter().find_map(|&(label, kind)| {
         let (start, rest) = heading.split_at_checked(label.len())?;
@@ -64,9 +83,23 @@ fn strip_step_label(heading: &str) -> Option<(StepKind, &str)> {
 /// Whether a heading says that the plan is below it, as opposed to goals or risks. A top-level heading never does,
 /// because it's the title of the whole document.
 pub(super) fn is_plan_heading(block: &Block) -> bool {
-    let is_plan_word = |word: &str| PLAN_WORDS.contains(&word.to_lowercase().as_str());
+    let is_subheading = matches!(block.kind, BlockKind::Heading(level) if level > HeadingLevel::H1);
+    // `Step 1: Plan the release` is a step, although it contains the word `plan`.
+    if !is_subheading || parse_step(block).is_some() {
+        return false;
+    }
 
-    matches!(block.kind, BlockKind::Heading(level) if level > HeadingLevel::H1)
-        && block.title.split(|c: char| !c.is_alphanumeric()).any(is_plan_word)
-        && parse_step(block).is_none()
+    let mut words = block.title.split(|c: char| !c.is_alphanumeric());
+    words.any(|word| PLAN_WORDS.contains(&word.to_lowercase().as_str()))
+}
+
+/// Whether a heading is `Test plan` or `Testing plan`, apart from any number or decoration. Such a section says how to
+/// check the work, not how to do it.
+pub(super) fn is_test_plan_heading(block: &Block) -> bool {
+    if !block.is_heading() {
+        return false;
+    }
+
+    let words = block.title.trim_matches(|c: char| !c.is_alphabetic());
+    words.eq_ignore_ascii_case("test plan") || words.eq_ignore_ascii_case("testing plan")
 }

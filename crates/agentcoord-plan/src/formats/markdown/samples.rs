@@ -224,6 +224,17 @@ const SAMPLES: &[(&str, &[&str])] = &[
         &["Add a reader"],
     ),
     ("## Risks\n1. slow\n## Next steps\n1. Add a reader", &["Add a reader"]),
+    ("## Changes\n1. Add a reader\n## Test plan\n- Run it", &["Add a reader"]),
+    ("## Changes\n- Add a reader\n## Test plan\n1. Run it", &["Add a reader"]),
+    (
+        "## Steps\n- Add a reader\n## 3. Testing Plan\n1. Run it",
+        &["Add a reader"],
+    ),
+    (
+        "## Steps\n- Add a reader\n## Test plan\n- Run it",
+        &["Add a reader", "Run it"],
+    ),
+    ("## Summary\nText.\n## Test plan\n- Run it", &["Run it"]),
     (
         "### Story 1.1: Read\n### Story 1.2: Write\n## Next steps",
         &["Read", "Write"],

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::blocks::{Block, BlockKind};
 use super::checkbox::Mark;
-use super::headings::{StepKind, is_plan_heading, parse_step};
+use super::headings::{StepKind, is_plan_heading, is_test_plan_heading, parse_step};
 use crate::formats::prose::parse_title_label;
 use crate::warning::Guess;
 
@@ -50,11 +50,34 @@ fn is_closing_checklist(blocks: &[Block], checkboxes: &[usize], steps: &[usize])
     steps.last() < checkboxes.first() && collect_labels(steps).is_disjoint(&collect_labels(checkboxes))
 }
 
+/// Chooses the tasks of a text without checkboxes. A test plan is only taken for the whole plan if the rest of the text
+/// has no tasks.
 fn guess_tasks(blocks: &[Block]) -> Selection {
+    let is_outside_test_plan = |block: &Block| {
+        !is_test_plan_heading(block)
+            && !block
+                .ancestors(blocks)
+                .any(|index| is_test_plan_heading(&blocks[index]))
+    };
+
+    let anywhere = guess_tasks_among(blocks, |_| true);
+    if anywhere.tasks.iter().any(|&task| is_outside_test_plan(&blocks[task])) {
+        return anywhere;
+    }
+
+    let elsewhere = guess_tasks_among(blocks, is_outside_test_plan);
+    if elsewhere.tasks.is_empty() {
+        anywhere
+    } else {
+        elsewhere
+    }
+}
+
+fn guess_tasks_among(blocks: &[Block], is_candidate: impl Fn(&Block) -> bool) -> Selection {
     // If some headings introduce the plan, only what's below them counts.
-    let has_plan_heading = blocks.iter().any(is_plan_heading);
-    let is_in_plan =
-        |block: &Block| !has_plan_heading || block.ancestors(blocks).any(|index| is_plan_heading(&blocks[index]));
+    let has_plan_heading = blocks.iter().any(|block| is_plan_heading(block) && is_candidate(block));
+    let is_below_plan_heading = |block: &Block| block.ancestors(blocks).any(|index| is_plan_heading(&blocks[index]));
+    let is_in_plan = |block: &Block| is_candidate(block) && (!has_plan_heading || is_below_plan_heading(block));
 
     // An item that's nested in another one is a detail of it.
     let is_top_level = |block: &Block| block.parent.is_none_or(|parent| blocks[parent].is_heading());
@@ -64,7 +87,10 @@ fn guess_tasks(blocks: &[Block]) -> Selection {
         })
     };
 
-    let steps = find_steps(blocks, |block, kind| kind == StepKind::Story || is_in_plan(block));
+    let steps = find_steps(blocks, |block, kind| match kind {
+        StepKind::Story => is_candidate(block),
+        StepKind::Task | StepKind::Number => is_in_plan(block),
+    });
     let numbered_items = find_items(BlockKind::NumberedItem);
     let (tasks, guess) = if !steps.is_empty() {
         (steps, Guess::NumberedHeadings)
