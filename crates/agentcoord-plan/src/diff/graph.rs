@@ -1,4 +1,8 @@
 //! The tasks that there will be after an import, and how they wait for each other within the limit on dependencies.
+//!
+//! When a task has to wait for more tasks than the limit allows, it waits for some of them through a *bridge*: another
+//! new task that's given those as extra dependencies. If no task can serve as one, a *checkpoint* is added, which is a
+//! task without any work.
 
 use std::collections::BTreeSet;
 use std::mem;
@@ -62,6 +66,8 @@ impl ImportGraph {
             remaining.sort_by_key(|&slot| self.positions[slot]);
 
             while let Some(&last) = remaining.last() {
+                // An existing task can't take on dependencies. The last one left needs none, so it can stand for
+                // itself.
                 let has_room = self.room(last) >= MIN_BRIDGE_ROOM;
                 let bridge = if remaining.len() == 1 || (self.is_new(last) && has_room) {
                     remaining.pop();

@@ -9,7 +9,7 @@ use agentcoord::core::task::NewTask;
 use super::builder::DiffBuilder;
 use super::changes::{Diff, Edit};
 use super::queue::{Slot, load_slots};
-use super::schedule::{Decision, schedule};
+use super::schedule::{Decision, Schedule, schedule};
 use crate::error::PlanError;
 use crate::formats::backlog;
 use crate::item::{Item, ItemState, Wording};
@@ -78,21 +78,14 @@ impl Plan {
         );
         let slots = &schedule.graph.slots;
 
-        // A slot without an item is a checkpoint, which only stands for what it waits for.
-        let expand = |slot: &usize| match slots.get(*slot).filter(|_| *slot >= count) {
-            Some(checkpoint) => checkpoint
-                .waits_for
-                .iter()
-                .copied()
-                .filter(|other| *other < count)
-                .collect(),
-            None => vec![*slot],
-        };
-        let find = |(decision, slot): (&Decision, &Slot)| match decision {
-            Decision::Postpone(obstacle) => Err(*obstacle),
-            _ => Ok(slot.waits_for.iter().flat_map(expand).collect()),
-        };
-        schedule.decisions.iter().zip(slots).map(find).collect()
+        let mut order = Vec::with_capacity(count);
+        for (decision, slot) in schedule.decisions.iter().zip(slots) {
+            order.push(match decision {
+                Decision::Postpone(obstacle) => Err(*obstacle),
+                _ => Ok(list_awaited_items(slot, slots, count)),
+            });
+        }
+        order
     }
 
     /// Works out which tasks have to be created, updated or closed, and warns about differences that will remain.
@@ -136,28 +129,56 @@ impl Plan {
             builder.record(Mismatch::Removed, task.to_string());
         }
 
-        let mut left_out = Vec::new();
-        for (index, item) in items.iter().enumerate().filter(|&(index, _)| by_item[index].is_none()) {
-            match item.state {
-                ItemState::Cancelled | ItemState::Deferred | ItemState::Blocked => {
-                    left_out.push(format!("{} ({})", item.title, item.state.name()));
-                }
-                ItemState::Started if schedule.decisions[index] == Decision::Create => {
-                    builder.record(Mismatch::StartedButQueued, item.title.clone());
-                }
-                _ => {}
-            }
-        }
-        if let Some(warning) = Warning::skipped(SkipReason::OtherStatus, left_out) {
-            reporter.warn(&warning);
-        }
+        report_items_without_tasks(items, &by_item, &schedule, &mut builder, reporter);
 
         builder.finish(store, reporter).await
     }
 }
 
-/// Reopens the items whose state was guessed from wording that's as old as their tasks, since it can't be news about
-/// them. Returns a description of each.
+/// Lists the items that `slot` waits for. The slots from `item_count` on are checkpoints, which stand for the items
+/// that they wait for.
+fn list_awaited_items(slot: &Slot, slots: &[Slot], item_count: usize) -> Vec<usize> {
+    let mut awaited = Vec::new();
+
+    for &other in &slot.waits_for {
+        if other < item_count {
+            awaited.push(other);
+        } else {
+            awaited.extend(slots[other].waits_for.range(..item_count));
+        }
+    }
+    awaited
+}
+
+/// Reports the items that get no task because of their state, and those that get a new one although they've been
+/// started.
+fn report_items_without_tasks(
+    items: &[Item],
+    tasks: &[Option<ImportedTask>],
+    schedule: &Schedule,
+    builder: &mut DiffBuilder<'_>,
+    reporter: &dyn Reporter,
+) {
+    let mut left_out = Vec::new();
+    for (index, item) in items.iter().enumerate().filter(|&(index, _)| tasks[index].is_none()) {
+        match item.state {
+            ItemState::Cancelled | ItemState::Deferred | ItemState::Blocked => {
+                left_out.push(format!("{} ({})", item.title, item.state.name()));
+            }
+            ItemState::Started if schedule.decisions[index] == Decision::Create => {
+                builder.record(Mismatch::StartedButQueued, item.title.clone());
+            }
+            _ => {}
+        }
+    }
+
+    if let Some(warning) = Warning::skipped(SkipReason::OtherStatus, left_out) {
+        reporter.warn(&warning);
+    }
+}
+
+/// Reopens the items whose state was only guessed from wording such as `(done)`, if that wording hasn't changed since
+/// their tasks were imported. It can't be news about the task in that case. Returns a description of each.
 fn reopen_doubtful_items(items: &mut [Item], tasks: &[Option<ImportedTask>]) -> Vec<String> {
     let mut reopened = Vec::new();
 

@@ -2,6 +2,9 @@
 //!
 //! A task's dependencies are fixed when it's created. Where they can't express what the plan says, a new task is left
 //! for a later import, and an existing one is suspended rather than released.
+//!
+//! Items and tasks are identified by the index of their [`Slot`]. A *group* is an item that only stands for others,
+//! such as a phase. A *bridge* is a task that takes on some of another task's dependencies when those exceed the limit.
 
 use std::collections::{BTreeSet, btree_set};
 use std::{iter, mem};
@@ -75,21 +78,21 @@ pub(super) fn schedule(items: &[Item], order: &[usize], slots: Vec<Slot>) -> Sch
         if items[index].is_group() {
             scheduler.add_group(index);
         } else if items[index].is_open() {
-            scheduler.schedule.decisions[index] = scheduler.decide_open_item(index, released.contains(&index));
+            scheduler.schedule.decisions[index] = scheduler.decide_open_item(index, &released);
         }
     }
     scheduler.schedule
 }
 
+/// Returns, for each slot, whether a task waits for it. Tasks whose items are done or cancelled don't count.
 fn find_awaited(items: &[Item], slots: &[Slot]) -> Vec<bool> {
     let is_closed = |item: &Item| matches!(item.state, ItemState::Done | ItemState::Cancelled);
     let mut is_awaited = vec![false; slots.len()];
 
-    for (_, slot) in slots
-        .iter()
-        .enumerate()
-        .filter(|&(index, _)| !items.get(index).is_some_and(is_closed))
-    {
+    for (index, slot) in slots.iter().enumerate() {
+        if items.get(index).is_some_and(is_closed) {
+            continue;
+        }
         for &dependency in &slot.waits_for {
             is_awaited[dependency] = true;
         }
@@ -99,7 +102,7 @@ fn find_awaited(items: &[Item], slots: &[Slot]) -> Vec<bool> {
 
 struct Scheduler<'a> {
     items: &'a [Item],
-    /// By the index of the group.
+    /// What it takes to wait for each group, by its index. The entries of other items stay empty.
     group_waits: Vec<Wait>,
     schedule: Schedule,
 }
@@ -108,6 +111,7 @@ impl Scheduler<'_> {
     /// Decides on the items that aren't open.
     fn close_items(&mut self) {
         let waiting = self.items.iter().filter(|item| item.is_open() || item.is_group());
+        // The items that others name as dependencies, as opposed to parts or earlier phases.
         let needed: BTreeSet<usize> = waiting.flat_map(|item| &item.dependencies).copied().collect();
 
         for (index, item) in self.items.iter().enumerate() {
@@ -120,13 +124,13 @@ impl Scheduler<'_> {
 
             let decision = match item.state {
                 ItemState::Done if is_queued || is_awaited => Decision::Complete,
-                // Only completion releases its parent or the next phase, neither of which needs it any more.
+                // Its parent or the next phase can go ahead without it, but only a completed task releases them.
                 ItemState::Cancelled if is_awaited && !needed.contains(&index) => Decision::Complete,
                 ItemState::Cancelled | ItemState::Deferred | ItemState::Blocked if is_queued => Decision::Suspend(None),
                 _ => Decision::Keep,
             };
 
-            // It would have to be requeued to be completed, and a waiting worker would claim it first.
+            // An abandoned task would have to be requeued to be completed, and a waiting worker would claim it first.
             self.schedule.decisions[index] = match (decision, progress) {
                 (Decision::Complete, Progress::Abandoned) => Decision::KeepAbandoned,
                 _ => decision,
@@ -140,6 +144,7 @@ impl Scheduler<'_> {
         let decisions = &self.schedule.decisions;
         let slots = &mut self.schedule.graph.slots;
         let is_completed = |slot: &usize| decisions.get(*slot) == Some(&Decision::Complete);
+        // For each slot, whether it still waits for something after the completions.
         let is_blocked: Vec<_> = slots
             .iter()
             .map(|slot| !slot.waits_for.iter().all(is_completed))
@@ -151,7 +156,9 @@ impl Scheduler<'_> {
                 mem::take(&mut slot.waits_for).into_iter().partition(is_completed);
             slot.waits_for = remaining;
 
-            if completed.iter().any(|&other| !is_blocked[index] || is_blocked[other]) {
+            let is_unblocked = !completed.is_empty() && !is_blocked[index];
+            let loses_indirect_wait = completed.iter().any(|&other| is_blocked[other]);
+            if is_unblocked || loses_indirect_wait {
                 released.insert(index);
             }
         }
@@ -164,48 +171,65 @@ impl Scheduler<'_> {
         self.group_waits[index] = wait;
     }
 
-    fn decide_open_item(&mut self, index: usize, is_released: bool) -> Decision {
-        let progress = self.schedule.graph.slots[index].progress();
-        if !matches!(progress, None | Some(Progress::Queued | Progress::Suspended)) {
-            return Decision::Keep;
-        }
-
-        let wait = self.wait_for_prerequisites(index);
-        let Some(progress) = progress else {
-            return wait
-                .obstacle
-                .map_or_else(|| self.create(index, wait.slots), Decision::Postpone);
-        };
-
-        // In a larger plan, the task may be a bridge.
-        let is_needlessly_blocked = wait.slots.is_empty()
-            && !self.schedule.graph.slots[index].waits_for.is_empty()
-            && self.items.len() <= limits::DEPENDENCIES;
-
-        match (
-            progress,
-            wait.obstacle.or_else(|| self.find_unawaited(index, wait.slots)),
-        ) {
-            (Progress::Queued, None) if is_needlessly_blocked => Decision::KeepBlocked,
-            (Progress::Queued, None) => Decision::Keep,
-            (Progress::Queued, Some(other)) if !is_released => Decision::KeepUnordered(other),
-            (_, None) => Decision::Resume,
-            (_, other) => Decision::Suspend(other),
+    fn decide_open_item(&mut self, index: usize, released: &BTreeSet<usize>) -> Decision {
+        match self.schedule.graph.slots[index].progress() {
+            None => self.decide_new_task(index),
+            Some(Progress::Queued) => self.decide_queued_task(index, released),
+            Some(Progress::Suspended) => self.decide_suspended_task(index),
+            Some(_) => Decision::Keep,
         }
     }
 
-    fn create(&mut self, index: usize, slots: BTreeSet<usize>) -> Decision {
+    fn decide_new_task(&mut self, index: usize) -> Decision {
+        let wait = self.wait_for_prerequisites(index);
+        if let Some(obstacle) = wait.obstacle {
+            return Decision::Postpone(obstacle);
+        }
+
+        self.create(index, wait.slots);
+        Decision::Create
+    }
+
+    fn decide_queued_task(&self, index: usize, released: &BTreeSet<usize>) -> Decision {
+        let wait = self.wait_for_prerequisites(index);
+
+        let is_blocked_without_reason = wait.slots.is_empty() && !self.schedule.graph.slots[index].waits_for.is_empty();
+        // A bridge waits for tasks that its item doesn't, but only a large plan has bridges.
+        let may_be_bridge = self.items.len() > limits::DEPENDENCIES;
+
+        match self.find_missing_wait(index, wait) {
+            // This import would be what lets the task start too early.
+            Some(other) if released.contains(&index) => Decision::Suspend(Some(other)),
+            Some(other) => Decision::KeepUnordered(other),
+            None if is_blocked_without_reason && !may_be_bridge => Decision::KeepBlocked,
+            None => Decision::Keep,
+        }
+    }
+
+    fn decide_suspended_task(&self, index: usize) -> Decision {
+        match self.find_missing_wait(index, self.wait_for_prerequisites(index)) {
+            Some(other) => Decision::Suspend(Some(other)),
+            None => Decision::Resume,
+        }
+    }
+
+    /// Finds an item that an existing task should wait for, but doesn't.
+    fn find_missing_wait(&self, index: usize, wait: Wait) -> Option<usize> {
+        if wait.obstacle.is_some() {
+            return wait.obstacle;
+        }
+        self.find_unawaited(index, wait.slots)
+    }
+
+    /// Adds a new task that waits for `slots`, which may include groups.
+    fn create(&mut self, index: usize, slots: BTreeSet<usize>) {
         let has_tasks = |&group: &usize| !self.group_waits[group].slots.is_empty();
         self.schedule.follows_phases |= self.items[index].predecessors.iter().any(has_tasks);
 
         let mut tasks = BTreeSet::new();
         for slot in slots {
             if self.is_group(slot) {
-                // Keep the result, so that everything that waits for this group shares its bridges.
-                let members = mem::take(&mut self.group_waits[slot].slots);
-                let mut members = self.expand(members).collect();
-                self.schedule.graph.drop_redundant(&mut members);
-                self.group_waits[slot].slots = self.schedule.graph.bridge(members);
+                self.bridge_group(slot);
                 tasks.extend(&self.group_waits[slot].slots);
             } else {
                 tasks.insert(slot);
@@ -213,13 +237,23 @@ impl Scheduler<'_> {
         }
 
         self.schedule.graph.create(index, tasks);
-        Decision::Create
+    }
+
+    /// Replaces a large group's members with few enough tasks to depend on. Everything that waits for the group then
+    /// shares the same bridges.
+    fn bridge_group(&mut self, group: usize) {
+        let members = mem::take(&mut self.group_waits[group].slots);
+        let mut tasks: BTreeSet<usize> = self.expand(members).collect();
+
+        self.schedule.graph.drop_redundant(&mut tasks);
+        self.group_waits[group].slots = self.schedule.graph.bridge(tasks);
     }
 
     fn is_group(&self, slot: usize) -> bool {
         self.items.get(slot).is_some_and(Item::is_group)
     }
 
+    /// Works out which tasks an item has to wait for, and whether something without a task holds it up.
     fn wait_for_prerequisites(&self, index: usize) -> Wait {
         let item = &self.items[index];
         let is_skipped = |&other: &usize| matches!(self.items[other].state, ItemState::Cancelled | ItemState::Deferred);
@@ -237,7 +271,10 @@ impl Scheduler<'_> {
             match (self.items[other].state, self.schedule.graph.slots[other].progress()) {
                 (ItemState::Done, _) | (_, Some(Progress::Completed)) => {}
                 (ItemState::Group, _) if group.slots.len() <= limits::DEPENDENCIES => wait.slots.extend(&group.slots),
-                (state, None) if state != ItemState::Group && !self.schedule.graph.is_new(other) => {
+                // A large group stays as a single slot until a new task needs its members.
+                (ItemState::Group, _) => wait.slots.extend([other]),
+                // It has no task, and this import won't create one.
+                (_, None) if !self.schedule.graph.is_new(other) => {
                     // Name the cause, rather than another item that it holds up.
                     let cause = match self.schedule.decisions[other] {
                         Decision::Postpone(cause) => cause,
@@ -252,9 +289,12 @@ impl Scheduler<'_> {
     }
 
     /// Iterates over the tasks in `slots`, including those in its groups.
+    ///
+    /// This is a depth-first walk that visits each group once. It's lazy, so that a search can stop at its first match.
     fn expand(&self, slots: BTreeSet<usize>) -> impl Iterator<Item = usize> {
         let mut seen_groups = BTreeSet::new();
         let mut own = slots.into_iter();
+        // The remaining members of each group that the walk is inside, outermost first.
         let mut nested: Vec<btree_set::Iter<'_, usize>> = Vec::new();
 
         iter::from_fn(move || {
@@ -283,7 +323,7 @@ impl Scheduler<'_> {
         let slots = &self.schedule.graph.slots;
         let direct = &slots[index].waits_for;
         let is_awaited =
-            |task: &usize| direct.contains(task) || direct.iter().any(|&b| slots[b].waits_for.contains(task));
+            |task: &usize| direct.contains(task) || direct.iter().any(|&bridge| slots[bridge].waits_for.contains(task));
 
         self.expand(wanted).find(|task| !is_awaited(task))
     }

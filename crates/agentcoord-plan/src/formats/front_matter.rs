@@ -17,19 +17,25 @@ pub(crate) struct FrontMatterError {
 /// Splits a text into its front matter and its body, if it has both.
 pub(super) fn split(text: &str) -> Option<(&str, &str)> {
     let (opening, rest) = text.trim_start().split_once('\n')?;
-    let (front_matter, rest) = rest.split_once("\n---").filter(|_| opening.trim_end() == "---")?;
+    if opening.trim_end() != "---" {
+        return None;
+    }
 
-    Some((front_matter, rest.split_once('\n').map_or("", |(_, body)| body)))
+    let (front_matter, after_dashes) = rest.split_once("\n---")?;
+    let body = after_dashes.split_once('\n').map_or("", |(_, body)| body);
+    Some((front_matter, body))
 }
 
 /// Parses one top-level field, so that it doesn't matter what the others contain.
 pub(super) fn parse_field(front_matter: &str, name: &str) -> Result<Value, FrontMatterError> {
+    // Line 1 of the file is the opening `---`.
     let mut lines = (2..).zip(front_matter.lines()).filter_map(Line::new);
     let is_wanted = |line: &Line<'_>| line.indent == 0 && split_field(line.text).is_some_and(|field| field.0 == name);
     let Some(first) = lines.find(is_wanted) else {
         return Ok(Value::Null);
     };
 
+    // The field continues until the next unindented line, unless that line is an entry of its list.
     let rest = lines.take_while(|line| line.indent > 0 || line.list_entry().is_some());
     let mut lines: Vec<_> = [first].into_iter().chain(rest).collect();
     Ok(parse_block(&mut lines, 0)?[name].take())
@@ -69,6 +75,7 @@ fn parse_block(lines: &mut [Line<'_>], depth: usize) -> Result<Value, FrontMatte
     match lines {
         [] => Ok(Value::Null),
         [first, ..] if depth > MAX_DEPTH => Err(FrontMatterError { line: first.number }),
+        // A list entry that starts on the line below its dash.
         [first, rest @ ..] if first.text.is_empty() => parse_block(rest, depth + 1),
         [first, ..] if first.list_entry().is_some() => parse_list(lines, depth),
         [first, ..] if split_field(first.text).is_some() => parse_mapping(lines, depth),
@@ -83,6 +90,7 @@ fn parse_list(mut lines: &mut [Line<'_>], depth: usize) -> Result<Value, FrontMa
         let length = 1 + lines[1..].iter().take_while(|line| line.indent > first.indent).count();
         let (entry, rest) = lines.split_at_mut(length);
 
+        // Once its dash is removed, the entry can be parsed like any other value.
         entry[0] = first.list_entry().ok_or(FrontMatterError { line: first.number })?;
         entries.push(parse_block(entry, depth + 1)?);
         lines = rest;
@@ -120,6 +128,7 @@ fn split_field(text: &str) -> Option<(&str, &str)> {
 
 /// Parses a string or a list in brackets, either of which may continue on more lines.
 fn parse_inline(first: &str, more: &[Line<'_>]) -> Value {
+    // A marker such as `|` or `>-` only announces that the text is on the following lines.
     let is_block_scalar = first.starts_with(['|', '>']) && first.len() <= 3;
     let first = (!is_block_scalar).then_some(first);
     let text = first

@@ -8,7 +8,7 @@ use agentcoord::core::task::{Issue, NewTask};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::prose::{Label, Reference, Relation, find_statements, join_lines, parse_label, parse_references};
+use super::prose::{Label, Reference, Relation, Statement, find_statements, join_lines, parse_label, parse_references};
 use crate::error::PlanError;
 use crate::invalid_entries::{EntryKind, InvalidEntries};
 use crate::source::text::normalize_text;
@@ -46,48 +46,89 @@ impl ParsedIssue {
     /// Reads statements such as `Depends on #12`, and task lists of other issues.
     fn read_dependencies(&mut self) {
         let body = normalize_text(self.task.description.as_deref().unwrap_or_default());
+        // Every other part is inside a code block.
         let prose = body.split("```").step_by(2).flat_map(str::lines);
 
         for line in join_lines((0..).zip(prose)) {
-            let listed = line.text.strip_prefix("[ ] ").filter(|entry| entry.starts_with('#'));
-            let mut lists = Vec::from_iter(listed.map(|entry| (entry, false)));
-
-            for statement in find_statements(&line.text) {
-                // In running text, `after #12` more often says when a bug appeared.
-                let is_order = statement.relation == Relation::After && statement.lead.trim().is_empty();
-                if statement.is_unambiguous() || (is_order && !line.text.starts_with("After")) {
-                    lists.push((
-                        statement.object,
-                        statement.is_unambiguous() && statement.is_annotation(),
-                    ));
-                }
+            if let Some(entry) = line.text.strip_prefix("[ ] ")
+                && entry.starts_with('#')
+            {
+                self.add_dependencies(entry, Origin::Prose);
             }
 
-            for (list, is_field) in lists {
-                for reference in parse_references(list) {
-                    self.add_dependency(&reference, is_field);
+            for statement in find_statements(&line.text) {
+                if let Some(origin) = classify_statement(&statement, &line.text) {
+                    self.add_dependencies(statement.object, origin);
                 }
             }
         }
     }
 
-    fn add_dependency(&mut self, reference: &Reference<'_>, is_field: bool) {
+    /// Reads GitHub's `blockedBy` field, which is either a list of issues or an object that has one in `nodes`.
+    fn read_blockers(&mut self, blocked_by: &Value) {
+        let blockers = blocked_by.get("nodes").unwrap_or(blocked_by).as_array();
+
+        for blocker in blockers
+            .into_iter()
+            .flatten()
+            .filter(|blocker| blocker["state"] != "CLOSED")
+        {
+            // If both repositories are known, the URL shows whether the blocker is in another one.
+            let reference = match (blocker["url"].as_str(), &self.issue.repository) {
+                (Some(url), Some(_)) => url.to_owned(),
+                _ => format!("#{}", blocker.get("number").unwrap_or(blocker)),
+            };
+            self.add_dependencies(&reference, Origin::Field);
+        }
+    }
+
+    /// Adds the issues in a list such as `#12 and #14`.
+    fn add_dependencies(&mut self, list: &str, origin: Origin) {
+        for reference in parse_references(list) {
+            let numbers = self.find_issue_numbers(&reference);
+
+            let looks_like_issue = reference.text.contains('#') || reference.text.contains("/issues/");
+            let is_meant_as_dependency = origin == Origin::Field || looks_like_issue;
+            if numbers.is_empty() && is_meant_as_dependency {
+                self.unclear_dependencies.push(excerpt(reference.text));
+            }
+            self.dependencies
+                .extend(numbers.into_iter().filter(|&number| number != self.issue.number));
+        }
+    }
+
+    /// Returns the issues of this repository that a reference names, either as `#12` or by their URL.
+    fn find_issue_numbers(&self, reference: &Reference<'_>) -> Vec<u32> {
         let labels = reference.labels.iter().filter(|label| label.kind == Label::ISSUE);
         let mut numbers = Vec::from_iter(labels.map(|label| label.number[0]));
 
-        let own_issues = self
-            .issue
-            .repository
-            .as_ref()
-            .map(|repository| format!("{repository}/issues/"));
-        let linked = own_issues.and_then(|address| parse_label(reference.text.split_once(&address)?.1));
-        numbers.extend(linked.map(|(label, _)| label.number[0]));
-
-        if numbers.is_empty() && (is_field || reference.text.contains('#') || reference.text.contains("/issues/")) {
-            self.unclear_dependencies.push(excerpt(reference.text));
+        if let Some(repository) = &self.issue.repository
+            && let Some((_, after_address)) = reference.text.split_once(&format!("{repository}/issues/"))
+            && let Some((label, _)) = parse_label(after_address)
+        {
+            numbers.push(label.number[0]);
         }
-        self.dependencies
-            .extend(numbers.into_iter().filter(|&number| number != self.issue.number));
+        numbers
+    }
+}
+
+/// Where a list of dependencies was found.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    /// A field such as `Depends on: ...`, in which every entry is meant as a dependency.
+    Field,
+    /// Other text, in which only references to issues count.
+    Prose,
+}
+
+/// Returns `None` if the statement in this line isn't about what the issue waits for.
+fn classify_statement(statement: &Statement<'_>, line: &str) -> Option<Origin> {
+    match statement.relation {
+        Relation::DependsOn | Relation::BlockedBy if statement.is_annotation() => Some(Origin::Field),
+        Relation::DependsOn | Relation::BlockedBy => Some(Origin::Prose),
+        // A line that starts with `Requires #12` counts, but `After #12` more often says when a bug appeared.
+        Relation::After if statement.lead.trim().is_empty() && !line.starts_with("After") => Some(Origin::Prose),
+        Relation::After | Relation::Before => None,
     }
 }
 
@@ -194,22 +235,7 @@ fn parse_issue(fields: Line) -> Result<ParsedIssue, IssueError> {
         unclear_dependencies: Vec::new(),
     };
     parsed.read_dependencies();
-
-    let blockers = fields.blocked_by.get("nodes").unwrap_or(&fields.blocked_by);
-    for blocker in blockers
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter(|blocker| blocker["state"] != "CLOSED")
-    {
-        let reference = match (blocker["url"].as_str(), &parsed.issue.repository) {
-            (Some(url), Some(_)) => url.to_owned(),
-            _ => format!("#{}", blocker.get("number").unwrap_or(blocker)),
-        };
-        for reference in parse_references(&reference) {
-            parsed.add_dependency(&reference, true);
-        }
-    }
+    parsed.read_blockers(&fields.blocked_by);
     Ok(parsed)
 }
 

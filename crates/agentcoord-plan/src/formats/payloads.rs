@@ -1,6 +1,8 @@
 //! Turns a JSON document in AgentCoord's own format into JSON lines, without changing the tasks' payloads.
 //!
-//! The tasks are found by searching a [`Value`], which rounds numbers. Each payload passes through that as a string.
+//! The tasks are found by searching a [`Value`], which rounds numbers. To protect a payload, it's first replaced with a
+//! string that holds its JSON, so `{"n": 1.10}` becomes `"{\"n\":1.10}"`. The string is unwrapped when the line is
+//! written.
 
 use jsonc_parser::ast::Value as Node;
 use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
@@ -9,6 +11,15 @@ use serde_json::value::RawValue;
 use serde_json::{Deserializer, Error, Value, json};
 
 use super::json::group_into_lists;
+
+/// How the `payload` field of a task is written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Payloads {
+    /// As a string that holds its JSON.
+    Quoted,
+    /// As it is. This applies inside a payload, where an object with a title isn't a task.
+    Plain,
+}
 
 /// Writes each of the document's tasks on a line.
 pub(super) fn to_json_lines(json: &str) -> serde_json::Result<String> {
@@ -20,7 +31,7 @@ pub(super) fn to_json_lines(json: &str) -> serde_json::Result<String> {
     for document in documents {
         let parsed = parse_to_ast(document, &CollectOptions::default(), &ParseOptions::default());
         if let Some(node) = parsed.map_err(Error::custom)?.value {
-            values.push(serde_json::from_str(&to_strict_json(&node, true))?);
+            values.push(serde_json::from_str(&to_strict_json(&node, Payloads::Quoted))?);
         }
     }
 
@@ -28,17 +39,18 @@ pub(super) fn to_json_lines(json: &str) -> serde_json::Result<String> {
     Ok(entries.map(|entry| to_json_line(entry) + "\n").collect())
 }
 
-fn to_strict_json(node: &Node<'_>, quotes_payloads: bool) -> String {
+/// Writes a value without comments or trailing commas, keeping the digits of its numbers.
+fn to_strict_json(node: &Node<'_>, payloads: Payloads) -> String {
     match node {
         Node::Object(object) => {
-            let is_task = quotes_payloads && object.get("title").is_some();
+            let is_task = payloads == Payloads::Quoted && object.get("title").is_some();
             join_fields(object.properties.iter().map(|field| match field.name.as_str() {
-                name @ "payload" if is_task => (name, json!(to_strict_json(&field.value, false)).to_string()),
-                name => (name, to_strict_json(&field.value, quotes_payloads)),
+                name @ "payload" if is_task => (name, json!(to_strict_json(&field.value, Payloads::Plain)).to_string()),
+                name => (name, to_strict_json(&field.value, payloads)),
             }))
         }
         Node::Array(array) => {
-            let elements = array.elements.iter().map(|node| to_strict_json(node, quotes_payloads));
+            let elements = array.elements.iter().map(|node| to_strict_json(node, payloads));
             format!("[{}]", Vec::from_iter(elements).join(","))
         }
         Node::NumberLit(number) if serde_json::from_str::<&RawValue>(number.value).is_ok() => number.value.to_owned(),

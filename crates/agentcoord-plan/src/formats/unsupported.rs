@@ -18,34 +18,54 @@ pub(crate) fn detect_text_format(file: &str, text: &str, document: &Document) ->
     let extension = Path::new(file).extension().unwrap_or_default().to_ascii_lowercase();
     let body = front_matter::split(text).map_or(text, |(_, body)| body).trim_start();
 
-    // A plan can quote any format. Without tasks, though, the code may be what the user meant to import.
     let has_tasks = document.tasks().next().is_some();
-    let own_lines = body.lines().take_while(|line| !has_tasks || !is_fence(line));
-    let lines = own_lines.filter(|line| !line.trim().is_empty() && !line.starts_with('#'));
-    let lines: Vec<_> = lines.take(SAMPLE_LINES).collect();
+    let lines = sample_lines(body, document);
 
     let starts_as_plan = body.starts_with(['#', '[']) || strip_list_marker(body).is_some();
     let has_other_extension = OTHER_EXTENSIONS.split(' ').any(|other| extension == other);
-    let is_markdown = extension == "md"
-        || extension == "markdown"
-        || document.guess == Some(Guess::NumberedHeadings)
-        || body.lines().any(|line| line.starts_with("## "));
+    let has_markdown_extension = extension == "md" || extension == "markdown";
+    let has_headings =
+        document.guess == Some(Guess::NumberedHeadings) || body.lines().any(|line| line.starts_with("## "));
+    let is_markdown = has_markdown_extension || has_headings;
 
-    if has_other_extension && !(starts_as_plan && document.has_checkboxes()) {
-        Some(OTHER_FORMAT)
-    } else if body.starts_with("#+") || lines.iter().any(|line| is_org_heading(line)) {
-        Some("an Org file")
-    } else if !starts_as_plan && has_multiline_cell(&lines) {
-        Some("a CSV file or similar table")
-    } else if !is_markdown && is_yaml(&lines, document) {
-        Some("YAML")
-    } else if has_tasks {
-        None
-    } else if body.lines().any(starts_json) {
-        Some("JSON with other text around it")
-    } else {
-        (!is_markdown && is_data(&lines)).then_some(OTHER_FORMAT)
+    // A checklist is a plan, whatever its file is called.
+    let is_checklist = starts_as_plan && document.has_checkboxes();
+    if has_other_extension && !is_checklist {
+        return Some(OTHER_FORMAT);
     }
+
+    // These formats can contain what Markdown takes for list items, so they're refused even if tasks were found.
+    if body.starts_with("#+") || lines.iter().any(|line| is_org_heading(line)) {
+        return Some("an Org file");
+    }
+    if !starts_as_plan && has_multiline_cell(&lines) {
+        return Some("a CSV file or similar table");
+    }
+    if !is_markdown && is_yaml(&lines, document) {
+        return Some("YAML");
+    }
+    if has_tasks {
+        return None;
+    }
+
+    // The remaining checks only serve to explain why no tasks were found.
+    if body.lines().any(starts_json) {
+        return Some("JSON with other text around it");
+    }
+    (!is_markdown && is_data(&lines)).then_some(OTHER_FORMAT)
+}
+
+/// Returns the first lines of a text, without blank lines, headings and comments.
+fn sample_lines<'a>(body: &'a str, document: &Document) -> Vec<&'a str> {
+    // A plan can quote any format, so its sample ends at the first code block. Without tasks, though, the code may be
+    // what the user meant to import.
+    let has_tasks = document.tasks().next().is_some();
+
+    body.lines()
+        .take_while(|line| !has_tasks || !is_fence(line))
+        .filter(|line| !line.trim().is_empty() && !line.starts_with('#'))
+        .take(SAMPLE_LINES)
+        .collect()
 }
 
 fn is_fence(line: &str) -> bool {
@@ -70,9 +90,10 @@ fn is_yaml(lines: &[&str], document: &Document) -> bool {
     let unlisted = lines.iter().filter(|line| strip_list_marker(line).is_none());
     let mut values = unlisted.filter_map(|line| yaml_field_value(line));
     let field_count = lines.iter().filter_map(|line| yaml_field_value(line)).count();
+    let is_mostly_fields = field_count * 2 > lines.len();
 
-    if document.has_checkboxes() || field_count * 2 <= lines.len() {
-        // These introduce a long string, which can contain Markdown.
+    if document.has_checkboxes() || !is_mostly_fields {
+        // It looks like a plan, but it may be YAML with Markdown inside a long string, which `|` or `>` introduces.
         values.any(|value| matches!(value.trim_end_matches(['+', '-']), "|" | ">"))
     } else {
         values.any(|value| !value.is_empty())

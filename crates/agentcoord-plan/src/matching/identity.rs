@@ -1,6 +1,16 @@
 //! The ids, keys and hashes by which later imports recognise a task.
 //!
 //! All of these are stored, and shared with other versions of AgentCoord, so they must never change.
+//!
+//! A task has no field for the [`Fingerprint`] of its item, so that's encoded in one of two names:
+//!
+//! ```text
+//! import/<task id>/<fields>/<hashes>   the idempotency key of a new task
+//! plan-<hashes>-<fields>               the name of a description that an import has updated
+//! ```
+//!
+//! `<hashes>` is the context hash followed by the text hash. `<fields>` is `p<priority>t<tags hash>`, where either
+//! value can be empty. If both are, `<fields>` is left out along with its separator.
 
 use std::collections::BTreeSet;
 
@@ -44,6 +54,8 @@ impl Fingerprint {
             .as_ref()
             .and_then(|name| name.strip_prefix(DESCRIPTION_NAME_PREFIX))
             .map(|hashes| hashes.split_once('-').unwrap_or((hashes, "")));
+        // In a key without fields, the segment before the hashes is the task's id. That never starts with `p`, so it's
+        // read as no priority and no tags.
         let from_creation = task.key.as_ref().and_then(|key| {
             let mut segments = key.rsplit('/');
             Some((segments.next()?, segments.next()?))

@@ -71,7 +71,15 @@ struct Place<'a> {
 #[derive(Default)]
 struct Targets {
     nodes: Vec<usize>,
+    /// Whether some of the references don't match anything in the plan.
     is_incomplete: bool,
+}
+
+/// A table column whose header is a phrase such as `Depends on`.
+#[derive(Clone, Copy)]
+struct DependencyColumn {
+    position: usize,
+    relation: Relation,
 }
 
 struct Linker<'a> {
@@ -85,28 +93,19 @@ struct Linker<'a> {
 impl<'a> Linker<'a> {
     fn read_line(&mut self, place: Place<'a>) {
         let text = &place.line.text;
+        // A statement without a subject shares the previous one's, as in `T5 depends on T3 and blocks T7`.
         let mut subjects = Vec::new();
 
         for statement in find_statements(text) {
-            let named = self.find_subjects(&statement, place, subjects.is_empty());
+            let named = self.find_named_subjects(&statement, place);
             if !named.is_empty() {
                 subjects = named;
+            } else if subjects.is_empty() {
+                subjects.extend(self.infer_subject(&statement, place));
             }
 
             let targets = self.find_targets(&statement, place.node);
-            // `Expected: Waiting for input` is about something other than the task.
-            let field = statement.lead.trim().strip_suffix(':');
-            // So is `idle, waiting for input, running` in its description.
-            let is_listed = !place.is_title && statement.lead.trim_end().ends_with(',');
-            let is_about_task =
-                statement.is_annotation() && !is_listed && field.is_none_or(|name| name.eq_ignore_ascii_case("status"));
-            // A task called `Waiting for players screen` is about waiting.
-            let is_name = place.is_title
-                && self.outline.is_task(place.node)
-                && statement.lead.len() == text.len() - strip_checkbox(text).len()
-                && strip_checkbox(text).starts_with(['W', 'w']);
-            let is_blocked = statement.relation == Relation::BlockedBy && is_about_task && !is_name;
-            if is_blocked && targets.is_incomplete {
+            if targets.is_incomplete && self.says_subject_is_blocked(&statement, place) {
                 let wording = if place.is_title {
                     Wording::Title
                 } else {
@@ -130,26 +129,50 @@ impl<'a> Linker<'a> {
         }
     }
 
+    /// Whether a phrase such as `waiting for` gives the state of its subject, rather than being part of other text.
+    fn says_subject_is_blocked(&self, statement: &Statement<'_>, place: Place<'_>) -> bool {
+        if statement.relation != Relation::BlockedBy || !statement.is_annotation() {
+            return false;
+        }
+
+        // `Expected: Waiting for input` is about something other than the task.
+        let field = statement.lead.trim().strip_suffix(':');
+        if field.is_some_and(|name| !name.eq_ignore_ascii_case("status")) {
+            return false;
+        }
+
+        if place.is_title {
+            let is_task_name =
+                self.outline.is_task(place.node) && starts_title_with_waiting(statement, &place.line.text);
+            !is_task_name
+        } else {
+            // `idle, waiting for input, running` lists the states of something else.
+            !statement.lead.trim_end().ends_with(',')
+        }
+    }
+
     /// Reads a table that has a column such as `Depends on`. An earlier cell of each row names the subject.
-    fn read_table_row(&mut self, place: Place<'a>, dependency_column: &mut Option<(usize, Relation)>) {
+    fn read_table_row(&mut self, place: Place<'a>, dependency_column: &mut Option<DependencyColumn>) {
         let cells: Vec<&str> = place.line.text.split('|').map(str::trim).collect();
 
-        let Some((column, relation)) = *dependency_column else {
-            *dependency_column = cells.iter().enumerate().find_map(|(column, cell)| {
-                let field = format!("{cell}:");
-                let statement = find_statements(&field).into_iter().find(Statement::is_unambiguous)?;
-                Some((column, statement.relation))
-            });
+        let Some(column) = *dependency_column else {
+            *dependency_column = find_dependency_column(&cells);
             return;
         };
 
         let resolve = |cell: &&str| self.resolve_list(cell, place.node).nodes;
-        let subjects = cells.iter().take(column).map(resolve).find(|nodes| !nodes.is_empty());
-        let targets = self.resolve_list(cells.get(column).unwrap_or(&""), place.node);
-        self.link(&subjects.unwrap_or_default(), relation, targets, place);
+        let subjects = cells
+            .iter()
+            .take(column.position)
+            .map(resolve)
+            .find(|nodes| !nodes.is_empty());
+        let targets = self.resolve_list(cells.get(column.position).unwrap_or(&""), place.node);
+        self.link(&subjects.unwrap_or_default(), column.relation, targets, place);
     }
 
-    fn find_subjects(&self, statement: &Statement<'_>, place: Place<'_>, is_first: bool) -> Vec<usize> {
+    /// Finds the nodes whose labels start a statement, as in `T5 and T6 depend on T3`. A statement in a title is always
+    /// about that title's node.
+    fn find_named_subjects(&self, statement: &Statement<'_>, place: Place<'_>) -> Vec<usize> {
         if place.is_title {
             return vec![place.node];
         }
@@ -157,24 +180,35 @@ impl<'a> Linker<'a> {
         let references = parse_references(statement.lead);
         let labelled = references.iter().take_while(|reference| !reference.labels.is_empty());
         let labels = labelled.flat_map(|reference| &reference.labels);
-        let named: Vec<_> = labels
+        labels
             .filter_map(|label| self.names.find_label(label, place.node))
-            .collect();
-        if !named.is_empty() || !is_first {
-            return named;
+            .collect()
+    }
+
+    /// Works out what a statement is about if it doesn't start with a label.
+    fn infer_subject(&self, statement: &Statement<'_>, place: Place<'_>) -> Option<usize> {
+        if self.outline.is_task(place.node) {
+            return Some(place.node);
         }
 
+        // A line such as `Depends on: Phase 1` is about the section that it's in.
         let node = &self.outline.nodes[place.node];
         let is_section = node.kind != NodeKind::Document || node.label.is_some();
         let starts_line = !statement.lead.contains(char::is_alphanumeric);
-        if self.outline.is_task(place.node) || (is_section && starts_line) {
-            return vec![place.node];
+        if is_section && starts_line {
+            return Some(place.node);
         }
 
-        let mentioned = self.names.find_mentions(statement.lead, place.node).pop();
-        let titled = || self.names.find_title(statement.lead, place.node);
-        let own = || (node.label.is_some() && statement.is_unambiguous()).then_some(place.node);
-        Vec::from_iter(mentioned.or_else(titled).or_else(own))
+        // A sentence is about the last label before the phrase, or else the title that it starts with.
+        if let Some(mentioned) = self.names.find_mentions(statement.lead, place.node).pop() {
+            return Some(mentioned);
+        }
+        if let Some(titled) = self.names.find_title(statement.lead, place.node) {
+            return Some(titled);
+        }
+
+        // In a section such as `Phase 2`, `This work depends on T3` is about the whole section.
+        (node.label.is_some() && statement.is_unambiguous()).then_some(place.node)
     }
 
     fn find_targets(&self, statement: &Statement<'_>, from: usize) -> Targets {
@@ -182,24 +216,13 @@ impl<'a> Linker<'a> {
             return self.resolve_list(statement.object, from);
         }
 
-        // `after 3 retries` and `requires Python 3` aren't about other tasks.
         let mut targets = Targets::default();
         for reference in parse_references(statement.object) {
-            let is_reference = match reference.labels.first() {
-                Some(label) if !label.is_bare() => true,
-                Some(label) => !reference.has_other_words && (statement.is_annotation() || label.number.len() > 1),
-                None if statement.is_annotation() => true,
-                // A title of one word, as in `redirect after login`, may be a coincidence.
-                None => {
-                    statement.relation == Relation::After
-                        && reference.text.contains(' ')
-                        && self.names.find_title(reference.text, from).is_some()
-                }
-            };
-            if !is_reference {
+            if !self.may_refer_to_plan(&reference, statement, from) {
                 break;
             }
 
+            // An unknown `T9` is worth reporting, but an unknown `v2` was probably never meant as a reference.
             let found = self.resolve(&reference, from);
             targets.is_incomplete |= found.is_incomplete && reference.labels.iter().any(|label| label.is_explicit());
             targets.nodes.extend(found.nodes);
@@ -207,11 +230,32 @@ impl<'a> Linker<'a> {
         targets
     }
 
+    /// Whether what follows an everyday word such as `after` can mean a part of the plan. `after 3 retries` and
+    /// `requires Python 3` don't.
+    fn may_refer_to_plan(&self, reference: &Reference<'_>, statement: &Statement<'_>, from: usize) -> bool {
+        match reference.labels.first() {
+            // `after T3`
+            Some(label) if !label.is_bare() => true,
+            // `after 3 retries`
+            Some(_) if reference.has_other_words => false,
+            // `(after 3)` or `after 2.1`
+            Some(label) => statement.is_annotation() || label.number.len() > 1,
+            // `(after login)`
+            None if statement.is_annotation() => true,
+            // A title of one word, as in `redirect after login`, may be a coincidence.
+            None if !reference.text.contains(' ') => false,
+            None => statement.relation == Relation::After && self.names.find_title(reference.text, from).is_some(),
+        }
+    }
+
     fn resolve_list(&self, list: &str, from: usize) -> Targets {
         let mut targets = Targets::default();
 
-        // A title may contain `and` or a comma.
-        if let Some(node) = self.names.find_title(list, from).filter(|_| !list.contains('(')) {
+        // A title may contain `and` or a comma, so try the whole list as one. That would ignore everything from a
+        // parenthesis on, including any further references.
+        if !list.contains('(')
+            && let Some(node) = self.names.find_title(list, from)
+        {
             targets.nodes.push(node);
             return targets;
         }
@@ -243,6 +287,7 @@ impl<'a> Linker<'a> {
     }
 
     fn link(&mut self, subjects: &[usize], relation: Relation, targets: Targets, place: Place<'a>) {
+        // A statement is reported if it has targets but no subject, or if unfinished work lacks one of its targets.
         let is_lost = if subjects.is_empty() {
             !targets.nodes.is_empty()
         } else {
@@ -257,6 +302,7 @@ impl<'a> Linker<'a> {
             Relation::Before => (targets.nodes, subjects.to_vec()),
             _ => (subjects.to_vec(), targets.nodes),
         };
+        // Going through a group takes m + n links instead of m × n.
         if dependents.len() > 1 && dependencies.len() > 1 {
             let group = add_group(self.items, Vec::new());
             self.items[group].dependencies = dependencies;
@@ -273,6 +319,22 @@ impl<'a> Linker<'a> {
     }
 }
 
-fn strip_checkbox(title: &str) -> &str {
-    title.trim_start_matches("[ ]").trim_start()
+fn find_dependency_column(headers: &[&str]) -> Option<DependencyColumn> {
+    headers.iter().enumerate().find_map(|(position, header)| {
+        // A word such as `Dependencies` only counts as a phrase when a colon follows it.
+        let field = format!("{header}:");
+        let statement = find_statements(&field).into_iter().find(Statement::is_unambiguous)?;
+        Some(DependencyColumn {
+            position,
+            relation: statement.relation,
+        })
+    })
+}
+
+/// Whether a `BlockedBy` statement is the start of a name such as `Waiting for players screen`. The other phrases of
+/// that relation all begin with `blocked`, so the first letter tells them apart.
+fn starts_title_with_waiting(statement: &Statement<'_>, line: &str) -> bool {
+    let title = line.trim_start_matches("[ ]").trim_start();
+    let checkbox_length = line.len() - title.len();
+    statement.lead.len() == checkbox_length && title.starts_with(['W', 'w'])
 }

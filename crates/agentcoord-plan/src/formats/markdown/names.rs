@@ -15,25 +15,46 @@ enum Name {
     Title(String),
 }
 
+/// Which of the nodes in a section a name refers to.
+#[derive(Clone, Copy, Debug)]
+enum Meaning {
+    Node(usize),
+    /// Several nodes have the name.
+    Ambiguous,
+}
+
+impl Meaning {
+    fn node(self) -> Option<usize> {
+        match self {
+            Self::Node(node) => Some(node),
+            Self::Ambiguous => None,
+        }
+    }
+}
+
+/// An index of the names in a plan.
 #[derive(Debug)]
 pub(super) struct Names<'a> {
     outline: &'a Outline,
-    /// For each name, the node that has it within each section, or `None` if several do.
-    nodes: BTreeMap<Name, BTreeMap<usize, Option<usize>>>,
+    /// For each name, what it means within each section that contains it.
+    nodes: BTreeMap<Name, BTreeMap<usize, Meaning>>,
 }
 
 impl<'a> Names<'a> {
     pub(super) fn new(outline: &'a Outline) -> Self {
-        let mut nodes: BTreeMap<Name, BTreeMap<usize, Option<usize>>> = BTreeMap::new();
+        let mut nodes: BTreeMap<Name, BTreeMap<usize, Meaning>> = BTreeMap::new();
 
         for node in outline.in_document_order() {
             for name in names_of(outline, node) {
                 let by_section = nodes.entry(name).or_default();
                 for section in outline.ancestors(node) {
-                    let found = by_section.entry(section).or_insert(Some(node));
+                    let meaning = by_section.entry(section).or_insert(Meaning::Node(node));
+
                     // `Tests for User Story 1` doesn't compete with the story that it's part of.
-                    *found =
-                        found.filter(|&first| first == node || outline.ancestors(node).any(|outer| outer == first));
+                    let is_within = |first: usize| first == node || outline.ancestors(node).any(|outer| outer == first);
+                    if !meaning.node().is_some_and(is_within) {
+                        *meaning = Meaning::Ambiguous;
+                    }
                 }
             }
         }
@@ -42,12 +63,16 @@ impl<'a> Names<'a> {
 
     /// Finds what `label` means in the text of the node `from`.
     pub(super) fn find_label(&self, label: &Label, from: usize) -> Option<usize> {
-        let is_interchangeable = INTERCHANGEABLE_KINDS.contains(&label.kind.as_str());
-        let other_kinds = INTERCHANGEABLE_KINDS.into_iter().filter(|_| is_interchangeable);
+        let other_kinds: &[&str] = if INTERCHANGEABLE_KINDS.contains(&label.kind.as_str()) {
+            &INTERCHANGEABLE_KINDS
+        } else {
+            &[]
+        };
 
         iter::once(label.kind.as_str())
-            .chain(other_kinds)
+            .chain(other_kinds.iter().copied())
             .find_map(|kind| self.find(&Name::Label(label.with_kind(kind)), from))?
+            .node()
     }
 
     /// Finds what `title` means in the text of the node `from`.
@@ -58,6 +83,7 @@ impl<'a> Names<'a> {
         iter::once(title.as_str())
             .chain(without_noun)
             .find_map(|title| self.find(&Name::Title(title.to_owned()), from))?
+            .node()
     }
 
     /// Finds the nodes whose labels appear anywhere in a text. A plain number could be anything, so it doesn't count.
@@ -70,7 +96,7 @@ impl<'a> Names<'a> {
     }
 
     /// Numbers often restart in each section, so the closest section that has the name decides.
-    fn find(&self, name: &Name, from: usize) -> Option<Option<usize>> {
+    fn find(&self, name: &Name, from: usize) -> Option<Meaning> {
         let by_section = self.nodes.get(name)?;
         let own_section = (!self.outline.is_task(from)).then_some(from);
 

@@ -1,5 +1,9 @@
 //! The tree of a plan's tasks and of the sections that contain them, each with the lines that belong to it.
+//!
+//! A section is a heading, a list item that isn't a task, or a *caption*: a line such as `**Phase 2**` that serves as a
+//! heading although Markdown treats it as a paragraph.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use pulldown_cmark::HeadingLevel;
@@ -7,6 +11,9 @@ use pulldown_cmark::HeadingLevel;
 use super::blocks::{Block, BlockKind, Blocks};
 use crate::formats::prose::{Label, Line, find_phase, join_lines, parse_label, parse_title_label};
 use crate::order::ancestors;
+
+/// A caption can be a whole paragraph, so its title is cut off at this length.
+const MAX_CAPTION_CHARS: usize = 120;
 
 /// A task, or a section that contains tasks.
 #[derive(Debug)]
@@ -55,12 +62,15 @@ impl Outline {
 
         let mut node_of_block = vec![None; blocks.len()];
         for &task in tasks {
-            node_of_block[task] = Some(outline.add(Node::from_block(text, &blocks[task]), None));
+            node_of_block[task] = Some(outline.add(Node::from_block(text, &blocks[task])));
         }
-        outline.add(Node::new(NodeKind::Document, "", 0), None);
+        // The root comes right after the tasks, and the sections after that.
+        outline.add(Node::new(NodeKind::Document, "", 0));
 
         for section in tasks.iter().flat_map(|&task| blocks[task].ancestors(blocks)) {
-            node_of_block[section].get_or_insert_with(|| outline.add(Node::from_block(text, &blocks[section]), None));
+            if node_of_block[section].is_none() {
+                node_of_block[section] = Some(outline.add(Node::from_block(text, &blocks[section])));
+            }
         }
 
         outline.assign_lines(text, parsed, &node_of_block);
@@ -89,9 +99,10 @@ impl Outline {
         order
     }
 
-    fn add(&mut self, node: Node, parent: Option<usize>) -> usize {
+    /// Adds a node without a parent, and returns its index.
+    fn add(&mut self, node: Node) -> usize {
         self.nodes.push(node);
-        self.parents.push(parent);
+        self.parents.push(None);
         self.nodes.len() - 1
     }
 
@@ -101,25 +112,23 @@ impl Outline {
         let mut code = parsed.code.iter().peekable();
         let headings = parsed.blocks.iter().filter(|block| block.is_heading());
         let headings = Vec::from_iter(headings.map(|heading| heading.range.start));
+        // The nodes that enclose the current line, outermost first.
         let mut open: Vec<OpenNode> = Vec::new();
-        let mut lines = Vec::new();
+        let mut lines_by_node: BTreeMap<usize, Vec<(usize, &str)>> = BTreeMap::new();
 
         for (number, range) in (1..).zip(line_ranges(text)) {
             let line = &text[range.clone()];
             let content_start = range.end - line.trim_start().len();
-            while open.pop_if(|node| node.end <= content_start).is_some() {}
 
+            // Close the nodes that ended before this line, and open those that start on it.
+            while open.pop_if(|node| node.end <= content_start).is_some() {}
             let mut starts_block = false;
             while let Some((block, node)) = blocks.next_if(|(block, _)| block.range.start < range.end) {
                 starts_block = true;
-                if block.is_heading() {
-                    while open.pop_if(|node| node.is_caption).is_some() {}
-                }
-                if let Some(node) = *node {
-                    self.open_node(&mut open, node, block.range.end, false);
-                }
+                self.open_block(&mut open, block, *node);
             }
 
+            // Move past the code blocks that have ended. If the next one has begun, this line is code.
             while code.next_if(|code| code.end <= content_start).is_some() {}
             if code.peek().is_some_and(|code| code.start < range.end) {
                 continue;
@@ -131,15 +140,22 @@ impl Outline {
             {
                 self.open_caption(&mut open, caption, text.len());
             }
-            lines.push((open.last().map_or(self.root, |node| node.index), number, line));
+            lines_by_node
+                .entry(self.innermost(&open))
+                .or_default()
+                .push((number, line));
         }
 
-        lines.sort_by_key(|&(node, ..)| node);
-        for own in lines.chunk_by(|a, b| a.0 == b.0) {
-            self.nodes[own[0].0].lines = join_lines(own.iter().map(|&(_, number, line)| (number, line)));
+        for (node, lines) in lines_by_node {
+            self.nodes[node].lines = join_lines(lines);
         }
     }
 
+    fn innermost(&self, open: &[OpenNode]) -> usize {
+        open.last().map_or(self.root, |node| node.index)
+    }
+
+    /// `headings` has the byte offset of each heading, in ascending order.
     fn has_task_before_next_heading(&self, offset: usize, headings: &[usize]) -> bool {
         let tasks = &self.nodes[..self.task_count];
         let task = tasks.get(tasks.partition_point(|task| task.offset < offset));
@@ -148,9 +164,28 @@ impl Outline {
         task.is_some_and(|task| heading.is_none_or(|&heading| task.offset < heading))
     }
 
-    fn open_node(&mut self, open: &mut Vec<OpenNode>, index: usize, end: usize, is_caption: bool) {
-        self.parents[index] = Some(open.last().map_or(self.root, |node| node.index));
-        open.push(OpenNode { index, end, is_caption });
+    fn open_node(&mut self, open: &mut Vec<OpenNode>, node: OpenNode) {
+        self.parents[node.index] = Some(self.innermost(open));
+        open.push(node);
+    }
+
+    /// Opens a block's node, if it has one. A heading ends the captions before it either way.
+    fn open_block(&mut self, open: &mut Vec<OpenNode>, block: &Block, node: Option<usize>) {
+        if block.is_heading() {
+            while open.pop_if(|outer| outer.is_caption).is_some() {}
+        }
+
+        if let Some(index) = node {
+            let end = block.range.end;
+            self.open_node(
+                open,
+                OpenNode {
+                    index,
+                    end,
+                    is_caption: false,
+                },
+            );
+        }
     }
 
     /// A caption ends the list before it, and any earlier caption of its kind.
@@ -163,14 +198,22 @@ impl Outline {
         open.truncate(first_closed.unwrap_or(open.len()));
 
         let end = open.last().map_or(text_end, |node| node.end);
-        let index = self.add(caption, None);
-        self.open_node(open, index, end, true);
+        let index = self.add(caption);
+        self.open_node(
+            open,
+            OpenNode {
+                index,
+                end,
+                is_caption: true,
+            },
+        );
     }
 }
 
 /// A node that encloses the current line.
 struct OpenNode {
     index: usize,
+    /// The byte offset at which it ends.
     end: usize,
     is_caption: bool,
 }
@@ -212,6 +255,7 @@ impl Node {
         let is_bold = line.starts_with("**") && line.trim_end().trim_end_matches(':').ends_with("**");
         let label = match parse_title_label(line) {
             Some((label, rest)) => {
+                // `Phase 2 adds the writer` is a sentence.
                 let is_sentence = rest.trim_start().starts_with(char::is_lowercase);
                 (label.is_phase() && !is_sentence).then_some(label)
             }
@@ -219,7 +263,7 @@ impl Node {
             None => None,
         }?;
 
-        let title: String = line.chars().filter(|&c| c != '*').take(120).collect();
+        let title: String = line.chars().filter(|&c| c != '*').take(MAX_CAPTION_CHARS).collect();
         Some(Self {
             label: Some(label),
             ..Self::new(NodeKind::Heading, title.trim(), offset)

@@ -15,50 +15,72 @@ const EXPLANATIONS: &[&str] = &[":", ";", "(", " - ", "—"];
 /// These may start an explanation too, or just continue a phrase such as `complete for admins`.
 const CONTINUATIONS: &[&str] = &[",", " until ", " to ", " for "];
 
+/// A state that was read from the plan.
+#[derive(Clone, Copy)]
+struct Status {
+    state: ItemState,
+    /// The wording that it comes from, if that may not have been meant as a state.
+    guessed_from: Option<Wording>,
+}
+
 /// Refines the state that each task has from its checkbox. Returns the tasks that are done without being
 /// ticked.
 pub(super) fn apply_stated_states(items: &mut [Item], outline: &Outline) -> Vec<usize> {
-    let stated: Vec<Option<(ItemState, Option<Wording>)>> =
-        (0..outline.nodes.len()).map(|node| find_state(outline, node)).collect();
+    let statuses: Vec<Option<Status>> = (0..outline.nodes.len())
+        .map(|node| find_status(outline, node))
+        .collect();
     let mut unticked = Vec::new();
 
     for task in 0..outline.task_count {
-        // An empty checkbox is better evidence than a heading that says its phase is done or has begun.
-        let is_inherited = |(state, _): &(ItemState, _)| match state {
-            ItemState::Cancelled | ItemState::Deferred | ItemState::Blocked => true,
-            ItemState::Done => items[task].checkbox.is_none(),
-            _ => false,
+        // A ticked or cancelled checkbox takes precedence over words.
+        if !matches!(items[task].state, ItemState::Open | ItemState::Unknown) {
+            continue;
+        }
+        let Some(status) = statuses[task].or_else(|| inherit_status(items, outline, &statuses, task)) else {
+            continue;
         };
-        let state_of = |outer: usize| {
-            if outline.is_task(outer) {
-                Some((items[outer].state, items[outer].guessed_from))
-            } else {
-                stated[outer]
-            }
-        };
-        let inherited = outline.ancestors(task).filter_map(state_of).find(is_inherited);
 
         let item = &mut items[task];
-        if matches!(item.state, ItemState::Open | ItemState::Unknown)
-            && let Some((state, wording)) = stated[task].or(inherited)
-        {
-            if (item.state, state) == (ItemState::Open, ItemState::Done) {
-                unticked.push(task);
-            }
-            item.state = state;
-            item.guessed_from = wording;
+        if item.state == ItemState::Open && status.state == ItemState::Done {
+            unticked.push(task);
         }
+        item.state = status.state;
+        item.guessed_from = status.guessed_from;
     }
     unticked
 }
 
-/// Returns a node's state, along with its source if it's only a guess.
-fn find_state(outline: &Outline, index: usize) -> Option<(ItemState, Option<Wording>)> {
+/// Finds the nearest task or section around `task` whose status also applies to what's inside it.
+fn inherit_status(items: &[Item], outline: &Outline, statuses: &[Option<Status>], task: usize) -> Option<Status> {
+    // An outer task comes earlier in the text, so its item is already up to date.
+    let status_of = |outer: usize| {
+        if outline.is_task(outer) {
+            Some(Status {
+                state: items[outer].state,
+                guessed_from: items[outer].guessed_from,
+            })
+        } else {
+            statuses[outer]
+        }
+    };
+    // An empty checkbox is better evidence than a heading that says its phase is done or has begun.
+    let is_inherited = |status: &Status| match status.state {
+        ItemState::Cancelled | ItemState::Deferred | ItemState::Blocked => true,
+        ItemState::Done => items[task].checkbox.is_none(),
+        _ => false,
+    };
+
+    outline.ancestors(task).filter_map(status_of).find(is_inherited)
+}
+
+/// Reads a node's own status. If it has several, words take precedence over symbols.
+fn find_status(outline: &Outline, index: usize) -> Option<Status> {
     let node = &outline.nodes[index];
     let is_task = outline.is_task(index);
 
     // The status of a whole document says whether the plan is approved, not what to do with its tasks.
-    if node.kind == NodeKind::Document && node.label.is_none() && !is_task {
+    let is_whole_document = node.kind == NodeKind::Document && node.label.is_none();
+    if is_whole_document && !is_task {
         return None;
     }
 
@@ -67,27 +89,54 @@ fn find_state(outline: &Outline, index: usize) -> Option<(ItemState, Option<Word
         let (name, value) = line.text.split_once(':')?;
         name.trim_matches('_').eq_ignore_ascii_case("status").then_some(value)
     });
-    let last_part = [" - ", " – ", "—"]
+    let stated = |state| Status {
+        state,
+        guessed_from: None,
+    };
+    let guessed = |state| Status {
+        state,
+        guessed_from: Some(Wording::Title(index)),
+    };
+
+    // `Status: done`
+    if let Some(state) = field.and_then(parse_status) {
+        return Some(stated(state));
+    }
+    // `Add a page (deferred)`
+    if let Some(state) = find_remarks(title).find_map(parse_remark) {
+        return Some(guessed(state));
+    }
+    // A section called `Cancelled`
+    if !is_task && let Some(state) = parse_section_title(title) {
+        return Some(stated(state));
+    }
+    // `Add a page ✅`
+    if let Some(state) = find_symbol(title, node.kind) {
+        return Some(guessed(state));
+    }
+    // `Status: ✅`. As in a heading, the symbol can be anywhere.
+    find_symbol(field?, NodeKind::Heading).map(stated)
+}
+
+/// Iterates over the parts of a title that could be a status: `Login (done)`, `Login - done` and `DONE: Login`.
+fn find_remarks(title: &str) -> impl Iterator<Item = &str> {
+    let after_dash = [" - ", " – ", "—"]
         .iter()
         .find_map(|dash| Some(title.rsplit_once(dash)?.1));
-    let first_part = title
+    let uppercase_prefix = title
         .split_once(':')
-        .map(|(first, _)| first)
-        .filter(|first| !first.contains(char::is_lowercase));
+        .map(|(prefix, _)| prefix)
+        .filter(|prefix| !prefix.contains(char::is_lowercase));
+
+    bracketed(title).chain(after_dash).chain(uppercase_prefix)
+}
+
+fn parse_section_title(title: &str) -> Option<ItemState> {
     // `Blocked, muted and reported users` is a topic.
-    let whole_title = (!is_task && !cut_at(title, EXPLANATIONS).contains(',')).then_some(title);
-
-    let mut remarks = bracketed(title).chain(last_part).chain(first_part);
-    let stated = |state| (state, None);
-    let guessed = |state| (state, Some(Wording::Title(index)));
-
-    field
-        .and_then(parse_status)
-        .map(stated)
-        .or_else(|| remarks.find_map(parse_remark).map(guessed))
-        .or_else(|| whole_title.and_then(parse_remark).map(stated))
-        .or_else(|| find_symbol(title, node.kind).map(guessed))
-        .or_else(|| find_symbol(field?, NodeKind::Heading).map(stated))
+    if cut_at(title, EXPLANATIONS).contains(',') {
+        return None;
+    }
+    parse_remark(title)
 }
 
 /// Parses a part of a title. Completing a task can't be undone, so a word for "done" only counts on its own.

@@ -30,6 +30,9 @@ const FILLERS: &[&str] = &[
 /// Words that start a remark, which ends a list of references.
 const REMARK_WORDS: &[&str] = &["which", "but", "so", "as", "because", "since", "then", "not", "can"];
 
+/// What can come between the ends of a range, as in `T1-T5` and `T1 to T5`.
+const RANGE_SIGNS: &[&str] = &["-", "–", "...", "..", "…", "to ", "through "];
+
 /// One entry of a list.
 #[derive(Debug)]
 pub(crate) struct Reference<'a> {
@@ -75,6 +78,7 @@ fn split_list(list: &str) -> Vec<&str> {
         match c {
             '(' => depth += 1,
             ')' => depth = depth.saturating_sub(1),
+            // This character is in parentheses, or is part of the separator that was just found.
             _ if depth > 0 || offset < start => {}
             _ => {
                 let separators = [",", ";", "&", " + ", " and ", " or "];
@@ -113,10 +117,12 @@ fn parse_labels<'a>(text: &'a str, kind: &mut String) -> (Vec<Label>, &'a str) {
 
     loop {
         let next = rest.trim_start_matches([' ', '/', '+']);
-        let range_end = ["-", "–", "...", "..", "…", "to ", "through "]
-            .iter()
-            .find_map(|dash| next.strip_prefix(dash))
-            .filter(|_| !labels.is_empty());
+        // A sign only continues a range if there's a label before it.
+        let range_end = if labels.is_empty() {
+            None
+        } else {
+            RANGE_SIGNS.iter().find_map(|&sign| next.strip_prefix(sign))
+        };
         let Some((mut label, after)) = parse_label(range_end.unwrap_or(next).trim_start()) else {
             return (labels, rest);
         };
@@ -126,7 +132,9 @@ fn parse_labels<'a>(text: &'a str, kind: &mut String) -> (Vec<Label>, &'a str) {
         }
         kind.clone_from(&label.kind);
 
-        if let Some(first) = labels.last().filter(|_| range_end.is_some()) {
+        if range_end.is_some()
+            && let Some(first) = labels.last()
+        {
             let Some(between) = labels_between(first, &label) else {
                 // Half a range would be a misreading, so the caller gets to report all of it.
                 return (Vec::new(), text);
@@ -142,7 +150,10 @@ fn parse_labels<'a>(text: &'a str, kind: &mut String) -> (Vec<Label>, &'a str) {
 fn labels_between(first: &Label, last: &Label) -> Option<Vec<Label>> {
     let (&from, stem) = first.number.split_last()?;
     let (&to, last_stem) = last.number.split_last()?;
-    if first.kind != last.kind || stem != last_stem || to <= from || to - from >= MAX_RANGE_LABELS {
+
+    let is_same_series = first.kind == last.kind && stem == last_stem;
+    let is_plausible = from < to && to - from < MAX_RANGE_LABELS;
+    if !is_same_series || !is_plausible {
         return None;
     }
 

@@ -1,5 +1,7 @@
 //! Finds statements such as `depends on T1 and T2` in a text. What they refer to is up to the caller.
 
+use std::ops::Range;
+
 use super::label::parse_label;
 
 /// What a statement says about its subject.
@@ -78,6 +80,9 @@ const PHRASES: &[(Relation, &[&str])] = &[
 
 const NEGATIONS: &[&str] = &["not", "no", "never", "n't", "no longer", "nothing"];
 
+/// A line that ends with one of these continues on the next line.
+const WRAPPED_ENDINGS: &[&str] = &[",", " and", " on", " by", "depends", "after"];
+
 /// A line of text without its markup, joined with any lines that continue it.
 #[derive(Debug)]
 pub(crate) struct Line {
@@ -108,52 +113,66 @@ impl Statement<'_> {
 }
 
 /// Strips the markup from numbered lines. A statement that's wrapped, or followed by a list, ends up on one line.
+///
+/// For example, the lines `**Depends on**`, `- T1` and `- T2` become `Depends on:, T1, T2`.
 pub(crate) fn join_lines<'a>(lines: impl IntoIterator<Item = (usize, &'a str)>) -> Vec<Line> {
     let mut joined: Vec<Line> = Vec::new();
     // While a list of references may follow, this is the indentation that its entries need.
-    let mut list_indent = None;
-    let mut is_wrapped = false;
+    let mut list_indent: Option<usize> = None;
+    let mut follows_wrapped_line = false;
 
     for (number, raw) in lines.into_iter().filter(|(_, raw)| !raw.trim().is_empty()) {
         let indent = raw.len() - raw.trim_start().len();
-        let entry = strip_list_marker(raw);
-        let is_heading = raw.starts_with("##");
+        let is_list_item = strip_list_marker(raw).is_some();
+        let starts_block = is_list_item || is_heading(raw);
+        let mut text = strip_markup(raw);
 
-        let content = entry.unwrap_or(raw).trim();
-        let content = if is_heading {
-            content.trim_start_matches(['#', ' '])
-        } else {
-            content
-        };
-        let text = strip_quotes(&content.replace(['*', '`'], ""));
+        // An entry that makes a statement of its own ends the list of references.
+        let is_in_list = is_list_item && list_indent.is_some_and(|least| indent >= least);
+        let is_reference = is_in_list && find_statements(&text).is_empty();
+        if !is_reference {
+            // If a list item introduces the references, they have to be nested inside it.
+            let entry_indent = if is_list_item { indent + 1 } else { indent };
+            list_indent = introduces_list(&text).then_some(entry_indent);
+        }
 
-        let is_listed = entry.is_some() && list_indent.is_some_and(|least| indent >= least);
-        let separator = if is_listed && find_statements(&text).is_empty() {
-            Some(", ")
-        } else {
-            list_indent = introduces_list(&text).then_some(indent + usize::from(entry.is_some()));
-            (is_wrapped && entry.is_none() && !is_heading).then_some(" ")
-        };
-        is_wrapped = [",", " and", " on", " by", "depends", "after"]
-            .iter()
-            .any(|end| text.ends_with(end));
+        let is_continuation = follows_wrapped_line && !starts_block;
+        follows_wrapped_line = WRAPPED_ENDINGS.iter().any(|&ending| text.ends_with(ending));
 
-        match (joined.last_mut(), separator) {
-            (Some(line), Some(separator)) => line.text.extend([separator, &text]),
-            _ if list_indent.is_some() && !text.ends_with(':') => joined.push(Line {
-                number,
-                text: text + ":",
-            }),
-            _ => joined.push(Line { number, text }),
+        match joined.last_mut() {
+            Some(line) if is_reference => line.text.extend([", ", text.as_str()]),
+            Some(line) if is_continuation => line.text.extend([" ", text.as_str()]),
+            _ => {
+                // A heading such as `Dependencies` only counts as a phrase when a colon follows it.
+                if list_indent.is_some() && !text.ends_with(':') {
+                    text.push(':');
+                }
+                joined.push(Line { number, text });
+            }
         }
     }
     joined
+}
+
+fn is_heading(line: &str) -> bool {
+    line.starts_with("##")
+}
+
+/// Removes a line's list or heading marker, its asterisks and backticks, and its quotation marks.
+fn strip_markup(line: &str) -> String {
+    let content = if is_heading(line) {
+        line.trim().trim_start_matches(['#', ' '])
+    } else {
+        strip_list_marker(line).unwrap_or(line).trim()
+    };
+    strip_quotes(&content.replace(['*', '`'], ""))
 }
 
 /// Removes the quotation marks, along with any quoted message such as `"Waiting for players"`.
 fn strip_quotes(text: &str) -> String {
     let is_message = |part: &str| matches!(match_phrase(&part.to_ascii_lowercase()), Some((Relation::BlockedBy, _)));
 
+    // The parts at odd positions are the ones between quotation marks.
     let parts = text.split(['"', '“', '”']).enumerate();
     parts
         .filter(|&(position, part)| position % 2 == 0 || !is_message(part))
@@ -183,22 +202,12 @@ pub(crate) fn strip_list_marker(line: &str) -> Option<&str> {
 /// Finds the statements in a line, except negated ones.
 pub(crate) fn find_statements(line: &str) -> Vec<Statement<'_>> {
     let lowercase = line.to_ascii_lowercase();
-
-    let mut phrases = Vec::new();
-    let mut position = 0;
-    for (start, _) in lowercase.match_indices(|c: char| c.is_ascii_alphabetic()) {
-        if start >= position
-            && !lowercase[..start].ends_with(char::is_alphanumeric)
-            && let Some((relation, length)) = match_phrase(&lowercase[start..])
-        {
-            position = start + length;
-            phrases.push((relation, start..position));
-        }
-    }
+    let phrases = find_phrases(&lowercase);
 
     let mut statements = Vec::new();
     let mut lead_start = 0;
     for (index, (relation, phrase)) in phrases.iter().enumerate() {
+        // The object runs to the end of its clause, but never into the next phrase.
         let limit = phrases.get(index + 1).map_or(line.len(), |(_, next)| next.start);
         let rest = line[phrase.end..limit].trim_start_matches([':', ' ', '=', '_']);
         let object = &rest[..find_clause_end(rest)];
@@ -218,11 +227,33 @@ pub(crate) fn find_statements(line: &str) -> Vec<Statement<'_>> {
                 object,
             });
         }
-        lead_start = limit - rest.len() + object.len();
+
+        let object_start = limit - rest.len();
+        lead_start = object_start + object.len();
     }
     statements
 }
 
+/// Finds the byte range of each phrase in a lowercase line. A phrase starts a word, and no two phrases overlap.
+fn find_phrases(line: &str) -> Vec<(Relation, Range<usize>)> {
+    let mut phrases = Vec::new();
+    let mut previous_end = 0;
+
+    for (start, _) in line.match_indices(|c: char| c.is_ascii_alphabetic()) {
+        let is_inside_word = line[..start].ends_with(char::is_alphanumeric);
+        if is_inside_word || start < previous_end {
+            continue;
+        }
+
+        if let Some((relation, length)) = match_phrase(&line[start..]) {
+            previous_end = start + length;
+            phrases.push((relation, start..previous_end));
+        }
+    }
+    phrases
+}
+
+/// Returns the relation and the length of the phrase that a lowercase text starts with.
 fn match_phrase(text: &str) -> Option<(Relation, usize)> {
     PHRASES.iter().find_map(|&(relation, phrases)| {
         let phrase = phrases.iter().find(|phrase| {
@@ -233,6 +264,7 @@ fn match_phrase(text: &str) -> Option<(Relation, usize)> {
     })
 }
 
+/// Whether the last word is a negation. Only `n't` can be attached to another word.
 fn ends_with_negation(lead: &str) -> bool {
     NEGATIONS.iter().any(|negation| {
         let before = lead.trim_end().strip_suffix(negation);
@@ -260,9 +292,9 @@ fn find_clause_end(text: &str) -> usize {
 
     for (offset, c) in text.char_indices() {
         let rest = &text[offset..];
-        let is_break = || [". ", " - ", " – ", "-->"].iter().any(|end| rest.starts_with(end));
+        let is_break = || [";", ". ", " - ", " – ", "-->"].iter().any(|end| rest.starts_with(end));
         // These also occur within a list, as in `T1 - T3` and `T1; T2`.
-        let continues = || {
+        let continues_list = || {
             let next = rest.trim_start().strip_prefix(['-', '–', ';']);
             next.is_some_and(|next| parse_label(next.trim_start()).is_some())
         };
@@ -272,7 +304,7 @@ fn find_clause_end(text: &str) -> usize {
             ')' | ']' if depth == 0 => return offset,
             ')' | ']' => depth -= 1,
             '|' | '—' if depth == 0 => return offset,
-            _ if depth == 0 && (c == ';' || is_break()) && !continues() => return offset,
+            _ if depth == 0 && is_break() && !continues_list() => return offset,
             _ => {}
         }
     }
