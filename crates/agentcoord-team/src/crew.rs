@@ -67,10 +67,10 @@ impl<'run> Crew<'run> {
                     Some(at) if at > now_millis() => at,
                     _ => now_millis() + millis(limit_pause),
                 };
-                self.pause(until, format!("it has hit a usage limit: {words}"));
+                self.pause(until, transcript.explain("it has hit a usage limit"));
             }
-            Ending::Outage(Outage::Login) if is_plain => self.retire(format!("it isn't logged in: {words}")),
-            Ending::Outage(Outage::Login) => self.retry_if_it_has_worked(format!("it isn't logged in: {words}")),
+            Ending::Outage(Outage::Login) if is_plain => self.retire(transcript.explain("it isn't logged in")),
+            Ending::Outage(Outage::Login) => self.retry_if_it_has_worked(transcript.explain("it isn't logged in")),
             Ending::Outage(Outage::Error) => self.back_off(limit_pause, &words),
             Ending::Failed(_) if is_plain => self.back_off(limit_pause.min(MAX_COMMAND_PAUSE), &words),
             Ending::Failed(_) | Ending::Stopped => {}

@@ -27,7 +27,7 @@ impl CliError {
                         format!("you haven't claimed task {label}; it's still {status}")
                     }
                     "failed" => format!("task {label} has already failed"),
-                    "dead" => format!("task {label} has run out of attempts"),
+                    "dead" => format!("task {label} is dead: it failed or lost its agent too many times"),
                     "done" | "cancelled" => format!("task {label} is already {status}"),
                     _ => format!("you haven't claimed task {label}; it's {status}"),
                 }
@@ -69,6 +69,13 @@ impl From<GitError> for CliError {
                     .next("if no git is running, remove it", format!("rm '{quoted}'"))
             }
             GitError::TimedOut { .. } => failure.retryable(),
+            GitError::Failed { message, .. } if message.contains("smudge filter git-crypt failed") => Self {
+                message: format!(
+                    "git-crypt isn't supported, because it can't find its key in AgentCoord's worktrees: {}",
+                    failure.message
+                ),
+                ..failure
+            },
             GitError::Io { .. } => Self {
                 code: "FAILED",
                 ..failure

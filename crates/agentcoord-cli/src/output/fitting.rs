@@ -159,6 +159,11 @@ fn excess_width(columns: &[Column], width: usize) -> usize {
     total_width(columns).saturating_sub(columns.iter().map(savings).sum::<usize>() + width)
 }
 
+/// Cuts off the end of text that's too wide, and marks the cut with an ellipsis.
+pub(super) fn truncate_prose(text: &str, width: usize) -> String {
+    truncate(text, width, ColumnKind::Prose)
+}
+
 /// Truncates text to a width. Paths lose their start, and anything else loses its end.
 fn truncate(text: &str, width: usize, kind: ColumnKind) -> String {
     if get_line_width(text) <= width {

@@ -7,11 +7,17 @@ use std::time::Duration;
 use agentcoord_util::escape::escape_line;
 use console::Term;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle, TermLike};
+use tabled::grid::util::string::get_line_width;
 
 use super::Colour;
+use super::fitting::truncate_prose;
 
 const TICK_INTERVAL: Duration = Duration::from_millis(200);
 const MAX_DRAWS_PER_SECOND: u8 = 20;
+/// The columns that a row needs for its spinner, its time and the spaces between its parts.
+const ROW_MARGIN: usize = 7;
+/// The indentation of a line below a row.
+const DETAIL_MARGIN: usize = 4;
 
 static ROWS: OnceLock<MultiProgress> = OnceLock::new();
 
@@ -40,7 +46,11 @@ pub(super) fn write_above(write: impl FnOnce()) {
 }
 
 /// One row, with its subject, its state and the time since it began. It disappears when it's dropped.
-pub(crate) struct LiveRow(ProgressBar);
+pub(crate) struct LiveRow {
+    bar: ProgressBar,
+    /// How many columns aren't available to the subject and the state.
+    margin: usize,
+}
 
 impl LiveRow {
     pub(crate) fn new(subject: &str, colour: Colour) -> Self {
@@ -49,15 +59,19 @@ impl LiveRow {
             Colour::Auto | Colour::Always => "{spinner:.cyan} {wide_msg} {prefix:.cyan} {elapsed:>3.dim}",
         };
         let bar = ROWS.get_or_init(open_rows).add(ProgressBar::new_spinner());
-        let bar = bar
-            .with_finish(ProgressFinish::AndClear)
-            .with_message(escape_line(subject));
+        let bar = bar.with_finish(ProgressFinish::AndClear);
 
         if let Ok(style) = ProgressStyle::with_template(template) {
             bar.set_style(style);
         }
-        bar.enable_steady_tick(TICK_INTERVAL);
-        Self(bar)
+
+        let row = Self {
+            bar,
+            margin: ROW_MARGIN,
+        };
+        row.set_subject(subject);
+        row.bar.enable_steady_tick(TICK_INTERVAL);
+        row
     }
 
     /// Adds a faint line below this row, which disappears when it's dropped.
@@ -67,20 +81,33 @@ impl LiveRow {
             Colour::Auto | Colour::Always => "    {wide_msg:.dim}",
         };
         let rows = ROWS.get_or_init(MultiProgress::new);
-        let bar = rows.insert_after(&self.0, ProgressBar::new_spinner());
+        let bar = rows.insert_after(&self.bar, ProgressBar::new_spinner());
 
         if let Ok(style) = ProgressStyle::with_template(template) {
             bar.set_style(style);
         }
-        Self(bar.with_finish(ProgressFinish::AndClear))
+        Self {
+            bar: bar.with_finish(ProgressFinish::AndClear),
+            margin: DETAIL_MARGIN,
+        }
     }
 
     pub(crate) fn set_subject(&self, subject: &str) {
-        self.0.set_message(escape_line(subject));
+        self.show_subject(&escape_line(subject));
     }
 
     pub(crate) fn set_state(&self, state: &str) {
-        self.0.set_prefix(escape_line(state));
+        self.bar.set_prefix(escape_line(state));
+        // The state may have left less room for the subject.
+        self.show_subject(&self.bar.message());
+    }
+
+    /// Shortens an escaped subject to fit the row, because indicatif would cut it off without an ellipsis.
+    fn show_subject(&self, subject: &str) {
+        let (_, columns) = Term::stderr().size();
+        let taken = self.margin + get_line_width(&self.bar.prefix());
+        self.bar
+            .set_message(truncate_prose(subject, usize::from(columns).saturating_sub(taken)));
     }
 }
 

@@ -63,12 +63,11 @@ impl TaskChange<'_> {
         let latest = FailedAttemptRecord::key(key, self.task.failed_attempts.unwrap_or_default());
         let failure = written_records::<FailedAttemptRecord>(self.event).find(|failure| failure.key == latest)?;
 
-        let how = if failure.crashed == Some(true) {
-            "was lost"
-        } else {
-            "failed"
-        };
+        let has_crashed = failure.crashed == Some(true);
+        let how = if has_crashed { "was lost" } else { "failed" };
         let outlook = match self.task.status {
+            // A lost agent doesn't use up an attempt. Those losses have a limit of their own.
+            TaskStatus::Dead if has_crashed => "and the task is dead: it has lost too many agents",
             TaskStatus::Dead => "and the task is dead: it has run out of attempts",
             TaskStatus::Failed => "and gave up",
             _ => "so the task will be tried again",

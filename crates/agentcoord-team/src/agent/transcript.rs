@@ -241,8 +241,16 @@ impl Transcript {
         Some(excerpt(&redact::secrets(words)))
     }
 
+    /// Describes a `problem`, followed by the agent's last words if it had any.
+    pub(crate) fn explain(&self, problem: &str) -> String {
+        match self.find_last_words() {
+            Some(words) => format!("{problem}: {words}"),
+            None => problem.to_owned(),
+        }
+    }
+
     pub(crate) fn last_words(&self) -> String {
-        self.find_last_words().unwrap_or_else(|| "it said nothing".to_owned())
+        self.find_last_words().unwrap_or_else(|| "no output".to_owned())
     }
 }
 

@@ -91,7 +91,7 @@ impl Turn<'_, '_> {
             Ending::Stopped => Ok(Next::Release(Release::Requeue)),
             Ending::Failed(how) => {
                 self.crew.record(&finished);
-                job.set_back(Change::Fail, &format!("{how}: {}", transcript.last_words()))
+                job.set_back(Change::Fail, &transcript.explain(how))
             }
             Ending::Outage(outage) => self.judge_outage(job, *outage, &finished).await,
         }
@@ -118,11 +118,10 @@ impl Turn<'_, '_> {
         if is_task_suspect || self.crew.deserves_probe(outage) {
             let agent_works = self.crew.probe(&job.log_path()).await?;
             if agent_works && is_task_suspect {
-                let words = finished.transcript.last_words();
-                return job.set_back(
-                    Change::Fail,
-                    &format!("its agent fails on it, but works otherwise: {words}"),
-                );
+                let reason = finished
+                    .transcript
+                    .explain("its agent fails on it, but works otherwise");
+                return job.set_back(Change::Fail, &reason);
             }
         } else {
             self.crew.record(finished);

@@ -256,7 +256,7 @@ impl Team {
         let Finished { ending, transcript } = self.send_on(agent, errand, std::future::pending()).await?;
         let max_pause = self.options.limits.pause;
         let fail = |how: &str, retry_after: Option<Duration>| Reply::Failure {
-            reason: format!("{how}: {}", transcript.last_words()),
+            reason: transcript.explain(how),
             retry_after,
         };
 

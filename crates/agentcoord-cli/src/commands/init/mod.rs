@@ -3,7 +3,7 @@
 mod proposal;
 
 use agentcoord::Workspace;
-use agentcoord::settings::keys::CHECK;
+use agentcoord::settings::keys::{CHECK, SETUP_INPUTS};
 use agentcoord::settings::{Channel, REPOSITORY_FILE, Settings};
 use agentcoord_caller::is_agent;
 use agentcoord_check::{Detected, detect_commands};
@@ -233,7 +233,7 @@ impl Render for View {
     fn table(&self, page: &mut Page) {
         let report = &self.report;
         if !self.was_listed {
-            page.block(describe_files(&report.files, !report.written), 0);
+            page.prose(describe_files(&report.files, !report.written), 0);
         }
 
         if report.written {
@@ -313,17 +313,38 @@ fn describe_file(change: &FileChange, is_preview: bool) -> String {
     };
 
     let consumers: Vec<&str> = change.consumers.iter().map(|consumer| consumer.title()).collect();
-    let summary = format!(
-        "{verb}  {file}   {}: {}",
-        consumers.join(", "),
-        change.commands.join(", ")
-    );
+    let mut commands = Vec::new();
+    let mut explanations = Vec::new();
+    for command in &change.commands {
+        match describe_setup_inputs(command) {
+            Some(explanation) => explanations.push(explanation),
+            None => commands.push(command.as_str()),
+        }
+    }
+
+    let summary = if commands.is_empty() {
+        format!("{verb}  {file}")
+    } else {
+        format!("{verb}  {file}   {}: {}", consumers.join(", "), commands.join(", "))
+    };
 
     let mut lines = vec![summary.as_str()];
+    lines.extend(explanations.iter().map(String::as_str));
     if is_preview {
         lines.extend(change.lines.iter().flat_map(|code| code.lines()));
     }
     lines.join("\n          ") + "\n"
+}
+
+/// Puts `setup_inputs = ["package.json"]` into words. A change lists that among its commands, although it isn't one.
+fn describe_setup_inputs(command: &str) -> Option<String> {
+    let list = command.strip_prefix(SETUP_INPUTS.name)?.strip_prefix(" = ")?;
+    // If the list can't be read, the caller shows the setting as it is.
+    let files: Vec<String> = serde_json::from_str(list).ok()?;
+    Some(format!(
+        "files that trigger a reinstall of your dependencies when they change: {}",
+        files.join(", ")
+    ))
 }
 
 fn describe_gap(gap: &Gap) -> String {

@@ -36,7 +36,7 @@ pub(super) fn describe_choices(proposal: &Detected) -> &'static str {
 
 /// Asks for each command that isn't in the settings yet.
 pub(super) fn edit(context: &Context, proposal: &mut Detected) -> Result<(), CliError> {
-    output::write_stderr(&format!("Press Enter to keep a command, or type {NONE} for none.\n"));
+    output::say(&format!("Press Enter to keep a command, or type {NONE} for none.\n"));
 
     proposal.check = ask_for_command(context, "Run the tests with", proposal.check.as_deref())?;
     if proposal.check.is_none() || find_configured(context.settings(), SETUP).is_some() {

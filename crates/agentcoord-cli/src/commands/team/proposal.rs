@@ -15,6 +15,9 @@ use crate::run_report::describe_left_out;
 /// The most headings to list when parts of the plan's text belong to no task.
 const MAX_HEADINGS: usize = 20;
 
+pub(super) const NOTHING_NEW: &str =
+    "That run has ended, and the plan has nothing new. To do it all again, add --fresh.";
+
 /// A run that hasn't started.
 #[derive(Debug, Serialize)]
 pub(crate) struct Proposal {
@@ -128,6 +131,8 @@ impl Proposal {
         let seats: u64 = self.agents.iter().map(|agent| u64::from(agent.count)).sum();
         let tasks = if self.outlook.is_provisional {
             "A plan that an agent will split into tasks".to_owned()
+        } else if self.task_count == 0 {
+            return format!("No tasks are left to do on {}. Check: {}", self.target, self.check);
         } else {
             count(self.task_count as u64, "task")
         };
@@ -146,6 +151,20 @@ impl Proposal {
     }
 
     pub(super) fn render(&self, page: &mut Page) {
+        // No agent would start, so there are no permissions or prompt to show.
+        if self.outlook.is_over && self.task_count == 0 {
+            page.line(NOTHING_NEW);
+            for line in [
+                describe_split(&self.outlook),
+                describe_earlier_work(&self.outlook, false),
+            ]
+            .concat()
+            {
+                page.line(line);
+            }
+            return;
+        }
+
         self.describe().into_iter().for_each(|line| page.line(line));
 
         page.gap();

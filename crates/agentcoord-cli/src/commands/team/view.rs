@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use agentcoord_team::{Stop, Summary, TaskState};
 use serde::Serialize;
 
-use super::proposal::Proposal;
+use super::proposal::{NOTHING_NEW, Proposal};
 use crate::exit::Exit;
 use crate::output::{Page, Render, Tone};
 use crate::run_report::RunReport;
@@ -49,7 +49,7 @@ impl Ended {
             if self.has_boxes_to_tick && !self.summary.done_earlier.is_empty() {
                 page.line("To tick what was done earlier, run `agentcoord tasks tick`.");
             }
-            return page.line("That run has ended, and the plan has nothing new. To do it all again, add --fresh.");
+            return page.line(NOTHING_NEW);
         }
         if self.has_plan_changed {
             page.toned(Tone::Warn, "The plan has changed during the run.");

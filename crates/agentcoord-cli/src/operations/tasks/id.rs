@@ -50,8 +50,7 @@ pub(crate) async fn resolve_task_id(store: &Store, field: &'static str, typed: &
     }
 
     match &candidates[..] {
-        [] => parsed
-            .map_err(|_| Error::invalid(field, typed, "a task's ID, or the label that its title starts with").into()),
+        [] => parsed.map_err(|_| unknown_label_error(field, typed)),
         [key] => Ok(IdPrefix::parse(field, key)?),
         _ => {
             candidates.truncate(MAX_CANDIDATES);
@@ -65,6 +64,15 @@ pub(crate) async fn resolve_task_id(store: &Store, field: &'static str, typed: &
             .into())
         }
     }
+}
+
+fn unknown_label_error(field: &'static str, typed: &str) -> CliError {
+    let error = Error::invalid(field, typed, "a task's ID, or the label that its title starts with");
+    CliError {
+        message: format!("no task has the ID or label `{typed}`"),
+        ..error.into()
+    }
+    .next("list the tasks", "agentcoord tasks")
 }
 
 async fn find_labelled(store: &Store, label: &TaskLabel) -> agentcoord::Result<Vec<String>> {

@@ -171,6 +171,9 @@ fn labels_work_wherever_ids_do_but_ids_take_precedence() {
             "agentcoord tasks add 'Task 2: Again'; agentcoord tasks show T2",
         )
         .assert_mentions(&["T2 Build on it", "Task 2: Again"]);
+    project
+        .expect("ann", 2, "agentcoord tasks show T9")
+        .assert_mentions(&["no task has the ID or label `T9`", "list the tasks"]);
 
     // An ID that starts with a letter and digits is also a label.
     let script = "until id=$(agentcoord tasks add other -o id | grep '^[a-f][0-9][0-9]'); do :; done

@@ -54,6 +54,7 @@ fn plan_that_is_not_committed_is_ticked_in_place() {
         "- [x] A\n?? PLAN.md"
     );
     run(&project, 0, "team").assert_mentions(&["nothing new"]);
+    run(&project, 0, "team --dry-run").assert_mentions(&["nothing new"]);
 }
 
 #[test]
