@@ -6,7 +6,7 @@
 
 use std::collections::HashSet;
 use std::fs::File;
-use std::io::Read;
+use std::io::{ErrorKind, Read};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -71,9 +71,11 @@ impl Slot {
         Err(Error::unavailable("too many processes are using this workspace"))
     }
 
-    /// Locks and returns the slots of processes that have exited. A slot that can't be read is left for a later call.
+    /// Locks and returns the slots of processes that have exited. A slot that can't be listed or read is left for a
+    /// later call.
     pub(super) fn lock_orphaned(files: &Files, own: usize) -> Vec<Self> {
         list_slots(files)
+            .unwrap_or_default()
             .into_iter()
             .filter(|number| *number != own)
             .filter_map(|number| Self::try_lock(files, number).ok().flatten())
@@ -323,7 +325,7 @@ fn is_unanswered(segments: &[Segment], request: &RequestKey) -> bool {
 /// Reads the records in every slot, including the slots of running processes.
 pub(super) fn read_all(files: &Files) -> Result<Vec<Record>> {
     let mut records = Vec::new();
-    for number in list_slots(files) {
+    for number in list_slots(files)? {
         for path in files.journal(number) {
             if let Some(file) = open::existing_file(&path)? {
                 let (in_file, _) = read_records(&file).map_err(Fault::io("read", &path))?;
@@ -334,12 +336,13 @@ pub(super) fn read_all(files: &Files) -> Result<Vec<Record>> {
     Ok(records)
 }
 
-/// Returns the total size of the slots in bytes, and how many are held by running processes.
+/// Returns the total size of the slots in bytes, and how many are held by running processes. This is only for status
+/// output, so whatever can't be read counts as empty.
 pub(super) fn size(files: &Files) -> (u64, usize) {
     let mut bytes = 0;
     let mut locked = 0;
 
-    for number in list_slots(files) {
+    for number in list_slots(files).unwrap_or_default() {
         let paths = files.journal(number);
         for path in &paths {
             bytes += path.metadata().map_or(0, |meta| meta.len());
@@ -352,12 +355,16 @@ pub(super) fn size(files: &Files) -> (u64, usize) {
 }
 
 /// Returns the numbers of the existing slots, in order. Slot 3, for example, consists of the files `3.a` and `3.b`.
-fn list_slots(files: &Files) -> Vec<usize> {
-    let paths = open::list_directory(&files.journals).unwrap_or_default();
+fn list_slots(files: &Files) -> Result<Vec<usize>> {
+    let paths = match open::list_directory(&files.journals) {
+        Err(Fault::Io { source, .. }) if source.kind() == ErrorKind::NotFound => Vec::new(),
+        listed => listed?,
+    };
+
     let number = |path: &PathBuf| path.file_name()?.to_str()?.strip_suffix(".a")?.parse().ok();
     let mut numbers: Vec<usize> = paths.iter().filter_map(number).collect();
     numbers.sort_unstable();
-    numbers
+    Ok(numbers)
 }
 
 /// Reads the records of a newly opened file, and returns them with their total length in bytes.

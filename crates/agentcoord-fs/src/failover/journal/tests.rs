@@ -44,6 +44,20 @@ fn other_journals_are_ignored_once_a_failover_starts() {
     assert_eq!(two.high_watermark(EPOCH), Csn(0));
 }
 
+#[cfg(unix)]
+#[test]
+fn journals_that_cannot_be_listed_are_not_taken_for_empty() {
+    let (_dir, namespace) = redis_namespace();
+    drop(open_journal(&namespace, EPOCH));
+    let journals = &namespace.files().journals;
+
+    std::fs::remove_dir_all(journals).expect("removed");
+    assert!(read_all(&namespace, EPOCH).expect("no journals").events.is_empty());
+
+    std::fs::write(journals, "").expect("written");
+    read_all(&namespace, EPOCH).expect_err("not a directory");
+}
+
 fn reply_with_events(after: u64, to: u64) -> WithLog<()> {
     let logged = |csn| Logged {
         csn: Csn(csn),
