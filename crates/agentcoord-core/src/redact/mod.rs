@@ -7,6 +7,7 @@
 //! expressions.
 
 mod command;
+mod private_key;
 mod prose;
 mod text;
 mod url;
@@ -16,6 +17,7 @@ use std::fmt;
 use std::ops::Deref;
 
 pub use self::command::command;
+pub use self::private_key::PrivateKeyScanner;
 pub use self::prose::{message, prose};
 pub use self::text::secrets;
 pub use self::url::{origin, url};

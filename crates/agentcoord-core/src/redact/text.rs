@@ -1,5 +1,6 @@
 //! Masks the secrets in a text that has to stay readable in full, such as an agent's final message or a log.
 
+use super::private_key::{PrivateKeyScanner, begins_key};
 use super::word::{has_random_case, has_token_prefix, is_label};
 use super::{MASK, Redacted};
 
@@ -24,28 +25,18 @@ const VERDICTS: [&str; 6] = ["invalid", "incorrect", "correct", "missing", "opti
 #[must_use]
 pub fn secrets(text: &str) -> Redacted {
     let mut masked = String::with_capacity(text.len());
-    let mut is_in_key = false;
+    let mut keys = PrivateKeyScanner::default();
 
     for line in text.split_inclusive('\n') {
         // A single mask replaces all the lines of a private key.
-        if has_key_marker(line, "-----BEGIN") {
-            is_in_key = true;
+        let continues_key = keys.advance(line);
+        if begins_key(line) {
             masked.extend([MASK, "\n"]);
-        }
-        if !is_in_key {
+        } else if !continues_key {
             mask_line(line, &mut masked);
-        }
-
-        // A blank line ends the key too, so that a missing end marker doesn't hide the rest of the text.
-        if has_key_marker(line, "-----END") || line.trim().is_empty() {
-            is_in_key = false;
         }
     }
     Redacted(masked)
-}
-
-fn has_key_marker(line: &str, marker: &str) -> bool {
-    line.contains(marker) && line.contains("PRIVATE KEY")
 }
 
 /// Appends a line to `masked` word by word, replacing each secret with the mask.
@@ -286,6 +277,14 @@ mod tests {
             (&format!("I used `{token}`.\n\n  Then")[..], "I used `***`.\n\n  Then"),
             (&format!("ä {random} ö"), "ä *** ö"),
             (&format!("Use\n{key}\nthere"), "Use\n***\nthere"),
+            (
+                &key.replace("abc", "Proc-Type: 4,ENCRYPTED\n\nabcdefghijklmnopqrstuvwx\nyz=="),
+                "***\n",
+            ),
+            (
+                &key.replace("abc\n-----END", "abc\n\nIt's cut short:"),
+                "***\nIt's cut short: RSA PRIVATE KEY-----",
+            ),
             (
                 "export DB_PASSWORD=swordfish! && make",
                 "export DB_PASSWORD=*** && make",

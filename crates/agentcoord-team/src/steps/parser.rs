@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::mem;
 
-use agentcoord::core::redact;
+use agentcoord::core::redact::{self, PrivateKeyScanner};
 use agentcoord_util::text::truncate;
 use anstream::adapter::strip_str;
 use serde_json::Value;
@@ -29,7 +29,7 @@ pub(super) struct Parser {
     /// The header of the current turn, if it has one.
     header: Option<TurnHeader>,
     is_in_prompt: bool,
-    is_in_private_key: bool,
+    private_keys: PrivateKeyScanner,
     /// The keys of the messages so far. A prompt repeats what people have said before.
     known_messages: HashSet<String>,
     /// The number and kind of each call of this turn, by ID.
@@ -69,7 +69,7 @@ impl Parser {
         let follows_header = self.header.is_some();
         self.header = self.next_header.take();
         self.is_in_prompt = true;
-        self.is_in_private_key = false;
+        self.private_keys = PrivateKeyScanner::default();
         self.calls.clear();
 
         let (sentence, messages) = match &self.header {
@@ -163,17 +163,9 @@ impl Parser {
     /// Adds a line of plain text, unless it's part of a private key. Secrets are masked one line at a time, which
     /// wouldn't catch the lines between a key's `BEGIN` and `END` markers.
     fn record_text(&mut self, line: &str) {
-        let has_key_marker = |marker: &str| line.contains(marker) && line.contains("PRIVATE KEY");
-
-        if !self.is_in_private_key {
+        let continues_key = self.private_keys.advance(line);
+        if !continues_key {
             self.add(StepKind::Text, line, None);
-        }
-
-        // A blank line ends a key too, so that one that was cut short doesn't hide the rest of the turn.
-        if has_key_marker("-----END") || line.trim().is_empty() {
-            self.is_in_private_key = false;
-        } else if has_key_marker("-----BEGIN") {
-            self.is_in_private_key = true;
         }
     }
 

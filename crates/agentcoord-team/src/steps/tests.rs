@@ -126,6 +126,7 @@ fn anything_else_is_text_without_secrets_or_escapes() {
         {"type":"message","role":"assistant","content":"ter2222"}
         {"type":"result"}"#;
     let key = "-----BEGIN RSA PRIVATE KEY-----\nshort\n-----END RSA PRIVATE KEY-----\nafter";
+    let key_with_gap = key.replace("short", "\nabcdefghijklmnopqrstuvwx\nshort");
 
     for (program, output, expected) in [
         (None, event, &[r#"Text {"type":"turn.started"}"#][..]),
@@ -140,6 +141,7 @@ fn anything_else_is_text_without_secrets_or_escapes() {
         (None, "API_KEY=\x1b[1mhunter2222", &["Text API_KEY=***"]),
         (Some("gemini"), parts, &["Said Set API_KEY=***"]),
         (None, key, &["Text ***", "Text after"]),
+        (None, key_with_gap.as_str(), &["Text ***", "Text after"]),
     ] {
         assert_eq!(Fixture::new().take_turn(program, &[], output).read()[1..], *expected);
     }
