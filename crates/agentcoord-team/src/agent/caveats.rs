@@ -18,6 +18,9 @@ const ADMISSIONS: [&str; 12] = [
     "could not", "didn't", "isn't",
 ];
 
+/// The words that start a new clause of a sentence.
+const CONJUNCTIONS: [&str; 5] = ["and", "because", "but", "since", "so"];
+
 /// Something that an agent wants the reviewer to know.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caveat {
@@ -71,9 +74,16 @@ pub(crate) fn find_caveats(summary: &str) -> Vec<Caveat> {
     admissions.chain(marked).collect()
 }
 
+/// The word "nothing" makes a denial of its own clause, as in "nothing is untested", but not of the other clauses, as in
+/// "I couldn't run the tests, so nothing is verified".
 fn is_admission(sentence: &str) -> bool {
-    let sentence = sentence.to_lowercase();
-    ADMISSIONS.iter().any(|words| sentence.contains(words)) && !sentence.contains("nothing")
+    let sentence = sentence.to_lowercase().replace(';', " and ");
+    let words: Vec<&str> = sentence.split_whitespace().collect();
+
+    words.split(|word| CONJUNCTIONS.contains(word)).any(|clause| {
+        let clause = clause.join(" ");
+        ADMISSIONS.iter().any(|admission| clause.contains(admission)) && !clause.contains("nothing")
+    })
 }
 
 /// Marks the caveats in a message as earlier, and drops those that the `later` message repeats.
@@ -128,6 +138,18 @@ mod tests {
 
         assert!(shortened.len() < 3_100);
         assert_eq!(find_caveats(&shortened), find_caveats(&summary));
+    }
+
+    #[test]
+    fn denial_only_covers_its_own_clause() {
+        for (sentence, expected) in [
+            ("I couldn't run the tests, so nothing is verified.", true),
+            ("Nothing else has changed; the parser is untested.", true),
+            ("Nothing is unfinished, unverified or untested.", false),
+            ("Unfinished: nothing.", false),
+        ] {
+            assert_eq!(is_admission(sentence), expected, "{sentence}");
+        }
     }
 
     #[test]
