@@ -148,13 +148,15 @@ impl<'a> TrackedPlan<'a> {
         // the person's version of the plan.
         for _ in 0..MAX_RACES {
             let position = self.refs.locate(target)?;
-            let Some(tip) = &position.tip else { break };
+            let Some(tip) = &position.tip else {
+                return Ok(self.leave_unticked(done));
+            };
 
             let Some(version) = self.read_if_same_plan(tip)? else {
-                break;
+                return Ok(self.leave_unticked(done));
             };
             let Some(file) = self.refs.find_file(tip, &self.path)? else {
-                break;
+                return Ok(self.leave_unticked(done));
             };
             let Some(ticked) = version.tick(done.iter().copied()) else {
                 // Another machine may have just ticked them.
@@ -168,11 +170,14 @@ impl<'a> TrackedPlan<'a> {
                 moved => return moved.map(|()| Ticked::At(commit)),
             }
         }
+        Err(TeamError::Overtaken)
+    }
 
-        // The target hasn't been ticked, which only matters if the person's copy lacks some of these ticks.
+    /// Gives up on a target with another version of the plan. That only matters if the person's copy lacks some ticks.
+    fn leave_unticked(&self, done: &[&Part]) -> Ticked {
         match self.copy.tick(done.iter().copied()) {
-            Some(_) => Ok(Ticked::OtherVersion),
-            None => Ok(Ticked::Nothing),
+            Some(_) => Ticked::OtherVersion,
+            None => Ticked::Nothing,
         }
     }
 
