@@ -22,6 +22,16 @@ const PLAN_WORDS: &[&str] = &[
     "roadmap",
     "next",
 ];
+/// These headings sound like the plan, but say how to check the work, undo it or see the problem, not how to do it.
+const SIDE_PLAN_HEADINGS: &[&str] = &[
+    "test plan",
+    "testing plan",
+    "rollback plan",
+    "rollback steps",
+    "steps to reproduce",
+    "reproduction steps",
+    "repro steps",
+];
 
 /// What can come between the number of a step and its title.
 const TITLE_SEPARATORS: &[char] = &[':', ')', '-', '–', '—', ' '];
@@ -93,13 +103,14 @@ pub(super) fn is_plan_heading(block: &Block) -> bool {
     words.any(|word| PLAN_WORDS.contains(&word.to_lowercase().as_str()))
 }
 
-/// Whether a heading is `Test plan` or `Testing plan`, apart from any number or decoration. Such a section says how to
-/// check the work, not how to do it.
-pub(super) fn is_test_plan_heading(block: &Block) -> bool {
+/// Whether a heading is one of [`SIDE_PLAN_HEADINGS`], apart from any number or decoration.
+pub(super) fn is_side_plan_heading(block: &Block) -> bool {
     if !block.is_heading() {
         return false;
     }
 
     let words = block.title.trim_matches(|c: char| !c.is_alphabetic());
-    words.eq_ignore_ascii_case("test plan") || words.eq_ignore_ascii_case("testing plan")
+    SIDE_PLAN_HEADINGS
+        .iter()
+        .any(|heading| words.eq_ignore_ascii_case(heading))
 }

@@ -234,6 +234,14 @@ const SAMPLES: &[(&str, &[&str])] = &[
         "## Steps\n- Add a reader\n## Test plan\n- Run it",
         &["Add a reader", "Run it"],
     ),
+    (
+        "## Changes\n- Add a reader\n## Rollback plan\n1. Revert it",
+        &["Add a reader"],
+    ),
+    (
+        "## Steps to reproduce\n1. Run it\n## Changes\n- Add a reader",
+        &["Add a reader"],
+    ),
     ("## Summary\nText.\n## Test plan\n- Run it", &["Run it"]),
     (
         "### Story 1.1: Read\n### Story 1.2: Write\n## Next steps",

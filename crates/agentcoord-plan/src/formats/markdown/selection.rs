@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::blocks::{Block, BlockKind};
 use super::checkbox::Mark;
-use super::headings::{StepKind, is_plan_heading, is_test_plan_heading, parse_step};
+use super::headings::{StepKind, is_plan_heading, is_side_plan_heading, parse_step};
 use crate::formats::prose::parse_title_label;
 use crate::warning::Guess;
 
@@ -50,22 +50,22 @@ fn is_closing_checklist(blocks: &[Block], checkboxes: &[usize], steps: &[usize])
     steps.last() < checkboxes.first() && collect_labels(steps).is_disjoint(&collect_labels(checkboxes))
 }
 
-/// Chooses the tasks of a text without checkboxes. A test plan is only taken for the whole plan if the rest of the text
-/// has no tasks.
+/// Chooses the tasks of a text without checkboxes. A side plan, such as a test plan or a rollback plan, is only taken
+/// for the whole plan if the rest of the text has no tasks.
 fn guess_tasks(blocks: &[Block]) -> Selection {
-    let is_outside_test_plan = |block: &Block| {
-        !is_test_plan_heading(block)
+    let is_outside_side_plan = |block: &Block| {
+        !is_side_plan_heading(block)
             && !block
                 .ancestors(blocks)
-                .any(|index| is_test_plan_heading(&blocks[index]))
+                .any(|index| is_side_plan_heading(&blocks[index]))
     };
 
     let anywhere = guess_tasks_among(blocks, |_| true);
-    if anywhere.tasks.iter().any(|&task| is_outside_test_plan(&blocks[task])) {
+    if anywhere.tasks.iter().any(|&task| is_outside_side_plan(&blocks[task])) {
         return anywhere;
     }
 
-    let elsewhere = guess_tasks_among(blocks, is_outside_test_plan);
+    let elsewhere = guess_tasks_among(blocks, is_outside_side_plan);
     if elsewhere.tasks.is_empty() {
         anywhere
     } else {
