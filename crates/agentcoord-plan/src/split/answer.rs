@@ -108,7 +108,7 @@ impl PlanFile {
         let earlier_positions: HashMap<String, usize> = (0..earlier.tasks.len()).map(name_earlier).zip(0..).collect();
         let mut mistakes = Vec::new();
 
-        let (tasks, ids) = self.cut_tasks(&answer.tasks, &earlier_positions, &mut mistakes);
+        let (tasks, ids) = self.cut_tasks(&answer.tasks, earlier, &earlier_positions, &mut mistakes);
         let skipped = self.cut_skipped(&answer.skipped, &mut mistakes);
         let done = self.cut_done(&answer.done, earlier, &earlier_positions, &mut mistakes);
 
@@ -123,6 +123,7 @@ impl PlanFile {
     fn cut_tasks(
         &self,
         entries: &[Entry],
+        earlier: &EarlierRun<'_>,
         earlier_positions: &HashMap<String, usize>,
         mistakes: &mut Vec<String>,
     ) -> (Vec<Part>, Vec<String>) {
@@ -132,8 +133,8 @@ impl PlanFile {
         for entry in entries {
             let id = to_id(&entry.id);
             // An entry for an earlier task needs no lines or title. It may only say what that task has to wait for.
-            let is_earlier = earlier_positions.contains_key(&id);
-            if is_earlier && entry.lines.is_empty() {
+            let earlier_part = earlier_positions.get(&id).map(|&position| earlier.tasks[position].part);
+            if earlier_part.is_some() && entry.lines.is_empty() {
                 continue;
             }
             if ids.contains(&id) {
@@ -145,7 +146,10 @@ impl PlanFile {
                 Err(problem) => mistakes.push(format!("task {id} {problem}")),
                 Ok(part) if part.is_ticked => mistakes.push(format!("task {id} is already ticked")),
                 Ok(part) if part.title.is_empty() => {
-                    if !is_earlier {
+                    // Repeating an earlier task's own lines is harmless, but any other lines would be lost.
+                    let unchanged = earlier_part.and_then(|old| self.find(old));
+                    let is_repeat = unchanged.is_some_and(|old| self.has_same_text(&part, &old));
+                    if !is_repeat {
                         mistakes.push(format!("task {id} has no title"));
                     }
                 }

@@ -151,7 +151,7 @@ impl PlanFile {
     }
 
     /// Returns whether two parts have the same lines, apart from headings, which an agent may or may not include.
-    fn has_same_text(&self, one: &Part, other: &Part) -> bool {
+    pub(super) fn has_same_text(&self, one: &Part, other: &Part) -> bool {
         if one.lines == other.lines {
             return true;
         }

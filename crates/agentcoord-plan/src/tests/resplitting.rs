@@ -41,6 +41,17 @@ fn answer_is_held_against_the_earlier_tasks() {
             }),
             "Cart (same), Tests (same), Login (same), Search (same)",
         ),
+        // Without a title, an earlier task's entry may only cite that task's own lines.
+        (
+            BEFORE.to_owned(),
+            json!({"tasks": [{"id": "K4", "lines": [[5]]}]}),
+            "Cart, Tests, Login, Search",
+        ),
+        (
+            format!("{BEFORE}|## Help|Write a page."),
+            json!({"tasks": [{"id": "K4", "lines": [[6, 7]]}]}),
+            "task K4 has no title",
+        ),
         // A task may wait for the very work that it does again.
         (
             format!("{BEFORE}|- [ ] Help"),
