@@ -64,6 +64,11 @@ pub(crate) fn additional_prefix(name: &str) -> String {
     format!("{name}@")
 }
 
+/// Returns the namespace's name within the name of one of its directories, such as `shop` for `shop@1a2b3c4d`.
+pub(crate) fn namespace_name(directory_name: &str) -> &str {
+    directory_name.split_once('@').map_or(directory_name, |(name, _)| name)
+}
+
 /// Returns the name to give a namespace's directory while it's being deleted. It's never a valid namespace name.
 pub(crate) fn purged_dir(namespace: &Path, id: &Id) -> PathBuf {
     namespace.with_file_name(format!("{PURGED_PREFIX}{id}"))

@@ -32,8 +32,8 @@ pub(super) fn adopt(default_dir: &Path, dir: &Path) -> Result<()> {
     for directory in open::list_directory(&layout::namespaces_dir(default_dir))? {
         let name = directory.file_name().unwrap_or_default().to_string_lossy().into_owned();
         // A directory with an invalid name is left over from a deleted namespace.
-        if let Ok(new) = layout::namespace_dir(dir, &name) {
-            move_database(&Files::new(directory), &Files::new(new))?;
+        if let Ok(new) = layout::namespace_dir(dir, layout::namespace_name(&name)) {
+            move_database(&Files::new(directory), &Files::new(new.with_file_name(&name)))?;
         }
     }
 
@@ -160,6 +160,8 @@ mod tests {
             let new = tempfile::tempdir().unwrap();
             let namespace = open(old.path());
             ModeLock::take(&namespace).unwrap().write(&row).unwrap();
+            let additional = namespace.create_additional("redis://localhost").unwrap();
+            ModeLock::take(&additional).unwrap().write(&row).unwrap();
 
             let kept = [
                 "namespaces/shop/audit.head",
@@ -184,6 +186,8 @@ mod tests {
                 (Some(row.clone()), Some(row.word())),
                 "{point}"
             );
+            let moved_additional = moved.open_additional().unwrap();
+            assert_eq!(moved_additional[0].mode_row().unwrap(), Some(row.clone()), "{point}");
             for file in kept {
                 assert_eq!(fs::read_to_string(new.path().join(file)).unwrap(), file, "{point}");
             }
