@@ -212,7 +212,10 @@ async fn holder(client: &CoordinationClient, path: &str, name: Option<&str>) -> 
     let root = &client.connection().config().root;
     let path = lock_path(root, root, path)?;
     let around = client.store().await?.locks().around(&path).await?;
+    // The error adds a remark to the name if the caller is waiting for itself.
+    let name = name.map(|name| name.trim_end_matches(" (your own session)"));
+
     // If the request was refused because of a waiter, whoever holds a part of the path isn't to blame.
     let mut holders = around.into_iter().flat_map(|(_, state)| state.holders);
-    Ok(holders.find(|lock| name.is_none_or(|name| name.starts_with(&lock.name))))
+    Ok(holders.find(|lock| name.is_none_or(|name| name == lock.name)))
 }
