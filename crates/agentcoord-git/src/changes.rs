@@ -13,11 +13,14 @@ impl Git {
     pub fn read_diff(&self, base: &CommitId, tip: &CommitId, max_bytes: u64) -> Result<Vec<u8>> {
         let mut command = self.program("git");
         command
+            .args(["-c", "core.quotePath=false"])
             .args([
                 "diff",
                 "--no-color",
                 "--no-ext-diff",
                 "--no-textconv",
+                "--src-prefix=a/",
+                "--dst-prefix=b/",
                 "--patch",
                 "--stat=100,60,100",
             ])

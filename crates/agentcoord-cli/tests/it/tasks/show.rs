@@ -108,11 +108,13 @@ fn task_history_is_shown_in_the_terminal_and_the_dashboard() {
 #[tokio::test]
 async fn logs_and_diffs_are_bounded_and_cannot_expose_other_files() {
     let project = Project::new("branch ann").with_check("true");
-    let script = "mkdir many; (cd many; seq 5000 | xargs -n 500 sh -c 'for f; do echo $f > $f; done' -); save many
+    let script =
+        "mkdir many; (cd many; touch 0ß; seq 4999 | xargs -n 500 sh -c 'for f; do echo $f > $f; done' -); save many
         agentcoord tasks add 'T1 Many' -o id; agentcoord tasks claim > /dev/null; land > /dev/null
         cd $TOP/repo/.git/agentcoord; echo SECRET > $TOP/secret.log; ln -s $TOP/secret.log land/link.log
         (yes | head -c 100000000; echo the end) > land/huge.log";
     let key = project.sh("ann", script);
+    project.sh("repo", "git config diff.noprefix true");
 
     let session = CoordinationClient::session("mallory").dir(project.path("repo"));
     let client = session.backend(BackendChoice::Files).await.unwrap();
@@ -150,6 +152,7 @@ async fn logs_and_diffs_are_bounded_and_cannot_expose_other_files() {
 
     let diff = server.get(find_link(&page, "/commits/")).body;
     assert!(diff.contains("5000 files changed") && diff.contains("too long") && diff.len() < 1_000_000);
+    assert!(diff.contains("<code>many/0ß</code>"));
     for range in ["main", "--output=x", "HEAD..HEAD", "../../secret.log"] {
         let reply = server.get(&format!("/commits/{range}"));
         assert!(!reply.body.contains("changed-file"), "{range}");
