@@ -30,7 +30,14 @@ impl Git {
 
         // Notes are stored as commits, which need an author even if the user hasn't configured one.
         self.with_config(&["user.name=agentcoord", "user.email=agentcoord@localhost"])
-            .command(["notes", &format!("--ref={notes}"), "append", "-m", text, "HEAD"])
+            .command([
+                "notes",
+                &format!("--ref={notes}"),
+                "append",
+                "-m",
+                text,
+                commit.as_str(),
+            ])
             .run()?;
         Ok(commit)
     }
