@@ -42,7 +42,8 @@ impl Render for View {
 /// Switches to the branch, or to the task's.
 ///
 /// # Errors
-/// `REFUSED` if the current work can't be set aside; `NOT_FOUND` or `INVALID` if there's no such task or branch.
+/// `REFUSED` if the current work can't be set aside; `NOT_FOUND` or `INVALID` if there's no such task or branch;
+/// `AMBIGUOUS` if several tasks match.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let repository = Repository::open(context)?;
     let queue = repository.land_context(context);
@@ -54,8 +55,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     let switched = match find_task(context, name).await {
         Ok(detail) => queue.switch(Work::Task(&detail.task, None), from).await?,
+        Err(error) if !is_no_such_task(&error) => return Err(error),
         Err(_) if from.is_some() => queue.switch(Work::Branch(name), from).await?,
         Err(error) => return Err(error.next("there's no branch with that name either; to list them", "git branch")),
     };
     Ok(View(switched))
+}
+
+/// Returns whether a lookup failed because no task has that ID, or because the text can't be an ID at all.
+fn is_no_such_task(error: &CliError) -> bool {
+    matches!(error.code, "NOT_FOUND" | "INVALID")
 }
