@@ -89,10 +89,14 @@ impl From<StateFileError> for CliError {
     fn from(error: StateFileError) -> Self {
         let failure = Self::with_output(Exit::Failed, "FAILED", &error.to_string());
         match error {
-            StateFileError::Damaged(path, _) => failure.next(
-                "your branches are safe; move the file aside to start over",
-                format!("mv {0} {0}.bad", path.display()),
-            ),
+            StateFileError::Damaged(path, _) => {
+                let file = shell_quote(&path.to_string_lossy());
+                let aside = shell_quote(&format!("{}.bad", path.display()));
+                failure.next(
+                    "your branches are safe; move the file aside to start over",
+                    format!("mv {file} {aside}"),
+                )
+            }
             StateFileError::Io(..) => failure,
         }
     }
@@ -342,5 +346,18 @@ pub(super) fn to_rebase_command(returning: &Returning) -> String {
             format!("git rebase --onto {} {} && {rebase}", original.short(), commit.short())
         }
         None => rebase,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hint_for_a_damaged_file_quotes_its_path() {
+        let cause = serde_json::from_str::<u8>("").expect_err("empty text isn't JSON");
+        let error = CliError::from(StateFileError::Damaged("my shop/queue".into(), cause));
+
+        assert_eq!(error.next[0].command, "mv 'my shop/queue' 'my shop/queue.bad'");
     }
 }
