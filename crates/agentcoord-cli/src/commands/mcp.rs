@@ -13,12 +13,14 @@ use agentcoord_http::BearerToken;
 use agentcoord_mcp::{Caller, Command, Output, Runner};
 use agentcoord_system::signals::{Signal, send};
 use anyhow::Context as _;
+use clap::Args as _;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
 
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::flags::Global;
 use crate::output::{self, text};
 use crate::process::{Signals, piped_args};
 
@@ -54,7 +56,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         context,
         client: McpClient::detect(),
         program,
-        options: collect_global_options(),
+        options: collect_global_options(std::env::args_os().skip(1).collect()),
     };
 
     let to_error = |cause| CliError::internal("could not talk to the MCP client", cause);
@@ -69,13 +71,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     Ok(Exit::Done)
 }
 
-/// Returns this process's arguments, without `mcp` and its `--http` option.
+/// Returns the server's arguments, without `mcp` and its `--http` option.
 ///
 /// Global options can go anywhere, so `agentcoord -C shop mcp --http ADDR -v` gives `-C shop -v`.
-fn collect_global_options() -> Vec<OsString> {
-    let mut words: Vec<OsString> = std::env::args_os().skip(1).collect();
-
-    if let Some(command) = words.iter().position(|word| word == "mcp") {
+fn collect_global_options(mut words: Vec<OsString>) -> Vec<OsString> {
+    if let Some(command) = find_subcommand(&words) {
         let mut rest = words.split_off(command).into_iter().skip(1);
         while let Some(word) = rest.next() {
             if word == "--http" {
@@ -89,6 +89,16 @@ fn collect_global_options() -> Vec<OsString> {
 
     words.retain(|word| !word.as_encoded_bytes().starts_with(b"--http="));
     words
+}
+
+/// Returns the position of the `mcp` subcommand. The same word can be an option's value, as in `-C mcp mcp`, in which
+/// case the words before it don't parse.
+fn find_subcommand(words: &[OsString]) -> Option<usize> {
+    let are_complete_options = |before: &[OsString]| {
+        let parser = Global::augment_args(clap::Command::new("agentcoord")).no_binary_name(true);
+        parser.try_get_matches_from(before).is_ok()
+    };
+    (0..words.len()).find(|&index| words[index] == "mcp" && are_complete_options(&words[..index]))
 }
 
 /// Serves clients over HTTP, until a signal arrives.
@@ -233,6 +243,28 @@ impl Drop for InterruptOnDrop {
         if let Some(pid) = self.0 {
             // Don't use SIGKILL, which would leave the command's request in the queue. On SIGTERM, it withdraws it.
             send(pid, Signal::TERM);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_global_options_are_passed_on() {
+        let split = |line: &str| line.split_whitespace().map(OsString::from).collect::<Vec<_>>();
+
+        for (line, options) in [
+            ("mcp --http=ADDR", ""),
+            ("-C shop mcp --http ADDR -v", "-C shop -v"),
+            ("-C mcp -v mcp", "-C mcp -v"),
+            (
+                "-vC mcp --as mcp mcp --namespace mcp",
+                "-vC mcp --as mcp --namespace mcp",
+            ),
+        ] {
+            assert_eq!(collect_global_options(split(line)), split(options), "{line}");
         }
     }
 }
