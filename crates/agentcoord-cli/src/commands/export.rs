@@ -1,6 +1,6 @@
 //! `export`: writes STATUS.md and BOARD.md.
 
-use std::io::Write as _;
+use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
 use agentcoord::Store;
@@ -33,7 +33,8 @@ pub(crate) struct Args {
 /// Writes the files.
 ///
 /// # Errors
-/// `NOT_OURS` if a file exists that `export` didn't write; `INVALID` if the directory isn't writable.
+/// `NOT_OURS` if a file exists that `export` didn't write; `INVALID` if a file isn't readable or the directory
+/// isn't writable.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let cwd = &context.settings().cwd;
     let dir = args.dir.map_or_else(|| cwd.clone(), |dir| cwd.join(dir));
@@ -62,8 +63,13 @@ fn ensure_generated(path: &Path) -> Result<(), CliError> {
             let error = CliError::new(Exit::Refused, "NOT_OURS", message);
             Err(error.next("overwrite the file", "agentcoord export --force"))
         }
-        // If the file is unreadable, writing it will report the error.
-        Ok(_) | Err(_) => Ok(()),
+        Ok(_) => Ok(()),
+        Err(cause) if matches!(cause.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(()),
+        // A rename replaces even a file that we can't read, and that file may be somebody's own work.
+        Err(cause) => {
+            let error = CliError::invalid(format!("could not read {}: {cause}", path.display()));
+            Err(error.next("overwrite the file", "agentcoord export --force"))
+        }
     }
 }
 
@@ -228,5 +234,20 @@ async fn render_board(store: &Store) -> Result<String, CliError> {
             Some(cursor) => filter.cursor = Some(cursor),
             None => return Ok(out),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unreadable_path_is_not_taken_for_a_missing_one() {
+        let dir = tempfile::tempdir().expect("a directory");
+
+        ensure_generated(&dir.path().join("STATUS.md")).expect("there's nothing to overwrite");
+        // Not even root can read a directory as a file.
+        let error = ensure_generated(dir.path()).expect_err("it's unreadable");
+        assert!(error.message.starts_with("could not read"), "{}", error.message);
     }
 }
