@@ -42,13 +42,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
 
     let condition = local.condition().await?;
     let uses_redis = condition.is_some_and(|condition| condition.engine == EngineKind::Redis.word());
-    let namespace = match local.of_clones().await? {
-        Some((namespace, _founder)) if !uses_redis => namespace,
-        // Either this host is on Redis already, or there's no other clone to take the workspace over from.
-        _ => {
-            let message = "this host already uses the workspace; run the command without --owner-is-gone";
-            return Err(CliError::new(Exit::Refused, "REFUSED", message));
-        }
+    if uses_redis {
+        let message = "this host already uses the workspace; run the command without --owner-is-gone";
+        return Err(CliError::new(Exit::Refused, "REFUSED", message));
+    }
+    let Some((namespace, _founder)) = local.of_clones().await? else {
+        let message = "found no other clone's workspace on this Redis server, so there's nothing to take over; check \
+            the server's URL, or run the command without --owner-is-gone";
+        return Err(CliError::new(Exit::Refused, "REFUSED", message));
     };
 
     let shared_config = Config {

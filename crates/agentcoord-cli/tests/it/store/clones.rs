@@ -202,6 +202,9 @@ fn taking_over_from_a_lost_host_keeps_the_state() {
     let clones = Clones::new();
     let one = clones.near("one");
     let two = clones.far("two");
+    let too_early = two.run(&["store", "share", "--owner-is-gone"]);
+    too_early.assert_exit(5, "nothing to take over");
+
     one.data(&["tasks", "add", "Go on"]);
     assert!(two.run(&["status"]).stderr.contains("agentcoord store share"));
 
