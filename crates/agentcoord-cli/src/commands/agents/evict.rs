@@ -2,6 +2,7 @@
 
 use agentcoord::audit::Entry;
 use agentcoord::core::agent::{AgentState, EvictAgent};
+use agentcoord::core::audit::AppendAudit;
 use agentcoord::core::op::Actor;
 use agentcoord_caller::{login_name, require_person};
 
@@ -37,15 +38,19 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, Cl
     let agents = context.store().await?.agents().list(false).await?;
     let agent = context.store().await?.agents().find(&args.agent).await?;
 
-    // The process may have outlived its session.
+    let by = args.by.unwrap_or_else(|| login_name(context.environment()));
+    let audit = Entry::eviction(&by, &agent.name, &agent.key, &args.reason).encode()?;
+
+    // The process may have outlived its session. Then there's no session to end, but the kill is still audited.
     if args.kill && agent.state == AgentState::Gone && end::is_running(&agent) {
+        let body = AppendAudit { entry: audit };
+        context.connection().await?.run(&Actor::Human(by), body).await?;
+
         end::stop_or_report(context, &agent, &agents, true).await?;
         return AgentDetail::find(context, &agent.key).await;
     }
 
-    let by = args.by.unwrap_or_else(|| login_name(context.environment()));
     // The audit entry is part of the request, so an eviction can't go unrecorded.
-    let audit = Entry::eviction(&by, &agent.name, &agent.key, &args.reason).encode()?;
     let body = EvictAgent {
         session: None,
         agent: Some(agent.key.clone()),

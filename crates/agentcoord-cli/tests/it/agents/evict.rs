@@ -12,6 +12,8 @@ fn only_a_person_can_evict_an_agent() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
 
+    let mut process = Command::new("sleep").arg("1000").spawn().unwrap();
+    ann.data(&["agents", "register", "--watch-pid", &process.id().to_string()]);
     ann.data(&["locks", "acquire", "a"]);
     let refused = ann.run(&["agents", "evict", "ann", "-m", "it hangs"]);
     assert_ne!(refused.exit, 0);
@@ -26,6 +28,11 @@ fn only_a_person_can_evict_an_agent() {
     let again = person.run(&["agents", "evict", "ann", "-m", "it hangs"]);
     assert_ne!(again.exit, 0, "it's already gone");
     assert_ne!(person.run(&["agents", "evict", "ann"]).exit, 0, "without a reason");
+
+    person.data(&["agents", "evict", "ann", "--kill", "-m", "it outlived its session"]);
+    assert!(!process.wait().unwrap().success());
+    let audit = person.data(&["audit"]).to_string();
+    assert!(audit.contains("it outlived its session"), "{audit}");
 }
 
 #[test]
