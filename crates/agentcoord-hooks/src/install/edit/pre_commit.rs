@@ -71,11 +71,15 @@ pub fn is_our_git_hook(text: &str) -> bool {
     text != OUR_SHEBANG && strip_our_lines(text) == OUR_SHEBANG
 }
 
-/// Returns whether a script or configuration file runs our check, whatever language it's in.
+/// Returns whether a script or configuration file runs our check, whatever language it's in. A line that's
+/// commented out doesn't count.
 pub(in crate::install) fn runs_commit_check(text: &str) -> bool {
     let command: Vec<&str> = CHECK_COMMAND.split(' ').collect();
+    let is_comment = |line: &str| line.starts_with('#') || line.starts_with("//");
     let words: Vec<&str> = text
-        .split(|c: char| !c.is_alphanumeric() && c != '-')
+        .lines()
+        .filter(|line| !is_comment(line.trim_start()))
+        .flat_map(|line| line.split(|c: char| !c.is_alphanumeric() && c != '-'))
         .filter(|word| !word.is_empty())
         .collect();
 
@@ -127,6 +131,13 @@ mod tests {
         for text in SHELL_HOOKS {
             assert_round_trip(&PreCommitLines, Some(text));
         }
+    }
+
+    #[test]
+    fn check_that_is_commented_out_does_not_count() {
+        assert!(!runs_commit_check("#!/bin/sh\n  # agentcoord commit --check\n"));
+        assert!(!runs_commit_check("// run('agentcoord commit --check')\n"));
+        assert!(runs_commit_check("agentcoord commit --check # locks\n"));
     }
 
     #[test]
