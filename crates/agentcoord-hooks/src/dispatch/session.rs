@@ -142,8 +142,12 @@ async fn deregister_conversation(invocation: &Invocation, state: &StateFile) -> 
 
     match invocation.find_lock_owner(IfUnknown::Fail).await {
         Ok(Some(main_agent)) => deregister(invocation, &main_agent.owner.session).await,
-        // An agent that never registered has no session to end.
-        Ok(None) | Err(_) => Ok(()),
+        Ok(None) => Ok(()),
+        // Usually the agent never registered, or has left already. If the backend failed, the session will expire.
+        Err(error) => {
+            tracing::debug!(%error, "could not find the agent to deregister");
+            Ok(())
+        }
     }
 }
 
