@@ -13,7 +13,9 @@ pub fn shell_quote(word: &str) -> String {
         return word.to_owned();
     }
 
-    format!("'{}'", word.replace('\'', r"'\''"))
+    // Inside single quotes, PowerShell doubles an apostrophe, while `sh` has to close the quotes to escape it.
+    let apostrophe = if USES_POWERSHELL { "''" } else { r"'\''" };
+    format!("'{}'", word.replace('\'', apostrophe))
 }
 
 #[cfg(test)]
@@ -23,7 +25,12 @@ mod tests {
     #[test]
     fn word_survives_the_shell() {
         assert_eq!(shell_quote("src/a.rs"), "src/a.rs");
-        assert_eq!(shell_quote("it's $HOME"), r"'it'\''s $HOME'");
+        let expected = if USES_POWERSHELL {
+            "'it''s $HOME'"
+        } else {
+            r"'it'\''s $HOME'"
+        };
+        assert_eq!(shell_quote("it's $HOME"), expected);
         assert_eq!(shell_quote(""), "''");
     }
 }
