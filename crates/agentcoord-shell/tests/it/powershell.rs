@@ -91,6 +91,7 @@ fn written_files_are_predicted() {
             "a.rs",
         ),
         // Paths that can't be worked out
+        ("$p = 'a.rs'; ni $p.PathName", ""),
         (
             "Set-Content $path x; Set-Content @options; ls | % { ni $_.Name }; ls | del",
             "",

@@ -387,12 +387,14 @@ fn to_sh_variable(name: &str) -> Word {
     }
 }
 
-/// Skips `.Path` if it comes next.
+/// Skips `.Path` if it comes next, but not the start of a longer name such as `.PathName`.
 fn skip_path_property(chars: &mut Chars<'_>) {
     const PATH_PROPERTY: &str = ".path";
 
     let upcoming: String = chars.clone().take(PATH_PROPERTY.len()).collect();
-    if upcoming.eq_ignore_ascii_case(PATH_PROPERTY) {
+    let following = chars.clone().nth(PATH_PROPERTY.len());
+    let is_longer_name = following.is_some_and(|c| c.is_alphanumeric() || c == '_');
+    if upcoming.eq_ignore_ascii_case(PATH_PROPERTY) && !is_longer_name {
         chars.nth(PATH_PROPERTY.len() - 1);
     }
 }
