@@ -90,8 +90,8 @@ impl Stacker<'_> {
     fn stack_on(&mut self, submission: Submission, onto: &CommitId) -> Result<ControlFlow<Event, Stacked>> {
         let upstream = self.upstream.as_ref();
         let (series, replayed) = match replay_on(self.context, &submission, onto, &self.records, upstream)? {
-            Ok(replay) => replay,
-            Err(event) => return Ok(ControlFlow::Break(event)),
+            ControlFlow::Continue(replay) => replay,
+            ControlFlow::Break(event) => return Ok(ControlFlow::Break(event)),
         };
 
         // The target may have been rewritten while the submission waited.
@@ -112,23 +112,22 @@ impl Stacker<'_> {
     }
 }
 
-/// Replays a submission on a commit.
-///
-/// The inner `Err` is an ordinary outcome that ends the submission, such as a conflict or having nothing to land.
+/// Replays a submission on a commit. If there's a conflict or nothing to land, for example, this breaks with the event
+/// that ends the submission.
 pub(crate) fn replay_on(
     context: LandContext<'_>,
     submission: &Submission,
     onto: &CommitId,
     records: &LandedCommits,
     upstream: Option<&CommitId>,
-) -> Result<Result<(Series, Replayed), Event>> {
+) -> Result<ControlFlow<Event, (Series, Replayed)>> {
     let LandContext { checkout, queue, .. } = context;
     if submission.lineage(checkout)? == Lineage::Rewritten {
-        return Ok(Err(Event::Fail(LandingFailure::Rewritten)));
+        return Ok(ControlFlow::Break(Event::Fail(LandingFailure::Rewritten)));
     }
 
     if has_unique_trailer_landed(&checkout.git, submission, onto)? {
-        return Ok(Err(Event::Withdraw(Withdrawal::NothingToLand)));
+        return Ok(ControlFlow::Break(Event::Withdraw(Withdrawal::NothingToLand)));
     }
 
     let series = Series::find(&checkout.git, records, &submission.tip, onto, upstream)?;
@@ -144,9 +143,11 @@ pub(crate) fn replay_on(
     }
 
     match replay(checkout, &series, &submission.branch, submission.options.for_replay())? {
-        Replay::Conflict(paths) => Ok(Err(Event::Fail(LandingFailure::Conflict(paths)))),
-        Replay::Done(replayed) if replayed.commit == *onto => Ok(Err(Event::Withdraw(Withdrawal::NothingToLand))),
-        Replay::Done(replayed) => Ok(Ok((series, replayed))),
+        Replay::Conflict(paths) => Ok(ControlFlow::Break(Event::Fail(LandingFailure::Conflict(paths)))),
+        Replay::Done(replayed) if replayed.commit == *onto => {
+            Ok(ControlFlow::Break(Event::Withdraw(Withdrawal::NothingToLand)))
+        }
+        Replay::Done(replayed) => Ok(ControlFlow::Continue((series, replayed))),
     }
 }
 

@@ -199,7 +199,7 @@ impl Waiter<'_> {
         let upstream = own.target.upstream(git)?;
         let replayed = replay_on(environment.context, own, &state.base, &records, upstream.as_ref())?;
         // A replay that can't go ahead yields the event that says why. One that works leaves the submission waiting.
-        Ok(replayed.err())
+        Ok(replayed.break_value())
     }
 
     /// Returns whether a move of the target is likely to matter. Replaying every waiting branch after every landing
