@@ -300,7 +300,7 @@ impl LockBuilder {
 
         let held_locks = self.client.held_locks();
         if let Some((path, at)) = held_locks.find_conflict(paths, self.mode)
-            && held_locks.is_first_warning(&self.caller)
+            && held_locks.record_warning(&self.caller)
         {
             tracing::warn!(
                 "{} is waiting for {path}, which this program locked at {at}; if one task needs both locks, acquire \

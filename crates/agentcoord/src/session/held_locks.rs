@@ -80,7 +80,7 @@ impl HeldLocks {
     }
 
     /// Records a warning about a line, and returns whether it's the first.
-    pub(crate) fn is_first_warning(&self, call_site: &CallSite) -> bool {
+    pub(crate) fn record_warning(&self, call_site: &CallSite) -> bool {
         self.state.lock().warned.insert(call_site.clone())
     }
 }
