@@ -309,6 +309,111 @@ mod tests {
     }
 
     #[test]
+    fn every_error_of_an_agent_is_an_outage() {
+        use Outage::{Error, Limit};
+
+        // These are what the agents have printed during outages, and some errors that none has.
+        #[rustfmt::skip]
+        let errors: [(&str, Option<u16>, &str, Outage); 24] = [
+            ("codex", None, "Selected model is at capacity. Please try a different model.", Error),
+            ("codex", None, "We're currently experiencing high demand, which may cause temporary errors.", Error),
+            ("codex", None, "stream disconnected before completion", Error),
+            ("codex", None, "Your workspace is out of credits.", Error),
+            ("codex", None, "Your access token could not be refreshed.", Error),
+            ("codex", None, "Quota exceeded. Check your plan and billing details.", Error),
+            ("codex", None, "You've hit your usage limit. Try again at Jan 2nd.", Limit),
+            ("codex", None, "Codex ran out of room in the context window.", Error),
+            ("claude", Some(400), "Credit balance is too low", Error),
+            ("claude", None, "API Error: Unable to connect to API", Error),
+            ("claude", Some(404), "There's an issue with the selected model.", Error),
+            ("claude", Some(529), "Overloaded", Error),
+            ("claude", Some(429), "You've hit your limit", Limit),
+            ("claude", Some(418), "The region is being moved", Error),
+            ("gemini", None, "API key not valid. Please pass a valid API key.", Error),
+            ("gemini", None, "Der Dienst ist nicht erreichbar", Error),
+            ("copilot", None, "Could not connect to the model provider", Error),
+            ("copilot", Some(402), "You have no quota", Error),
+            ("copilot", Some(500), "Internal Server Error", Error),
+            ("copilot", None, "Segmentation fault", Error),
+            ("opencode", Some(400), "Your credit balance is too low", Error),
+            ("opencode", Some(402), "Insufficient Balance", Error),
+            ("opencode", None, "certificate has expired", Error),
+            ("opencode", Some(451), "Not available in your country", Error),
+        ];
+
+        for (name, status, message, outage) in errors {
+            let data = json!({"message": message, "statusCode": status});
+            let event = match name {
+                "codex" => json!({"type": "turn.failed", "error": data}),
+                "claude" => json!({"type": "result", "is_error": true, "api_error_status": status, "result": message}),
+                "gemini" => json!({"type": "result", "status": "error", "error": data}),
+                "copilot" => json!({"type": "session.error", "data": data}),
+                _ => json!({"type": "error", "error": {"data": data}}),
+            };
+            let transcript = read(name, &[&event.to_string()]);
+
+            // Some agents exit with 0 all the same.
+            for code in [0, 1] {
+                assert_eq!(transcript.find_outage(Some(code)), Some(outage), "{name}: {message}");
+            }
+            assert!(!transcript.has_closed(), "{name}: {message}");
+            assert_eq!(transcript.last_words(), message);
+        }
+    }
+
+    #[test]
+    fn closing_line_is_found_in_each_agents_format() {
+        for (name, events) in [
+            ("claude", r#"{"type":"result","result":"DONE: it"}"#),
+            (
+                "codex",
+                r#"{"item":{"type":"agent_message","text":"DONE: it"}}
+                {"type":"turn.completed"}"#,
+            ),
+            (
+                "gemini",
+                r#"{"type":"message","role":"assistant","content":"DONE: it"}
+                {"type":"result"}"#,
+            ),
+            (
+                "copilot",
+                r#"{"type":"assistant.message","data":{"content":"DONE: it"}}
+                {"type":"result"}"#,
+            ),
+            (
+                "opencode",
+                r#"{"type":"text","part":{"text":"DONE: it"}}
+                {"type":"step_finish","part":{"reason":"stop"}}"#,
+            ),
+        ] {
+            let transcript = read(name, &Vec::from_iter(events.lines()));
+
+            assert!(transcript.has_closed(), "{name}");
+            assert_eq!(transcript.closing().keyword, Some(Keyword::Done), "{name}");
+        }
+    }
+
+    #[test]
+    fn turn_that_is_cut_off_has_neither_a_closing_line_nor_an_outage() {
+        let refused = r#"{"type":"tool_use","sessionID":"s","part":{"state":{"input":{"filePath":".env"},"error":"The user rejected permission to use this specific tool call."}}}"#;
+        let looping = r#"{"type":"error","severity":"warning","message":"Loop detected"}
+            {"type":"result","status":"success"}"#;
+        let blocked = r#"{"type":"result","result":"I could not finish.","permission_denials":[{"tool_input":{"command":"npm install zod"}}]}"#;
+
+        for (name, events, refusals) in [
+            ("opencode", refused, "use one of its tools on `.env`"),
+            ("gemini", looping, ""),
+            ("claude", blocked, "run `npm install zod`"),
+        ] {
+            let transcript = read(name, &Vec::from_iter(events.lines()));
+
+            assert_eq!(transcript.closing().keyword, None, "{name}");
+            assert_eq!(transcript.find_outage(Some(0)), None, "{name}");
+            assert_eq!(transcript.refusals.join(", "), refusals, "{name}");
+        }
+    }
+
+    #[test]
     fn later_message_erases_nothing_that_still_matters() {
         use Keyword::{Done, Question};
 

@@ -4,75 +4,25 @@ use serde_json::json;
 
 use super::fixture::{SPLITTER, landed, project, prompt, run, states, tasks};
 
-/// What the agents have printed during outages, and some errors that none has.
-const ERRORS: [(&str, Option<u16>, &str); 24] = [
-    (
-        "codex",
-        None,
-        "Selected model is at capacity. Please try a different model.",
-    ),
-    (
-        "codex",
-        None,
-        "We're currently experiencing high demand, which may cause temporary errors.",
-    ),
-    ("codex", None, "stream disconnected before completion"),
-    ("codex", None, "Your workspace is out of credits."),
-    ("codex", None, "Your access token could not be refreshed."),
-    ("codex", None, "Quota exceeded. Check your plan and billing details."),
-    ("codex", None, "You've hit your usage limit. Try again at Jan 2nd."),
-    ("codex", None, "Codex ran out of room in the context window."),
-    ("claude", Some(400), "Credit balance is too low"),
-    ("claude", None, "API Error: Unable to connect to API"),
-    ("claude", Some(404), "There's an issue with the selected model."),
-    ("claude", Some(529), "Overloaded"),
-    ("claude", Some(429), "You've hit your limit"),
-    ("claude", Some(418), "The region is being moved"),
-    ("gemini", None, "API key not valid. Please pass a valid API key."),
-    ("gemini", None, "Der Dienst ist nicht erreichbar"),
-    ("copilot", None, "Could not connect to the model provider"),
-    ("copilot", Some(402), "You have no quota"),
-    ("copilot", Some(500), "Internal Server Error"),
-    ("copilot", None, "Segmentation fault"),
-    ("opencode", Some(400), "Your credit balance is too low"),
-    ("opencode", Some(402), "Insufficient Balance"),
-    ("opencode", None, "certificate has expired"),
-    ("opencode", Some(451), "Not available in your country"),
-];
-
 #[test]
 fn no_error_of_an_agent_is_held_against_a_task() {
-    for agent in ["codex", "claude", "gemini", "copilot", "opencode"] {
-        let errors: Vec<_> = ERRORS.iter().filter(|(name, ..)| *name == agent).collect();
-        // Each error lasts for two turns and the trivial prompt. Some agents exit with 0 all the same.
-        let script = r#"echo >> $TOP/calls; calls=$(wc -l < $TOP/calls)
-            if sed -n "$(((calls + 2) / 3))p" $TOP/errors | grep .; then exit $((calls % 2)); fi
-            [ -z "$task" ] || touch work; say 'DONE: work'"#;
-        let project = project(&["One"], script);
+    // Each error lasts for three calls, which covers two turns and the trivial prompt. Some agents exit with 0 anyway.
+    let agent = r#"echo >> $TOP/calls; calls=$(wc -l < $TOP/calls)
+        if sed -n "$(((calls + 2) / 3))p" $TOP/errors | grep .; then exit $((calls % 2)); fi
+        [ -z "$task" ] || touch work; say 'DONE: work'"#;
+    let project = project(&["One"], agent);
+    let errors = [(529, "Overloaded"), (429, "You've hit your limit")];
+    let lines = errors.map(|(status, message)| {
+        let event = json!({"type": "result", "is_error": true, "api_error_status": status, "result": message});
+        format!("{event}\n")
+    });
+    std::fs::write(project.path("errors"), lines.concat()).unwrap();
 
-        let mut lines = String::new();
-        for (_, status, message) in &errors {
-            let data = json!({"message": message, "statusCode": status});
-            let event = match agent {
-                "codex" => json!({"type": "turn.failed", "error": data}),
-                "claude" => json!({"type": "result", "is_error": true, "api_error_status": status, "result": message}),
-                "gemini" => json!({"type": "result", "status": "error", "error": data}),
-                "copilot" => json!({"type": "session.error", "data": data}),
-                _ => json!({"type": "error", "error": {"data": data}}),
-            };
-            lines += &format!("{event}\n");
-        }
-        std::fs::write(project.path("errors"), lines).unwrap();
+    let output = run(&project, 0, "crew claude");
 
-        let output = run(&project, 0, &format!("crew {agent}"));
-
-        output.assert_mentions(&errors.iter().map(|(.., message)| *message).collect::<Vec<_>>());
-        assert_eq!(
-            (landed(&project), &tasks(&project)[0]["attempt"]),
-            ("work".into(), &json!(1)),
-            "{agent}"
-        );
-    }
+    output.assert_mentions(&errors.map(|(_, message)| message));
+    assert_eq!(landed(&project), "work");
+    assert_eq!(tasks(&project)[0]["attempt"], 1);
 }
 
 #[test]

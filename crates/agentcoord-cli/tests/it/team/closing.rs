@@ -3,33 +3,24 @@
 use super::fixture::{landed, project, prompt, run, states, tasks};
 
 #[test]
-fn half_a_task_never_lands_however_the_turn_is_cut_off() {
-    let refused = r#"{"type":"tool_use","sessionID":"s","part":{"state":{"input":{"filePath":".env"},"error":"The user rejected permission to use this specific tool call."}}}"#;
-    let looping = r#"{"type":"error","severity":"warning","message":"Loop detected"}
-{"type":"result","status":"success"}"#;
+fn half_a_task_never_lands() {
     let blocked = r#"{"type":"result","result":"I could not finish.","permission_denials":[{"tool_input":{"command":"npm install zod"}}]}"#;
+    let project = project(&["Half"], &format!("echo $turn > half; echo '{blocked}'"));
 
-    for (agent, events, remark) in [
-        (
-            "opencode",
-            refused,
-            "refused permission to use one of its tools on `.env`",
-        ),
-        ("gemini", looping, "without saying that it was done"),
-        ("claude", blocked, "refused permission to run `npm install zod`"),
+    let output = run(&project, 8, "crew claude");
+
+    for remark in [
+        "without saying that it was done",
+        "refused permission to run `npm install zod`",
     ] {
-        let project = project(&["Half"], &format!("echo $turn > half; echo '{events}'"));
-
-        let output = run(&project, 8, &format!("crew {agent}"));
-
         assert!(output.stdout.contains(remark), "{}", output.stdout);
-        assert_eq!(landed(&project), "");
-        // Each try has one reminder.
-        assert_eq!(
-            project.sh("repo", "git show $(git branch --list 'team/plan-*'):half"),
-            "6"
-        );
     }
+    assert_eq!(landed(&project), "");
+    // Each try has one reminder.
+    assert_eq!(
+        project.sh("repo", "git show $(git branch --list 'team/plan-*'):half"),
+        "6"
+    );
 }
 
 #[test]

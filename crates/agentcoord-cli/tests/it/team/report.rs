@@ -15,10 +15,8 @@ pub(crate) const TROUBLED: &str = r#"echo $turn > $task; case $task in
 esac; say "DONE: $task""#;
 
 fn troubled_project() -> Project {
-    let items: Vec<String> = (1..=12)
-        .map(|number| format!("T{number} Add part {number} of the shop"))
-        .collect();
-    let project = project(&items.iter().map(String::as_str).collect::<Vec<_>>(), TROUBLED);
+    let items = [1, 2, 4, 6, 8, 9].map(|number| format!("T{number} Add part {number} of the shop"));
+    let project = project(&items.each_ref().map(String::as_str), TROUBLED);
     project.sh("repo", "change tests/old_test.py x");
     project.with_check("test ! -e bad || { echo 'FAILED test_price: 1 == 2'; false; }")
 }
@@ -42,10 +40,9 @@ fn report_leads_with_what_needs_attention_and_fits_on_a_screen() {
         assert!(concerns.contains(expected), "{expected}: {ended}");
     }
     assert!(
-        tasks.contains("T12 ") && tasks.contains("done after 1 fix") && !ended.contains("same command"),
+        tasks.contains("T9 ") && tasks.contains("done after 1 fix") && !ended.contains("same command"),
         "{ended}"
     );
-    assert!(ended.lines().count() <= 36, "{ended}");
     assert_eq!(
         project.sh("repo", "COLUMNS=80 LINES=36 agentcoord report team/plan"),
         ended.trim_end()
@@ -66,6 +63,19 @@ fn report_leads_with_what_needs_attention_and_fits_on_a_screen() {
 
     let overall = project.sh("repo", "agentcoord report");
     assert!(overall.contains(" 1 failure, 1 problem fixed"), "{overall}");
+
+    // Further tasks that go well only add rows, so copies of the first one stand in for them.
+    let file = project.path("repo/.git/agentcoord/team/plan/summary.json");
+    let mut summary: serde_json::Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+    for number in [3, 5, 7, 10, 11, 12] {
+        let mut task = summary["tasks"][0].clone();
+        task["title"] = format!("T{number} Add part {number} of the shop").into();
+        summary["tasks"].as_array_mut().unwrap().push(task);
+    }
+    std::fs::write(file, summary.to_string()).unwrap();
+
+    let longer = project.sh("repo", "COLUMNS=80 LINES=36 agentcoord report team/plan");
+    assert!(longer.contains("T12 ") && longer.lines().count() <= 36, "{longer}");
 }
 
 #[test]

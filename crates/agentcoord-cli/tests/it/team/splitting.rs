@@ -1,5 +1,7 @@
 //! An agent divides the plan into tasks, and its answer is verified.
 
+use agentcoord_plan::{EarlierRun, Phases, PlanFile};
+
 use super::fixture::{SPLITTER, landed, project, prompt, run, states};
 use crate::land::fixture::Project;
 
@@ -69,7 +71,9 @@ fn steps_stay_together_and_what_needs_a_person_is_not_success() {
 }
 
 #[test]
-fn mistakes_are_sent_back_once() {
+fn each_mistake_in_an_answer_is_named() {
+    let plan = PlanFile::parse(PLAN.into(), "PLAN.md", Phases::InOrder).unwrap();
+
     for (from, to, mistake) in [
         ("\"tasks\":", "tasks:", "isn't JSON"),
         ("[5, 9]", "[5, 7]", "aren't listed: 8"),
@@ -80,17 +84,25 @@ fn mistakes_are_sent_back_once() {
         ("[10, 11]", "[6, 6]", "already ticked"),
     ] {
         let wrong = ANSWER.replace(from, to);
-        let project = project_with(&[&wrong, &wrong, &wrong, ANSWER]);
-
-        run(&project, 1, "team --split agent").assert_mentions(&[mistake, "--split literal"]);
-        assert!(prompt(&project, "").contains(mistake));
-        assert_eq!(
-            project.sh("repo", "git branch --list 'team/*'; agentcoord tasks -o id"),
-            ""
-        );
-
-        run(&project, 0, "team --split agent --dry-run").assert_mentions(&["T2: Show the model"]);
+        let mistakes = plan.read_split(&EarlierRun::default(), &wrong).unwrap_err().join("; ");
+        assert!(mistakes.contains(mistake), "{mistake}: {mistakes}");
     }
+}
+
+#[test]
+fn mistakes_are_sent_back_once() {
+    let wrong = ANSWER.replace("[5, 9]", "[5, 7]");
+    let mistake = "aren't listed: 8";
+    let project = project_with(&[&wrong, &wrong, &wrong, ANSWER]);
+
+    run(&project, 1, "team --split agent").assert_mentions(&[mistake, "--split literal"]);
+    assert!(prompt(&project, "").contains(mistake));
+    assert_eq!(
+        project.sh("repo", "git branch --list 'team/*'; agentcoord tasks -o id"),
+        ""
+    );
+
+    run(&project, 0, "team --split agent --dry-run").assert_mentions(&["T2: Show the model"]);
 }
 
 #[test]
