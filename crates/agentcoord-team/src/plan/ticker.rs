@@ -131,3 +131,55 @@ impl Ticker<'_> {
         removed > 0 && is_replaced(kept, removed, added)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::record::Outcome;
+
+    const NAME: &str = "PLAN.md";
+
+    /// The plan after the person's edit and with the expected ticks, and whether a finished item stays open in it.
+    const EDITS: [(&str, bool); 7] = [
+        // An item is added, or the heading changes.
+        ("# Shop\n- [x] A\n- [x] B\n- [ ] C\n", false),
+        ("# Store\n- [x] A\n- [x] B\n", false),
+        // Both at once may be a new plan, and so may one in which most items are different.
+        ("# Store\n- [ ] C\n- [ ] A\n- [ ] B\n", true),
+        ("# Shop\n- [ ] C\n- [ ] D\n- [ ] B\n", true),
+        // An item that has gained a twin, other words or another step is no longer the finished one.
+        ("# Shop\n- [ ] A\n- [x] B\n- [ ] A\n", false),
+        ("# Shop\n- [ ] A2\n- [x] B\n", false),
+        ("# Shop\n- [x] A\n- [ ] B\n  - More\n", false),
+    ];
+
+    #[test]
+    fn edited_plan_is_ticked_unless_it_may_be_a_new_one() {
+        let saved = parse(b"# Shop\n- [ ] A\n- [ ] B\n".to_vec(), NAME).expect("text");
+        let finish = |part: &Part| Entry {
+            part: part.clone(),
+            outcome: Some(Outcome::Unchanged { reason: String::new() }),
+            ..Entry::default()
+        };
+        let record = RunRecord {
+            entries: saved.items().iter().map(finish).collect(),
+            ..RunRecord::default()
+        };
+        let ticker = Ticker {
+            name: NAME,
+            record: &record,
+            done: saved.items().iter().collect(),
+            saved: Some(&saved),
+        };
+
+        for (expected, stays_open) in EDITS {
+            let edited = expected.replace("[x]", "[ ]");
+
+            let ticked = parse(ticker.tick(edited.as_bytes()), NAME).expect("text");
+
+            assert_eq!(String::from_utf8_lossy(ticked.as_bytes()), expected);
+            let is_open = |part: &Part| ticked.read_boxes(part, Some(&saved)) == Some(Boxes::Open);
+            assert_eq!(saved.items().iter().any(is_open), stays_open, "{expected}");
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! The person edits the plan after some of it has been done. `weeks` combines such edits at random.
 
 use super::fixture::{SPLITTER, project, prompt, run};
+use super::handover::{restore_state, save_state};
 use crate::land::fixture::Project;
 
 /// Gives the answer in `$TOP/answer` when it's asked to split the plan, and otherwise notes the name of its task.
@@ -205,6 +206,18 @@ fn land_leaves_open_what_the_person_still_wants_and_the_next_run_does_only_that(
         )
     };
 
+    let project = project(&[], AGENT);
+    answer(
+        &project,
+        &format!(r#"{{"tasks": [{}, {}]}}"#, task("A", "[2]"), task("B", "[3]")),
+    );
+    run(
+        &project,
+        0,
+        "change PLAN.md '# Shop' '- [ ] A' '- [ ] B'; team --split agent -j 2; rm ../ran",
+    );
+    save_state(&project);
+
     for (edit, second_answer) in [
         ("echo '  - Also this' >> PLAN.md".to_owned(), a_is_done("[3, 4]")),
         (
@@ -217,16 +230,7 @@ fn land_leaves_open_what_the_person_still_wants_and_the_next_run_does_only_that(
         ),
         (format!("{tick}; team --split agent; {untick}"), String::new()),
     ] {
-        let project = project(&[], AGENT);
-        answer(
-            &project,
-            &format!(r#"{{"tasks": [{}, {}]}}"#, task("A", "[2]"), task("B", "[3]")),
-        );
-        run(
-            &project,
-            0,
-            "change PLAN.md '# Shop' '- [ ] A' '- [ ] B'; team --split agent -j 2; rm ../ran",
-        );
+        restore_state(&project);
         answer(&project, &second_answer);
 
         run(

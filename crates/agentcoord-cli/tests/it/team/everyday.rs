@@ -1,6 +1,7 @@
 //! What a person sees and types during a run's first day, on a terminal of 80 columns.
 
 use super::fixture::{landed, project, run};
+use super::handover::{restore_state, save_state};
 use crate::land::fixture::{Gate, Project};
 use crate::terminal::check_snapshot;
 
@@ -77,8 +78,11 @@ fn landing_a_killed_run_only_names_what_is_left() {
 
 #[test]
 fn suggested_reply_works_and_so_does_the_tasks_id() {
+    let project = after_first_run();
+    save_state(&project);
+
     for uses_task_id in [false, true] {
-        let project = after_first_run();
+        restore_state(&project);
         let listing = run(&project, 0, "agentcoord board");
         let reply = match uses_task_id {
             true => "agentcoord board reply $(agentcoord tasks --status waiting -o id) TEXT",

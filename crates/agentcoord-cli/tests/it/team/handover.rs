@@ -1,17 +1,32 @@
 //! `land team/plan`.
 
 use super::fixture::{advice, project, run};
+use crate::land::fixture::Project;
 
 const BRANCHES: &str = "git branch --format='%(refname:short)' | xargs; git worktree list | wc -l | xargs";
 
+/// Copies everything in `$TOP`, so that several cases can start from one run. Nothing may be running there.
+pub(super) fn save_state(project: &Project) {
+    project.sh(".", "mkdir .saved; cp -a ./* .saved");
+}
+
+/// Goes back to what [`save_state`] has copied. The paths stay the same, so it counts as the same workspace.
+pub(super) fn restore_state(project: &Project) {
+    let script = r#"rm -rf "${TOP:?}"/*; cp -a .saved/* .; git -C repo update-index -q --refresh"#;
+    project.sh(".", script);
+}
+
 #[test]
 fn run_lands_on_todays_base_from_anywhere_and_leaves_only_unlanded_work() {
+    let project = project(
+        &["A", "B", "Fails"],
+        "touch $task; [ $task != Fails ] || [ -e $TOP/fixed ] || exit 1",
+    );
+    run(&project, 8, "team");
+    save_state(&project);
+
     for (flag, commits) in [("", "3"), ("--squash", "1")] {
-        let project = project(
-            &["A", "B", "Fails"],
-            "touch $task; [ $task != Fails ] || [ -e $TOP/fixed ] || exit 1",
-        );
-        run(&project, 8, "team");
+        restore_state(&project);
         let script = "change later x; git tag later; put f edited; put sub/draft x; cd sub";
 
         let output = run(&project, 0, &format!("{script}; agentcoord land team/plan {flag}"));
@@ -59,36 +74,24 @@ fn plan_that_is_not_committed_is_ticked_in_place() {
 
 #[test]
 fn committed_edit_is_ticked_again_unless_it_may_be_a_new_plan() {
+    let project = project(&[], "touch $task");
+    run(&project, 0, "change PLAN.md '# Shop' '- [ ] A' '- [ ] B'; team -j 2");
+    save_state(&project);
+
+    // The tests of `Ticker` have more kinds of edit.
     for (edit, expected) in [
-        ("echo '- [ ] C' >> PLAN.md", "# Shop - [x] A - [x] B - [ ] C"),
-        ("put PLAN.md '# Store' '- [ ] A' '- [ ] B'", "# Store - [x] A - [x] B"),
-        (
-            "put PLAN.md '# Store' '- [ ] C' '- [ ] A' '- [ ] B'",
-            "# Store - [ ] C - [ ] A - [ ] B",
-        ),
-        (
-            "put PLAN.md '# Shop' '- [ ] A' '- [ ] B' '- [ ] A'",
-            "# Shop - [ ] A - [x] B - [ ] A",
-        ),
-        ("put PLAN.md '# Shop' '- [ ] A2' '- [ ] B'", "# Shop - [ ] A2 - [x] B"),
         (
             "put PLAN.md '# Shop' '- [ ] C' '- [ ] D' '- [ ] B'",
             "# Shop - [ ] C - [ ] D - [ ] B",
         ),
-        ("echo '  - More' >> PLAN.md", "# Shop - [x] A - [ ] B - More"),
         (
             "git mv PLAN.md NEXT.md; echo '- [ ] C' >> NEXT.md",
             "# Shop - [x] A - [x] B - [ ] C",
         ),
     ] {
-        let project = project(&[], "touch $task");
-        let team = "change PLAN.md '# Shop' '- [ ] A' '- [ ] B'; team -j 2";
+        restore_state(&project);
 
-        let output = run(
-            &project,
-            0,
-            &format!("{team}; {edit}; save edit; agentcoord land team/plan"),
-        );
+        let output = run(&project, 0, &format!("{edit}; save edit; agentcoord land team/plan"));
 
         let show = "git status --short --branch; git rev-list --merges main; cat A B *.md | xargs";
         assert_eq!(project.sh("repo", show), format!("## main\n{expected}"));
@@ -129,6 +132,10 @@ fn squash_is_named_after_the_plan_and_our_commits_follow_the_convention() {
 #[test]
 fn other_edits_to_the_plan_on_the_branch_land_with_the_persons() {
     let plan = "change PLAN.md Intro '' '- [ ] A' '- [ ] ~~B~~' '' Notes";
+    let project = project(&[], "touch $task");
+    run(&project, 0, &format!("{plan}; team"));
+    save_state(&project);
+
     let edit = |change: &str| format!("sed '{change}' PLAN.md > p; mv p PLAN.md");
     for (on_branch, then, expected) in [
         (r"s/\[ \] ~/[x] ~/", "save edit", "Mine - [x] A - [x] ~~B~~ Notes"),
@@ -141,16 +148,12 @@ fn other_edits_to_the_plan_on_the_branch_land_with_the_persons() {
         ),
         ("s/Intro/Theirs/", "true", "Mine - [x] A - [ ] ~~B~~ Notes"),
     ] {
-        let project = project(&[], "touch $task");
+        restore_state(&project);
         let review = format!(
             "git switch -q team/plan; {}; save review; git switch -q main",
             edit(on_branch)
         );
-        run(
-            &project,
-            0,
-            &format!("{plan}; team; {review}; {}; {then}", edit("s/Intro/Mine/")),
-        );
+        run(&project, 0, &format!("{review}; {}; {then}", edit("s/Intro/Mine/")));
 
         let output = run(&project, 0, "agentcoord land team/plan");
 
@@ -243,15 +246,13 @@ fn kill_at_any_point_of_a_landing_loses_no_uncommitted_edit() {
 #[test]
 fn conflict_or_failed_check_lands_nothing_and_the_advice_works() {
     let check = "test ! -e A -o ! -e rival -o -e peace";
+    let project = project(&["A"], "echo $task > A; [ ! -e rival ] || touch peace").with_check(check);
+    run(&project, 0, "team");
+    save_state(&project);
+
     for (meanwhile, exit) in [("change A mine", 12), ("change rival x", 8)] {
-        let project = project(&["A"], "echo $task > A; [ ! -e rival ] || touch peace").with_check(check);
-        let before = project.sh(
-            "repo",
-            &format!(
-                "{}team > /dev/null; {meanwhile}; git rev-parse main team/plan",
-                super::fixture::TEAM
-            ),
-        );
+        restore_state(&project);
+        let before = project.sh("repo", &format!("{meanwhile}; git rev-parse main team/plan"));
 
         run(&project, exit, "agentcoord land team/plan").assert_mentions(&["agentcoord team PLAN.md"]);
 
@@ -334,12 +335,15 @@ fn run_with_a_remote_lands_there_and_its_branch_goes() {
 
 #[test]
 fn run_does_not_catch_up_with_a_base_that_has_lost_commits() {
+    let project = project(&["A", "B"], "touch $task; [ $task = A ] || [ -e $TOP/fixed ] || exit 1");
+    run(&project, 8, "change secret x; team");
+    save_state(&project);
+
     for rewrite in [
         "git rm -q secret; git commit -q --amend --allow-empty -m clean",
         "git reset -q --hard HEAD~",
     ] {
-        let project = project(&["A", "B"], "touch $task; [ $task = A ] || [ -e $TOP/fixed ] || exit 1");
-        run(&project, 8, "change secret x; team");
+        restore_state(&project);
 
         let refusal = run(&project, 5, &format!("{rewrite}; touch ../fixed; team --retry"));
         let script = format!("{}; team --retry; agentcoord land team/plan", advice(&refusal));
