@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
+use std::time::UNIX_EPOCH;
 
 use agentcoord_system::files::path_of;
 
@@ -36,9 +37,11 @@ pub struct Commit {
 }
 
 impl Commit {
-    /// Creates a commit without an author or a date, for use as an input to a merge.
+    /// Creates a commit without an author, for use as an input to a merge.
     pub fn synthetic(tree: TreeId, parents: Vec<CommitId>, message: &str) -> Self {
-        let nobody = b"agentcoord <agentcoord> 0 +0000".to_vec();
+        // Git searches for a merge base by date. If this commit looked old, it would read the whole history first.
+        let now = UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs());
+        let nobody = format!("agentcoord <agentcoord> {now} +0000").into_bytes();
         let message = format!("{message}\n").into_bytes();
         Self {
             tree,

@@ -55,7 +55,7 @@ pub(crate) fn parse_stages<'a>(records: impl Iterator<Item = &'a [u8]>) -> Resul
 }
 
 /// A line of `git status`.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StatusEntry {
     /// The file or directory.
     pub path: RepoPath,
@@ -157,16 +157,6 @@ impl Git {
     /// Lists the files among `paths` that aren't in the index, including ignored ones.
     pub fn files_outside_index(&self, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
         list_in_batches(paths, || self.command(["ls-files", "--others", "-z"]))
-    }
-
-    /// Lists the ignored files and directories. A directory that's ignored as a whole is one entry.
-    pub fn ignored_paths(&self) -> Result<Vec<RepoPath>> {
-        let status = self.status(&["--ignored=matching", "--ignore-submodules=all"], &[])?;
-        Ok(status
-            .into_iter()
-            .filter(StatusEntry::is_ignored)
-            .map(|entry| entry.path)
-            .collect())
     }
 
     /// Lists the files among `paths` whose changes git ignores because of skip-worktree or assume-unchanged.

@@ -35,6 +35,7 @@ mod scratch;
 mod stash;
 mod tree;
 pub mod trial_merge;
+mod untracked;
 
 pub use checkout::{Checkout, Worktree, checkout_roots};
 pub use command::{Git, GitCommand, Interrupt, split_nul};

@@ -156,3 +156,31 @@ impl Git {
         Ok(String::from_utf8_lossy(split_nul(&output).nth(2).unwrap_or_default()).into_owned())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn picking_a_commit_does_not_read_old_history() -> Result<()> {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let git = Git::at(dir.path()).without_hooks();
+        let git = git.with_config(&["user.name=t", "user.email=t@t", "commit.gpgSign=false"]);
+        git.command(["init"]).run()?;
+
+        let mut commits = Vec::new();
+        for day in 1..=6 {
+            let git = git.with_env("GIT_COMMITTER_DATE", format!("2020-01-0{day}T12:00:00"));
+            git.command(["commit", "--allow-empty", "-m", "A change"]).run()?;
+            commits.push(git.resolve_head()?);
+        }
+        // Without its first commit, anything that walks the whole history fails.
+        let (folder, name) = commits[0].as_str().split_at(2);
+        std::fs::remove_file(dir.path().join(".git/objects").join(folder).join(name)).expect("a loose object");
+
+        let tree = git.tree_of(&commits[5])?;
+        let attributes = Attributes::load(&Checkout::discover(dir.path())?, &tree)?;
+        assert_eq!(attributes.merge_from(&commits[4], &tree, &commits[5])?.tree, tree);
+        Ok(())
+    }
+}

@@ -44,6 +44,12 @@ impl RepoPath {
         String::from_utf8_lossy(self.0.rsplit(|byte| *byte == b'/').next().unwrap_or_default()).into_owned()
     }
 
+    /// Returns the directory that this path is in, unless that's the root.
+    pub fn parent(&self) -> Option<Self> {
+        let separator = self.0.iter().rposition(|byte| *byte == b'/')?;
+        Some(Self::new(&self.0[..separator]))
+    }
+
     /// Lists the directories above this path, outermost first and without the root.
     pub fn parents(&self) -> impl Iterator<Item = Self> {
         let separators = self.0.iter().enumerate().filter(|(_, byte)| **byte == b'/');
