@@ -34,14 +34,7 @@ pub enum Ecosystem {
 impl Ecosystem {
     /// Identifies a manifest or lockfile by its path.
     pub fn of_manifest(path: &RepoPath) -> Option<Self> {
-        if path
-            .parents()
-            .any(|dir| FOREIGN_DIRS.contains(&dir.file_name().as_str()))
-        {
-            return None;
-        }
-
-        Some(match path.file_name().as_str() {
+        let ecosystem = match path.file_name().as_str() {
             "package.json" | "package-lock.json" | "npm-shrinkwrap.json" => Self::Node,
             "pnpm-lock.yaml" | "pnpm-workspace.yaml" | "yarn.lock" | "bun.lock" | "bun.lockb" => Self::Node,
             "pyproject.toml" | "setup.py" | "uv.lock" | "poetry.lock" | "pdm.lock" => Self::Python,
@@ -55,7 +48,12 @@ impl Ecosystem {
             name if name.ends_with(".gemspec") => Self::Ruby,
             _ if is_requirements_file(path) => Self::Pip,
             _ => return None,
-        })
+        };
+
+        let is_foreign = path
+            .parents()
+            .any(|dir| FOREIGN_DIRS.contains(&dir.file_name().as_str()));
+        if is_foreign { None } else { Some(ecosystem) }
     }
 }
 
@@ -92,9 +90,12 @@ pub(crate) fn advise_setup(root: &Path) -> String {
 
 fn is_requirements_file(path: &RepoPath) -> bool {
     let name = path.file_name();
-    let is_in_requirements = path.parents().any(|dir| dir.file_name() == "requirements");
+    if !name.ends_with(".txt") {
+        return false;
+    }
 
-    name.ends_with(".txt") && (name.contains("requirements") || name.contains("constraints") || is_in_requirements)
+    let is_in_requirements = path.parents().any(|dir| dir.file_name() == "requirements");
+    name.contains("requirements") || name.contains("constraints") || is_in_requirements
 }
 
 #[cfg(test)]

@@ -150,7 +150,8 @@ impl Trailers {
                 tip.as_str(),
             ])
             .args([TRAILER, DROP_TRAILER, REVERT].map(|text| format!("--grep={text}")))
-            .args(self.scanned.iter().map(|scanned| format!("^{scanned}")));
+            .args(self.scanned.iter().map(|scanned| format!("^{scanned}")))
+            .memoized();
 
         for entry in log.text()?.split('\0') {
             let Some((commit, message)) = entry.split_once('\n') else {

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use agentcoord::core::op::sha256;
 use agentcoord_check::ScratchSettings;
 use agentcoord_git::{Checkout, Git, common_dir_of};
 use agentcoord_system::files;
 use parking_lot::Mutex;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{Notify, Semaphore, SemaphorePermit};
 
 use crate::error::{Result, TeamError};
 use crate::team::Team;
@@ -23,6 +24,10 @@ pub(crate) struct Pool {
     /// Git can't add or remove two worktrees at once, so this lock also covers that.
     taken: Mutex<BTreeSet<usize>>,
     room: Semaphore,
+    seats: usize,
+    /// The longest that a worktree has taken to fill, which is what a new one costs.
+    fill_time: Mutex<Duration>,
+    freed: Notify,
 }
 
 impl Pool {
@@ -40,6 +45,9 @@ impl Pool {
             dir: files::real(&dir).map_err(TeamError::io("open", &dir))?,
             taken: Mutex::default(),
             room: Semaphore::new(seats * WORKTREES_PER_SEAT),
+            seats,
+            fill_time: Mutex::default(),
+            freed: Notify::new(),
         };
         pool.follow_moved_repository(team)?;
         Ok(pool)
@@ -91,16 +99,42 @@ impl Pool {
         self.room.acquire().await.ok()
     }
 
+    /// Gives a task that's landing the chance to free its worktree, so that a new one isn't needed.
+    ///
+    /// Nobody knows when that will be. By waiting for only as long as a new worktree would take to fill, we at worst
+    /// double that time.
+    pub(crate) async fn wait_for_reuse(&self) {
+        let reuse = async {
+            while self.is_reuse_worth_waiting_for() {
+                self.freed.notified().await;
+            }
+        };
+        let limit = *self.fill_time.lock();
+        if tokio::time::timeout(limit, reuse).await.is_err() {
+            tracing::debug!("no worktree was freed within {limit:?}");
+        }
+    }
+
+    fn is_reuse_worth_waiting_for(&self) -> bool {
+        let taken = self.taken.lock();
+        // The other seats have one worktree each at most, so any further ones belong to tasks that are landing.
+        let has_landing = taken.len() >= self.seats;
+        let needs_new = !self.root_of(find_first_free(&taken)).exists();
+        has_landing && needs_new
+    }
+
+    pub(crate) fn record_fill_time(&self, duration: Duration) {
+        let mut longest = self.fill_time.lock();
+        *longest = duration.max(*longest);
+    }
+
     /// Takes the `preferred` worktree if it's free, or else the first that is, and creates it if necessary.
     pub(crate) fn take(&self, preferred: Option<usize>) -> Result<(usize, Checkout)> {
         let mut taken = self.taken.lock();
-        let mut number = match preferred {
+        let number = match preferred {
             Some(number) if !taken.contains(&number) => number,
-            _ => 1,
+            _ => find_first_free(&taken),
         };
-        while taken.contains(&number) {
-            number += 1;
-        }
 
         let root = self.root_of(number);
         if !root.exists() {
@@ -131,6 +165,7 @@ impl Pool {
     /// Frees a worktree whose work is safe, for the next task to reuse.
     pub(crate) fn give_back(&self, number: usize) {
         self.taken.lock().remove(&number);
+        self.freed.notify_one();
     }
 
     /// Removes a worktree whose work is safe, so that the next task to get its number starts with a new one.
@@ -177,4 +212,13 @@ impl Pool {
             .run();
         tracing::debug!(?deleted, ?forgotten, "removed {}", root.display());
     }
+}
+
+/// Worktrees are numbered from 1.
+fn find_first_free(taken: &BTreeSet<usize>) -> usize {
+    let mut number = 1;
+    while taken.contains(&number) {
+        number += 1;
+    }
+    number
 }

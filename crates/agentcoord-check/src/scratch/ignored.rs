@@ -116,12 +116,20 @@ impl Classifier<'_> {
     /// Lists the ignored entries of the repository at `prefix` in the checkout at `root`. The prefix is empty unless
     /// the repository is a submodule.
     pub(super) fn list(&self, root: &Path, prefix: &RepoPath) -> Result<Vec<IgnoredEntry>> {
-        if self.has_setup && self.settings.copy.is_empty() && self.settings.link.is_empty() {
+        if self.provides_nothing() {
             return Ok(Vec::new());
+        }
+        Ok(self.classify_all(root, list_units(root, prefix)?))
+    }
+
+    /// Classifies the [units](group_into_units) of the checkout at `root`.
+    pub(super) fn classify_all(&self, root: &Path, units: BTreeSet<RepoPath>) -> Vec<IgnoredEntry> {
+        if self.provides_nothing() {
+            return Vec::new();
         }
 
         let mut entries = Vec::new();
-        for path in list_units(root, prefix)? {
+        for path in units {
             let source = path.under(root);
             if let Some(treatment) = self.classify(&path, &source) {
                 entries.push(IgnoredEntry {
@@ -131,7 +139,7 @@ impl Classifier<'_> {
                 });
             }
         }
-        Ok(entries)
+        entries
     }
 
     /// Lists the dependencies that are installed in the checkout at `root`.
@@ -139,6 +147,10 @@ impl Classifier<'_> {
         let mut entries = self.list(root, &RepoPath::default())?;
         entries.retain(IgnoredEntry::is_dependency);
         Ok(entries)
+    }
+
+    fn provides_nothing(&self) -> bool {
+        self.has_setup && self.settings.copy.is_empty() && self.settings.link.is_empty()
     }
 
     /// Returns `None` for what isn't worth mentioning.
@@ -183,6 +195,11 @@ impl Classifier<'_> {
 /// Lists the ignored files and directories of the repository at `prefix` in the checkout at `root`.
 pub(super) fn list_units(root: &Path, prefix: &RepoPath) -> Result<BTreeSet<RepoPath>> {
     let ignored = Git::at(prefix.under(root)).ignored_paths()?;
+    Ok(group_into_units(prefix, &ignored))
+}
+
+/// Turns what git ignores in the repository at `prefix` into the paths that are each provided or left out as a whole.
+pub(super) fn group_into_units(prefix: &RepoPath, ignored: &[RepoPath]) -> BTreeSet<RepoPath> {
     let ignored: BTreeSet<RepoPath> = ignored.iter().map(|path| prefix.join(path.as_bytes())).collect();
 
     // Git lists the contents of a directory one by one if it has its own `.gitignore`, as a virtual environment does.
@@ -190,7 +207,7 @@ pub(super) fn list_units(root: &Path, prefix: &RepoPath) -> Result<BTreeSet<Repo
         dir != prefix && (dir.file_name() == "node_modules" || ignored.contains(&dir.join(".gitignore")))
     };
     let to_unit = |path: &RepoPath| path.parents().find(is_one_unit).unwrap_or_else(|| path.clone());
-    Ok(ignored.iter().map(to_unit).collect())
+    ignored.iter().map(to_unit).collect()
 }
 
 /// Returns whether a path is a cache that each worktree keeps for itself, or that's cheap to rebuild.

@@ -41,10 +41,7 @@ impl Imports {
         submodules: &[RepoPath],
         tree: &TreeId,
     ) -> Result<Self> {
-        let mut entries = list_candidates(checkout, classifier, submodules)?;
-        if tracked.is_for_agent() {
-            entries.extend(list_instructions(checkout, classifier.settings)?);
-        }
+        let mut entries = list_candidates(checkout, classifier, tracked, submodules)?;
         remove_covered(&mut entries, tracked);
 
         let mut imports = Self {
@@ -189,11 +186,20 @@ impl Imports {
 fn list_candidates(
     checkout: &Checkout,
     classifier: &Classifier<'_>,
+    tracked: &TrackedFiles<'_>,
     submodules: &[RepoPath],
 ) -> Result<Vec<IgnoredEntry>> {
     let relocator = classifier.relocator;
 
-    let mut entries = classifier.list(&checkout.root, &RepoPath::default())?;
+    // A coding agent always gets its instructions, so its worktree needs the listing even if it gets nothing else.
+    let (mut entries, instructions) = if tracked.is_for_agent() {
+        let paths = checkout.git.ignored_paths()?;
+        let units = ignored::group_into_units(&RepoPath::default(), &paths);
+        let instructions = list_instructions(checkout, &paths, classifier.settings);
+        (classifier.classify_all(&checkout.root, units), instructions)
+    } else {
+        (classifier.list(&checkout.root, &RepoPath::default())?, Vec::new())
+    };
     for submodule in submodules {
         if submodule.under(&checkout.root).join(".git").exists() {
             entries.extend(classifier.list(&checkout.root, submodule)?);
@@ -211,6 +217,8 @@ fn list_candidates(
     {
         entries.extend(list_included(&main, &relocator.scratch)?);
     }
+
+    entries.extend(instructions);
     Ok(entries)
 }
 

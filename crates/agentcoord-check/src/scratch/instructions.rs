@@ -4,7 +4,6 @@ use agentcoord_git::{Checkout, RepoPath};
 
 use super::ignored::{IgnoredEntry, Treatment};
 use super::settings::{ScratchSettings, matches};
-use crate::error::Result;
 
 /// Coding agents read these in any directory.
 const NAMES: [&str; 6] = [
@@ -33,15 +32,20 @@ pub(super) fn is_for_agents(path: &RepoPath) -> bool {
     matches(NAMES, path) || matches(PATHS, path) || matches([".claude", ".cursor", ".gemini"], path)
 }
 
-pub(super) fn list_instructions(checkout: &Checkout, settings: &ScratchSettings) -> Result<Vec<IgnoredEntry>> {
+/// Picks the instructions out of a checkout's `ignored_paths`.
+pub(super) fn list_instructions(
+    checkout: &Checkout,
+    ignored_paths: &[RepoPath],
+    settings: &ScratchSettings,
+) -> Vec<IgnoredEntry> {
     let mut paths = Vec::new();
-    for ignored in checkout.git.ignored_paths()? {
-        if NAMES.contains(&ignored.file_name().as_str()) || matches(PATHS, &ignored) {
-            paths.push(ignored);
+    for ignored in ignored_paths {
+        if NAMES.contains(&ignored.file_name().as_str()) || matches(PATHS, ignored) {
+            paths.push(ignored.clone());
         } else {
             // Git doesn't list what's inside an ignored directory.
             let known = PATHS.into_iter().map(RepoPath::new);
-            paths.extend(known.filter(|path| path.starts_with(&ignored)));
+            paths.extend(known.filter(|path| path.starts_with(ignored)));
         }
     }
     paths.retain(|path| path.under(&checkout.root).exists() && !matches(&settings.skip, path));
@@ -51,5 +55,5 @@ pub(super) fn list_instructions(checkout: &Checkout, settings: &ScratchSettings)
         path,
         treatment: Treatment::Copy,
     };
-    Ok(paths.into_iter().map(to_entry).collect())
+    paths.into_iter().map(to_entry).collect()
 }

@@ -217,7 +217,7 @@ impl<'a> TrackedFiles<'a> {
 
     /// Lists the tracked directories that have the name of a build cache, such as `src/target`.
     fn list_cache_lookalikes(&self) -> BTreeSet<RepoPath> {
-        let directories: BTreeSet<RepoPath> = self.modes.keys().filter_map(|path| path.parents().last()).collect();
+        let directories: BTreeSet<RepoPath> = self.modes.keys().filter_map(RepoPath::parent).collect();
         directories
             .iter()
             .flat_map(|dir| dir.parents().chain([dir.clone()]))

@@ -9,10 +9,13 @@ use crate::submission::Options;
 pub(super) fn ensure_committed(checkout: &Checkout, options: &Options) -> Result<()> {
     let mut paths = Vec::new();
     let mut has_untracked = false;
-    let ignored = if options.leaves_untracked { "all" } else { "none" };
-    let status = checkout.git.status(&[&format!("--ignore-submodules={ignored}")], &[])?;
+    let scope: &[&str] = if options.leaves_untracked {
+        &["--ignore-submodules=all", "--untracked-files=no"]
+    } else {
+        &["--ignore-submodules=none"]
+    };
 
-    for entry in status.into_iter().filter(|entry| options.must_commit(entry)) {
+    for entry in checkout.git.status(scope, &[])? {
         if entry.is_unstaged() && is_outdated_submodule(checkout, &entry.path)? {
             continue;
         }

@@ -4,7 +4,7 @@ use agentcoord_git::CommitId;
 use agentcoord_util::text::summarize;
 
 use super::state::{Change, State};
-use super::{Job, Next};
+use super::{Files, Job, Next};
 use crate::agent::{Caveat, Closing, Keyword, Transcript, append_caveats, find_caveats, list_marked, shorten_summary};
 use crate::error::Result;
 use crate::event::Event;
@@ -176,7 +176,7 @@ impl Job<'_> {
     async fn accept(&mut self, closing: &Closing, is_plain: bool, is_repeated: bool) -> Result<Response> {
         let target = self.run.find_target()?;
         let is_midway = self.is_midway();
-        let has_work = is_midway || self.branch(&target).has_work()?;
+        let has_work = is_midway || self.stage_work(&target)?;
         let is_needless = closing.keyword == Some(Keyword::NothingNeeded);
 
         if let Some(submodule) = self.branch(&target).find_edited_submodule()? {
@@ -217,6 +217,14 @@ impl Job<'_> {
 
         self.record_finished_work(closing, &target, is_midway)?;
         Ok(Response::Proceed(Next::Work))
+    }
+
+    /// Stages the files, and returns whether the agent has changed anything, whether or not it has committed that.
+    fn stage_work(&mut self, target: &CommitId) -> Result<bool> {
+        let tree = self.branch(target).snapshot()?;
+        let has_work = self.branch(target).has_work(&tree)?;
+        self.files = Files::Staged(tree);
+        Ok(has_work)
     }
 
     /// Deals with an agent that says that nothing is needed, although it has made changes. It may mean that nothing

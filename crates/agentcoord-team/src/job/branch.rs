@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use agentcoord_git::{Checkout, CommitId, Git, RepoPath, TreeId, branch_ref};
 use agentcoord_land::{find_free_name, find_series_start};
 
-use super::nested::absorb_new_repositories;
+use super::nested::stage_all;
 use super::submodule_state::Submodule;
 use crate::error::{Result, TeamError};
 use crate::team::Team;
@@ -173,9 +173,9 @@ impl Branch<'_> {
         Ok(git.add(&to_stage)?)
     }
 
-    /// Returns whether the agent has changed anything, whether or not it has committed that.
-    pub(crate) fn has_work(&self) -> Result<bool> {
-        Ok(self.snapshot()? != self.git().tree_of(&self.fork()?)?)
+    /// Returns whether a [snapshot](Self::snapshot) differs from where the branch started.
+    pub(crate) fn has_work(&self, snapshot: &TreeId) -> Result<bool> {
+        Ok(*snapshot != self.git().tree_of(&self.fork()?)?)
     }
 
     /// Returns whether the staged files have conflict markers that the target lacks.
@@ -337,8 +337,7 @@ impl Branch<'_> {
     fn stage(&self) -> Result<TreeId> {
         let git = self.git();
         self.update_submodules()?;
-        absorb_new_repositories(self.worktree, &self.fork()?)?;
-        git.command(["add", "--all", "--sparse"]).run()?;
+        stage_all(self.worktree, &self.fork()?)?;
 
         // A file such as `.env` may have moved along with its directory. If one is missing, no file of that name is staged.
         let foreign = self.provided.iter().chain(self.installed);

@@ -7,7 +7,7 @@ use agentcoord_git::CommitId;
 use agentcoord_util::escape::excerpt;
 use serde_json::Value;
 
-use super::{Job, State};
+use super::{Files, Job, State};
 use crate::error::Result;
 use crate::marks::Mark;
 use crate::prompt::{ATTACHMENTS_DIR, Briefing};
@@ -54,7 +54,9 @@ impl Job<'_> {
         if self.is_midway() {
             briefing.conflict = branch.show_conflict()?;
         } else if !is_resumed {
-            briefing.diff = branch.diff()?;
+            if self.files != Files::Untouched {
+                briefing.diff = branch.diff()?;
+            }
             briefing.subjects = branch.list_recent_subjects()?;
         }
         if self.state() == State::Waiting && !run.is_wait_fulfilled(&detail.task).await? {

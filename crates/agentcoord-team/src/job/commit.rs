@@ -4,7 +4,7 @@ use agentcoord_commit::lock_conflicts::OWN_COMMIT_VARIABLE;
 use agentcoord_git::{CommitId, GitError, TreeId};
 use agentcoord_util::text::shorten_title;
 
-use super::Job;
+use super::{Files, Job};
 use crate::error::Result;
 use crate::marks::is_trailer;
 
@@ -44,10 +44,14 @@ impl Job<'_> {
 
     /// Hooks can change files, so this commits until nothing is left. Returns what a hook has said if it keeps refusing.
     fn commit_until_clean(&mut self, target: &CommitId) -> Result<Option<String>> {
+        let has_hooks = self.worktree.has_commit_hooks(|_| true)?;
         let mut last_refusal: Option<Refusal> = None;
 
         for _ in 0..MAX_HOOK_RUNS {
-            let tree = self.branch(target).snapshot()?;
+            let tree = match std::mem::take(&mut self.files) {
+                Files::Staged(tree) => tree,
+                Files::Unknown | Files::Untouched => self.branch(target).snapshot()?,
+            };
             // A refusal only deserves another run if the hook has changed the files.
             if let Some(refusal) = &last_refusal
                 && refusal.tree == tree
@@ -59,6 +63,9 @@ impl Job<'_> {
             }
 
             let output = self.commit_staged(target, Hooks::Run)?;
+            if output.is_none() && !has_hooks {
+                return Ok(None);
+            }
             last_refusal = output.map(|output| Refusal { tree, output });
         }
 

@@ -1,13 +1,14 @@
 //! Gets a job's worktree ready: its branch, the latest landings, its dependencies, and the setup.
 
 use std::path::Path;
+use std::time::Instant;
 
 use agentcoord_check::{Contents, PreparedWorktree, ScratchSettings, Verdict, find_shell, last_lines};
 use agentcoord_git::{CommitId, branch_ref};
 use agentcoord_land::LandError;
 
 use super::branch::Parked;
-use super::{Job, State, WORKTREE_NUMBER};
+use super::{Files, Job, State, WORKTREE_NUMBER};
 use crate::error::{Result, TeamError};
 use crate::record::EntryKind;
 use crate::tasks::quote;
@@ -28,8 +29,11 @@ impl Job<'_> {
     pub(super) async fn fill(&mut self, target: &CommitId, kind: EntryKind) -> Result<()> {
         let start = self.ensure_branch(target, kind)?;
 
-        // What has landed in the meantime may have other dependencies.
+        let started = Instant::now();
         let mut prepared = self.prepare_worktree()?;
+        self.run.pool.record_fill_time(started.elapsed());
+
+        // What has landed in the meantime may have other dependencies.
         if start == Start::Resumed && self.state() != State::Ready {
             self.record_foreign_files(&prepared)?;
             if self.bring_up_to_date(target)? {
@@ -60,6 +64,9 @@ impl Job<'_> {
         self.record.variables = prepared.variables();
         self.record_foreign_files(&prepared)?;
         self.restore_ignored_work();
+        if start == Start::New {
+            self.files = Files::Untouched;
+        }
         self.record.worktree = Some(self.number);
         self.save()
     }

@@ -14,13 +14,22 @@ use crate::prompt::ATTACHMENTS_DIR;
 impl Job<'_> {
     /// Records what the worktree has besides the branch. That stays out of it, whatever becomes of `.gitignore`.
     pub(super) fn record_foreign_files(&mut self, prepared: &PreparedWorktree) -> Result<()> {
-        let options = ["--ignored=matching", "--untracked-files=all", "--ignore-submodules=all"];
-        let status = self.worktree.git.status(&options, &[])?;
+        // Git has just written the tracked files, so they only need examining if the setup may have changed them.
+        let status = if prepared.needs_setup() {
+            let options = ["--ignored=matching", "--untracked-files=all", "--ignore-submodules=all"];
+            self.worktree.git.status(&options, &[])?
+        } else {
+            self.worktree.git.untracked_and_ignored()?
+        };
 
         // The setup can add three kinds of things: what git ignores, dependencies that it doesn't, and loose files.
         let mut installed = self.list_ignored_installations(&status, prepared)?;
-        let unignored = self.list_unignored_installations()?;
         let mut loose = select_paths(&status, StatusEntry::is_untracked);
+        let unignored = if loose.is_empty() {
+            Vec::new()
+        } else {
+            self.list_unignored_installations()?
+        };
         loose.retain(|path| !unignored.iter().any(|dir| path.starts_with(dir)));
 
         installed.extend(unignored);
@@ -105,7 +114,7 @@ impl Job<'_> {
     }
 }
 
-fn select_paths(status: &[StatusEntry], is_wanted: fn(&StatusEntry) -> bool) -> Vec<RepoPath> {
+pub(super) fn select_paths(status: &[StatusEntry], is_wanted: fn(&StatusEntry) -> bool) -> Vec<RepoPath> {
     let wanted = status.iter().filter(|entry| is_wanted(entry));
     wanted.map(|entry| entry.path.clone()).collect()
 }

@@ -10,6 +10,7 @@ use agentcoord_system::files;
 use agentcoord_util::text::summarize_paths;
 
 use super::Job;
+use super::foreign::select_paths;
 use crate::error::{Result, TeamError};
 use crate::plan::to_repo_path;
 use crate::steps::{StepKind, StepReader};
@@ -68,7 +69,7 @@ impl Job<'_> {
         if self.record.was_ignored.is_empty() {
             return Ok(());
         }
-        let status = self.worktree.git.status(&["--untracked-files=all"], &[])?;
+        let status = self.worktree.git.untracked_and_ignored()?;
         let exposed = status.into_iter().filter(StatusEntry::is_untracked);
         let exposed: BTreeSet<RepoPath> = exposed.map(|entry| entry.path).collect();
 
@@ -84,13 +85,11 @@ impl Job<'_> {
 
     /// Lists what the agent may expect to land, although it isn't committed. Call this once everything else is.
     pub(super) fn list_uncommitted_work(&self) -> Result<Vec<RepoPath>> {
-        let mut paths = self.list_ignored_work()?;
+        let status = self.worktree.git.untracked_and_ignored()?;
+        let mut paths = self.find_work_among(select_paths(&status, StatusEntry::is_ignored))?;
 
-        for entry in self.worktree.git.status(&["--untracked-files=all"], &[])? {
-            if entry.is_untracked() && self.is_untracked_work(&entry.path) {
-                paths.push(entry.path);
-            }
-        }
+        let untracked = select_paths(&status, StatusEntry::is_untracked);
+        paths.extend(untracked.into_iter().filter(|path| self.is_untracked_work(path)));
         Ok(paths)
     }
 
@@ -101,9 +100,13 @@ impl Job<'_> {
 
     /// Lists the ignored files that the agent has added or edited, apart from the usual output of tools.
     fn list_ignored_work(&self) -> Result<Vec<RepoPath>> {
+        self.find_work_among(self.worktree.git.ignored_paths()?)
+    }
+
+    fn find_work_among(&self, ignored: Vec<RepoPath>) -> Result<Vec<RepoPath>> {
         let record = &self.record;
         let stamps: BTreeMap<&RepoPath, &String> = record.stamps.iter().map(|(path, stamp)| (path, stamp)).collect();
-        let mut pending = self.worktree.git.ignored_paths()?;
+        let mut pending = ignored;
         let mut work = Vec::new();
         let mut outputs = Vec::new();
 

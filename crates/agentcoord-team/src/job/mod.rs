@@ -25,7 +25,7 @@ use agentcoord::CoordinationClient;
 use agentcoord::core::ids::Id;
 use agentcoord::core::task::{Task, TaskDetail};
 use agentcoord::state_file::{self, DurableFile};
-use agentcoord_git::{Checkout, CommitId, branch_ref};
+use agentcoord_git::{Checkout, CommitId, TreeId, branch_ref};
 use agentcoord_land::{LandContext, Withdrawal};
 use tokio::sync::SemaphorePermit;
 
@@ -56,6 +56,17 @@ pub(crate) enum Next {
     Release(Release),
 }
 
+/// What's known about a worktree's files without scanning them, which is slow in a large repository.
+#[derive(Debug, Default, PartialEq, Eq)]
+enum Files {
+    #[default]
+    Unknown,
+    /// The branch is new, and no agent has run yet.
+    Untouched,
+    /// They've just been staged as this tree.
+    Staged(TreeId),
+}
+
 /// The variable that has the number of the worktree, for choosing ports and test databases.
 const WORKTREE_NUMBER: &str = "AGENTCOORD_WORKTREE";
 
@@ -70,6 +81,7 @@ pub(crate) struct Job<'a> {
     pub(crate) number: usize,
     pub(crate) started: Instant,
     branch: String,
+    files: Files,
     max_tries: u32,
     /// Keeps too many tasks from being started at once.
     room: Option<SemaphorePermit<'a>>,
@@ -91,6 +103,7 @@ impl<'a> Job<'a> {
         }
         let record = run.team.read_job(mark)?;
 
+        run.pool.wait_for_reuse().await;
         let (number, worktree) = run.pool.take(record.session.as_ref().map(|session| session.worktree))?;
         let mut job = Self::new(run, (&detail.task).into(), mark, record, (number, worktree));
         job.room = room;
@@ -170,6 +183,7 @@ impl<'a> Job<'a> {
             task,
             mark: mark.clone(),
             branch: run.team.branch_of(mark),
+            files: Files::Unknown,
             started: Instant::now(),
             max_tries: MAX_TRIES,
             room: None,

@@ -7,16 +7,35 @@ use crate::error::{Result, TeamError};
 /// The mode of a tree entry that refers to a commit in another repository.
 const GITLINK: &[u8] = b"160000";
 
-/// Turns each repository that an agent has created into ordinary files. Project generators often run `git init`.
-pub(crate) fn absorb_new_repositories(worktree: &Checkout, fork: &CommitId) -> Result<()> {
+/// Stages all files. A repository that an agent has created becomes ordinary files, because project generators often
+/// run `git init`.
+pub(crate) fn stage_all(worktree: &Checkout, fork: &CommitId) -> Result<()> {
+    stage_with_untracked_repositories(worktree)?;
+
+    // The agent may have staged a repository itself, or put one in place of a file.
+    let mut has_unstaged = false;
     for path in list_new_gitlinks(worktree, fork)? {
-        // Taking it out of the index makes it an untracked repository, which the next step deals with.
         if !is_declared_submodule(worktree, &path)? {
+            // Taking it out of the index makes it an untracked repository.
             let unstage = worktree.git.command(["update-index", "--force-remove", "--"]);
             unstage.arg(path.under(&worktree.root)).run()?;
+            has_unstaged = true;
         }
     }
-    absorb_untracked_repositories(worktree)
+    if has_unstaged {
+        stage_with_untracked_repositories(worktree)?;
+    }
+    Ok(())
+}
+
+fn stage_with_untracked_repositories(worktree: &Checkout) -> Result<()> {
+    absorb_untracked_repositories(worktree)?;
+    worktree
+        .git
+        .without_hooks()
+        .command(["add", "--all", "--sparse"])
+        .run()?;
+    Ok(())
 }
 
 /// Returns whether `.gitmodules` has a submodule at `path`, which means that it was added on purpose.
@@ -51,7 +70,13 @@ fn absorb_untracked_repositories(worktree: &Checkout) -> Result<()> {
 /// Lists the paths at which the index refers to another repository, and `fork` doesn't.
 fn list_new_gitlinks(worktree: &Checkout, fork: &CommitId) -> Result<Vec<RepoPath>> {
     // `A` selects added paths. `T` selects changes of type, as when a repository has replaced a file.
-    let options = ["diff-index", "-z", "--ignore-submodules=none", "--diff-filter=AT"];
+    let options = [
+        "diff-index",
+        "--cached",
+        "-z",
+        "--ignore-submodules=none",
+        "--diff-filter=AT",
+    ];
     let output = worktree.git.command(options).arg(fork).arg("--").run()?;
 
     // Each change has two fields that end with NUL: a header like `:000000 160000 OLD_ID NEW_ID A`, and the path.

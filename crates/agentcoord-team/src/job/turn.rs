@@ -22,7 +22,7 @@ use tokio::sync::Notify;
 
 use super::record::Session;
 use super::state::Change;
-use super::{Job, Next, State, WORKTREE_NUMBER};
+use super::{Files, Job, Next, State, WORKTREE_NUMBER};
 use crate::agent::{Ending, Finished, Keyword, Log, Outage, Process, Purpose, Transcript, TurnHeader};
 use crate::crew::Crew;
 use crate::error::{Result, TeamError};
@@ -186,6 +186,7 @@ impl Turn<'_, '_> {
         let agent = &self.crew.agent;
         let detail = run.show_task(&job.task.id).await?;
         let briefing = job.brief(&detail, target, resumed.is_some()).await?;
+        job.files = Files::Unknown;
         let prompt = Prompt::write(&run.team, &run.baseline.record, agent, &briefing);
         write_attachments(&prompt, &briefing)?;
         run.team.prepare_launch(agent, &job.worktree.root)?;
