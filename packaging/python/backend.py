@@ -29,12 +29,14 @@ SCRIPTS = "target/agentcoord.data/scripts"
 
 # maturin expects the folder, also when it only writes metadata.
 os.makedirs(SCRIPTS, exist_ok=True)
-os.environ.setdefault("MATURIN_PEP517_ARGS", f"--profile {PROFILE}")
+os.environ.setdefault("MATURIN_PEP517_ARGS", f"--profile {PROFILE} --features wheel")
 
 
 def build_command() -> None:
     """Builds the command, and puts it where maturin takes it from."""
-    build = ["cargo", "build", "--package", "agentcoord-cli", "--profile", PROFILE]
+    build = ["cargo", "build", "--package", "agentcoord-cli", "--bin", "agentcoord", "--profile", PROFILE]
+    # With both packages selected, the dependencies get the same features as in maturin's build, which then reuses them.
+    build += ["--package", "agentcoord-python"]
     messages = subprocess.run(
         [*build, "--message-format", "json-render-diagnostics"], check=True, stdout=subprocess.PIPE, text=True
     )

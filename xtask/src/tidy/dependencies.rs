@@ -97,7 +97,8 @@ const EDGES: &[(&str, &[&str])] = &[
     ),
     ("agentcoord-http", &[]),
     ("agentcoord-mcp", &["agentcoord-http"]),
-    ("agentcoord-python", &["agentcoord"]),
+    // It links nothing of the CLI; see its `wheel` feature.
+    ("agentcoord-python", &["agentcoord", "agentcoord-cli"]),
     ("agentcoord-testkit", &["agentcoord-core", "agentcoord-system"]),
     ("xtask", &[]),
 ];
