@@ -61,7 +61,7 @@ impl DesktopNotifier {
         let mut command = Command::new(self.program());
         match self {
             Self::NotifySend => command.args(["--app-name=agentcoord", "--", title, &escape_tags(&text)]),
-            Self::Osascript => command.args(APPLESCRIPT_ARGS).args([title, &text]),
+            Self::Osascript => command.args(APPLESCRIPT_ARGS).args(["--", title, &text]),
         };
         command.stdin(Stdio::null()).stdout(Stdio::null());
         command
