@@ -4,6 +4,7 @@
 //! sides of a round get the same plan and run at the same time, so a busy machine slows them down alike.
 
 mod agent;
+pub(crate) mod large;
 mod project;
 mod tasks;
 pub(crate) mod team;

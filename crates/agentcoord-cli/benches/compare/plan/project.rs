@@ -62,6 +62,11 @@ impl Project {
         Ok(Self { main })
     }
 
+    /// Returns the root of the checkout that has main.
+    pub(super) fn dir(&self) -> &Path {
+        &self.main.dir
+    }
+
     pub(super) fn import_plan(&self) -> Outcome<()> {
         self.main.agentcoord(&["tasks", "import", PLAN_FILE], &[0]).map(drop)
     }

@@ -14,7 +14,7 @@ use crate::{Outcome, Rounds};
 
 /// What a run took, from its first task to its last landing.
 #[derive(Default)]
-struct Usage {
+pub(super) struct Usage {
     seconds: f64,
     peak_bytes: f64,
 }
@@ -70,7 +70,7 @@ pub(crate) fn count_git_processes(place: &Place) -> Outcome<Rounds> {
 }
 
 /// The clock starts with the first event. Before that, `team` checks main, which agents that work by hand don't do.
-fn run_team(project: &Project, agents: usize, plan: &[Task]) -> Outcome<Usage> {
+pub(super) fn run_team(project: &Project, agents: usize, plan: &[Task]) -> Outcome<Usage> {
     let mut team = project
         .team(agents)
         .stdout(Stdio::piped())

@@ -13,6 +13,7 @@ pub(super) async fn measure(bench: &mut Bench) {
         measure_whole_plan(bench, agents).await;
     }
     measure_runner(bench).await;
+    measure_large_repository(bench).await;
 }
 
 async fn measure_whole_plan(bench: &mut Bench, agents: usize) {
@@ -76,4 +77,23 @@ async fn measure_runner(bench: &mut Bench) {
     let processes = TEAM.row("Git processes per task", Total).baseline("for one `land`");
     let measure = async |place: &Place| plan::team::count_git_processes(place);
     bench.row("count-git", processes, measure).await;
+}
+
+async fn measure_large_repository(bench: &mut Bench) {
+    let table = Table::new("large-repository", ["Measurement", "`team`", "Baseline"]);
+    let row = || table.row("CPU time per task, with 38,000 files", Seconds);
+
+    let beside_git = row().baseline("for plain git").reason(
+        "`team` also lists the ignored files before and after each turn, so that it neither commits a secret nor loses \
+         an agent's work, and it makes sure that nothing is left uncommitted.",
+    );
+    let beside_small = row()
+        .baseline("in an empty repository")
+        .goal(4.0)
+        .reason("Git has to write each worktree once, and to examine every file whenever it stages or switches.");
+
+    let measure = async |place: &Place| plan::large::measure(place);
+    bench
+        .rows("team-large", [("git", beside_git), ("small", beside_small)], measure)
+        .await;
 }
