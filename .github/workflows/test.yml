@@ -15,6 +15,9 @@ jobs:
     runs-on: ${{ matrix.system }}
     steps:
       - uses: actions/checkout@v5
+      - uses: Swatinem/rust-cache@v2
+        with:
+          save-if: ${{ github.ref == 'refs/heads/main' }}
       - run: .ci/run
 
   # What `cargo xtask ci --all` adds, one job for each stage.
@@ -40,6 +43,11 @@ jobs:
       - run: cp "$(command -v node)" /usr/bin/node
       - run: git config --global --add safe.directory '*'
       - run: apt-get update && apt-get install -y --no-install-recommends iproute2 python3-venv
+      # A cache for each stage would exceed GitHub's limit, so they share the dependencies that the tests are built from.
+      - uses: Swatinem/rust-cache@v2
+        with:
+          shared-key: full
+          save-if: ${{ github.ref == 'refs/heads/main' && matrix.stage == 'models' }}
       - if: matrix.stage == 'python-versions'
         uses: mamba-org/setup-micromamba@v2
       - run: cargo xtask ci setup ${{ matrix.stage }}
@@ -50,5 +58,8 @@ jobs:
     steps:
       - run: git config --global core.autocrlf false
       - uses: actions/checkout@v5
+      - uses: Swatinem/rust-cache@v2
+        with:
+          save-if: ${{ github.ref == 'refs/heads/main' }}
       - run: cargo test --package agentcoord-system --package agentcoord-fs
       - run: cargo test --package agentcoord-cli --test everywhere
