@@ -17,6 +17,8 @@ const TRAILER: &str = "AgentCoord-Task: ";
 const DROP_TRAILER: &str = "AgentCoord-Drops: ";
 /// How `git revert` names a commit.
 const REVERT: &str = "This reverts commit ";
+/// Git's shortest abbreviation, unless it's configured otherwise. Fewer digits could be a word, or match by chance.
+const MIN_ID_DIGITS: usize = 7;
 const TAG_PREFIX: &str = "item:";
 
 /// Names one piece of work in its task's tag, its branch, its job's file and its trailer.
@@ -119,8 +121,9 @@ pub fn is_part_of_run(task: &Task) -> bool {
 pub(crate) struct Trailers {
     scanned: Option<CommitId>,
     commits: BTreeMap<Mark, CommitId>,
-    /// For each commit that has been reverted, the one that did so.
-    reverts: BTreeMap<String, CommitId>,
+    /// The ID of each commit that has been reverted, which may be abbreviated, with the commit that did so. The latest
+    /// comes last.
+    reverts: Vec<(String, CommitId)>,
     dropped: BTreeSet<Mark>,
 }
 
@@ -173,9 +176,11 @@ impl Trailers {
         } else if let Some(mark) = line.trim().strip_prefix(DROP_TRAILER) {
             self.dropped.insert(Mark::new(mark));
         } else if let Some(rest) = line.strip_prefix(REVERT) {
-            // The line is "This reverts commit <id>.", or "This reverts commit <id>, reversing" for a merge.
-            let reverted = rest.split_once(['.', ',']).map_or(rest, |(id, _)| id);
-            self.reverts.insert(reverted.to_owned(), commit.clone());
+            // The ID is followed by ".", by ", reversing" for a merge, or by " (subject, date)" with `--reference`.
+            let reverted: String = rest.chars().take_while(char::is_ascii_hexdigit).collect();
+            if reverted.len() >= MIN_ID_DIGITS {
+                self.reverts.push((reverted, commit.clone()));
+            }
         }
     }
 
@@ -186,9 +191,14 @@ impl Trailers {
 
     /// Finds the commit that has undone `commit`. A revert can itself be reverted.
     pub(crate) fn find_revert(&self, commit: &CommitId) -> Option<&CommitId> {
-        let first = self.reverts.get(commit.as_str());
-        let reverts = std::iter::successors(first, |commit| self.reverts.get(commit.as_str()));
-        let chain: Vec<&CommitId> = reverts.collect();
+        let find_latest = |reverted: &CommitId| {
+            let mut reverts = self.reverts.iter();
+            let (_, revert) = reverts.rfind(|(id, _)| reverted.as_str().starts_with(id))?;
+            Some(revert)
+        };
+        // An abbreviation could match a later commit by chance, which would make the chain go round in a circle.
+        let reverts = std::iter::successors(find_latest(commit), |revert| find_latest(revert));
+        let chain: Vec<&CommitId> = reverts.take(self.reverts.len()).collect();
         let is_undone = chain.len() % 2 == 1;
         if is_undone { chain.last().copied() } else { None }
     }
@@ -199,5 +209,31 @@ impl Trailers {
 
     pub(crate) fn marks(&self) -> impl Iterator<Item = &Mark> {
         self.commits.keys()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_revert_is_recognized_in_each_of_the_forms_that_git_writes() {
+        let id = |digit: &str| CommitId::parse(digit.repeat(40)).expect("an ID");
+        let (work, revert) = (id("a"), id("b"));
+
+        for (reference, is_reverted) in [
+            (format!("{work}."), true),
+            (format!("{work}, reversing"), true),
+            ("aaaaaaa (Add a flag, 2026-01-31).".to_owned(), true),
+            ("aaaaaab (Add a flag, 2026-01-31).".to_owned(), false),
+            ("after all".to_owned(), false),
+        ] {
+            let mut trailers = Trailers::default();
+            trailers.read_line(&format!("{REVERT}{reference}"), &revert);
+            assert_eq!(trailers.find_revert(&work).is_some(), is_reverted, "{reference}");
+
+            trailers.read_line(&format!("{REVERT}{revert}."), &id("c"));
+            assert_eq!(trailers.find_revert(&work), None, "{reference}");
+        }
     }
 }

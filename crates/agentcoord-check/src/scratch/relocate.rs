@@ -109,8 +109,13 @@ impl Relocator {
 
     /// Returns the range of the root that begins at `start`, if there is one and it should be replaced.
     fn match_root_at(&self, text: &[u8], start: usize) -> Option<Range<usize>> {
-        // A root only counts at the beginning of a path: `/usr/src/app` isn't in `/src/app`.
+        // A root only counts at the beginning of a path: `/usr/src/app` isn't in `/src/app`. A compiler's
+        // flag can come right before that, as in `-I/src/app`.
         let (before, path) = text.split_at(start);
+        let before = match before {
+            [before @ .., b'-', b'I' | b'L'] => before,
+            _ => before,
+        };
         if before.last().is_some_and(is_part_of_name) {
             return None;
         }
@@ -217,6 +222,10 @@ mod tests {
         );
         assert_eq!(relocate("/src/app2 /usr/src/app /src/app/.git/x"), None);
         assert_eq!(relocate("'/src/app/.git' /src/app/.trees/b/.git/x /src/app/.git"), None);
+        assert_eq!(
+            relocate("cc -I/src/app/h /a-I/src/app").as_deref(),
+            Some("cc -I/scratch/h /a-I/src/app")
+        );
         assert_eq!(relocate("/src/app/.github").as_deref(), Some("/scratch/.github"));
     }
 }

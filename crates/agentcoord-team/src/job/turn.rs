@@ -186,6 +186,7 @@ impl Turn<'_, '_> {
         let agent = &self.crew.agent;
         let detail = run.show_task(&job.task.id).await?;
         let briefing = job.brief(&detail, target, resumed.is_some()).await?;
+        // From here on, the agent may change any file.
         job.files = Files::Unknown;
         let prompt = Prompt::write(&run.team, &run.baseline.record, agent, &briefing);
         write_attachments(&prompt, &briefing)?;

@@ -151,18 +151,28 @@ impl Refs {
         for (entry, commit) in landed {
             // A trailer finds the work even if it has been rebased or squashed. An agent that was started by hand adds
             // none, so then only the commit itself counts.
-            let copy = trailers.find(&entry.mark);
-            let is_reverted = trailers.find_revert(copy.unwrap_or(commit)).is_some();
-            let is_present = match copy {
-                _ if is_reverted => false,
-                Some(_) => true,
-                None => self.contains(tip, commit)?,
+            let is_present = match trailers.find(&entry.mark) {
+                Some(copy) => !self.is_copy_reverted(&trailers, commit, copy)?,
+                None => trailers.find_revert(commit).is_none() && self.contains(tip, commit)?,
             };
             if !is_present {
                 absent.push((entry, commit));
             }
         }
         Ok(absent)
+    }
+
+    /// Returns whether a revert has undone `copy`, which is what has become of the commit `original`.
+    fn is_copy_reverted(&self, trailers: &Trailers, original: &CommitId, copy: &CommitId) -> Result<bool> {
+        if trailers.find_revert(copy).is_some() {
+            return Ok(true);
+        }
+        // A revert that was rebased along with the work still names the original. But if the copy comes after the
+        // revert, someone has brought the work back.
+        match trailers.find_revert(original) {
+            Some(revert) => Ok(self.git().is_ancestor(copy, revert)?),
+            None => Ok(false),
+        }
     }
 }
 

@@ -33,9 +33,10 @@ pub(super) fn join<'a>(
     let container = identify_container(language, &scans[0].tokens[..=opener])?;
 
     // The order of names doesn't matter. In any other list it may, so those keep their positions.
-    let lists_names = matches!(container, Container::Imports | Container::GoImports)
-        || (container == Container::Map && language == Language::Json)
-        || matches!(scans[0].tokens[..opener], [.., "__all__" | "dependencies", "="]);
+    let is_imports = matches!(container, Container::Imports | Container::GoImports);
+    let is_json_object = container == Container::Map && language == Language::Json;
+    let is_list_of_names = matches!(scans[0].tokens[..opener], [.., "__all__" | "dependencies", "="]);
+    let lists_names = is_imports || is_json_object || is_list_of_names;
     let style = ListStyle {
         is_item: |line| !line.trim_start().starts_with([')', ']', '}', '#', '/']),
         is_positional: !lists_names,
