@@ -25,8 +25,9 @@ impl Git {
     }
 
     fn status_outside_index(&self, untracked_option: &str) -> Result<Vec<StatusEntry>> {
-        let listing = self.command(["ls-files", "--others", "--directory", "--full-name", "-z", "--", ":/"]);
-        let found = listing.list_paths()?;
+        // `--killed` adds the directories that have replaced a tracked file, which `--others` leaves out.
+        let listing = self.command(["ls-files", "--others", "--killed", "--directory", "--full-name", "-z"]);
+        let found = listing.args(["--", ":/"]).list_paths()?;
 
         let options = [untracked_option, "--ignored=matching", "--ignore-submodules=all"];
         let mut status = match found.len() {

@@ -5,7 +5,7 @@ use agentcoord_land::{Switched, Work};
 use serde::Serialize;
 
 use crate::context::Context;
-use crate::error::CliError;
+use crate::error::{CliError, Exit};
 use crate::operations::landings::{Repository, describe_switch};
 use crate::operations::tasks::lookup::find_task;
 use crate::output::{Page, Render};
@@ -42,8 +42,7 @@ impl Render for View {
 /// Switches to the branch, or to the task's.
 ///
 /// # Errors
-/// `REFUSED` if the current work can't be set aside; `NOT_FOUND` or `INVALID` if there's no such task or branch;
-/// `AMBIGUOUS` if several tasks match.
+/// `REFUSED` if the current work can't be set aside; `NOT_FOUND` or `INVALID` if there's no such task or branch.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let repository = Repository::open(context)?;
     let queue = repository.land_context(context);
@@ -55,6 +54,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     let switched = match find_task(context, name).await {
         Ok(detail) => queue.switch(Work::Task(&detail.task, None), from).await?,
+        // Any other error leaves open whether there's such a task.
         Err(error) if !is_no_such_task(&error) => return Err(error),
         Err(_) if from.is_some() => queue.switch(Work::Branch(name), from).await?,
         Err(error) => return Err(error.next("there's no branch with that name either; to list them", "git branch")),
@@ -62,7 +62,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     Ok(View(switched))
 }
 
-/// Returns whether a lookup failed because no task has that ID, or because the text can't be an ID at all.
+/// Returns whether a lookup failed because the text doesn't name a task, rather than because of the backend.
 fn is_no_such_task(error: &CliError) -> bool {
-    matches!(error.code, "NOT_FOUND" | "INVALID")
+    matches!(error.exit, Exit::NotFound | Exit::Invalid)
 }

@@ -38,9 +38,15 @@ impl RunRecord {
             if let Some(task) = tasks.get(&entry.mark) {
                 entry.copy_outcome(store, task).await?;
             }
-            if let Some(commit) = trailers.as_ref().and_then(|trailers| trailers.find(&entry.mark)) {
+            if let Some(trailers) = &trailers
+                && let Some(copy) = trailers.find(&entry.mark)
+            {
+                let commit = match entry.commit() {
+                    // If the work was rebased after its revert, only its old ID ties the two together.
+                    Some(old) if trailers.is_reverted_as(git, old, copy)? => old.clone(),
+                    _ => copy.clone(),
+                };
                 let summary = entry.summary().map(str::to_owned);
-                let commit = commit.clone();
                 entry.outcome = Some(Outcome::Landed { commit, summary });
             }
             if !entry.is_done() {
@@ -152,7 +158,9 @@ impl Refs {
             // A trailer finds the work even if it has been rebased or squashed. An agent that was started by hand adds
             // none, so then only the commit itself counts.
             let is_present = match trailers.find(&entry.mark) {
-                Some(copy) => !self.is_copy_reverted(&trailers, commit, copy)?,
+                Some(copy) => {
+                    trailers.find_revert(copy).is_none() && !trailers.is_reverted_as(self.git(), commit, copy)?
+                }
                 None => trailers.find_revert(commit).is_none() && self.contains(tip, commit)?,
             };
             if !is_present {
@@ -160,19 +168,6 @@ impl Refs {
             }
         }
         Ok(absent)
-    }
-
-    /// Returns whether a revert has undone `copy`, which is what has become of the commit `original`.
-    fn is_copy_reverted(&self, trailers: &Trailers, original: &CommitId, copy: &CommitId) -> Result<bool> {
-        if trailers.find_revert(copy).is_some() {
-            return Ok(true);
-        }
-        // A revert that was rebased along with the work still names the original. But if the copy comes after the
-        // revert, someone has brought the work back.
-        match trailers.find_revert(original) {
-            Some(revert) => Ok(self.git().is_ancestor(copy, revert)?),
-            None => Ok(false),
-        }
     }
 }
 

@@ -4,8 +4,8 @@ use std::process::Command;
 use std::sync::Arc;
 
 use agentcoord::{Connection, Error, ProcessLifetime, TempWorkspace};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, size};
 use futures_util::future::{join_all, try_join_all};
 use rustix::process::{Resource, Rlimit, setrlimit};
 
@@ -14,18 +14,20 @@ use crate::test_env::TestEnv;
 const IS_ALONE: &str = "AGENTCOORD_TEST_ALONE";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn five_hundred_sessions_fit_under_the_usual_limit() {
+async fn hundreds_of_sessions_fit_under_the_usual_limit() {
     // The limit applies to the whole process, so this test needs its own.
     if std::env::var_os(IS_ALONE).is_none() {
         let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args(["sharing::five_hundred_sessions_fit_under_the_usual_limit", "--exact"]);
+        command.args(["sharing::hundreds_of_sessions_fit_under_the_usual_limit", "--exact"]);
         let output = command.env(IS_ALONE, "1").output().unwrap();
         let printed = String::from_utf8_lossy(&output.stdout);
         assert!(printed.contains("ok. 1 passed"), "{printed}");
         return;
     }
 
-    let limit = Some(1024);
+    // The usual limit is 1,024 files, which leaves two for each of 500 sessions.
+    let count = size::pick(200, 500);
+    let limit = Some(2 * count + 24);
     setrlimit(
         Resource::Nofile,
         Rlimit {
@@ -37,7 +39,7 @@ async fn five_hundred_sessions_fit_under_the_usual_limit() {
 
     for env in [TestEnv::sqlite(), TestEnv::redis()] {
         let mut sessions = Vec::new();
-        for number in 0..500 {
+        for number in 0..count {
             sessions.push(env.session(&format!("agent-{number}")).await.unwrap());
         }
 

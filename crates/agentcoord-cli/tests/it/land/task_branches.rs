@@ -126,10 +126,6 @@ fn bad_requests_are_refused_before_anything_is_claimed_or_landed() {
 
     assert_eq!(statuses(&project), "pending pending pending");
     assert_eq!(project.log(), "start");
-
-    // An ambiguous label isn't taken for the name of a new branch.
-    project.sh("ann", "agentcoord tasks add 'T7 one'; agentcoord tasks add 'T7 two'");
-    project.expect("ann", 2, "agentcoord switch T7 --from main");
 }
 
 #[test]

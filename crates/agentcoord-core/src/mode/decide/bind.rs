@@ -4,7 +4,7 @@
 //! tokens must never repeat. The same goes if the data is gone. The first host to notice starts a new epoch, and the
 //! others join it.
 
-use super::{Known, Next, Question, Refusal};
+use super::terms::{Known, Next, Question, Refusal};
 use crate::mode::{Finding, Found, FoundMeta, ModeRow};
 
 /// Chooses the next step toward a row that makes this Redis active.

@@ -44,7 +44,6 @@ fn other_journals_are_ignored_once_a_failover_starts() {
     assert_eq!(two.high_watermark(EPOCH), Csn(0));
 }
 
-#[cfg(unix)]
 #[test]
 fn journals_that_cannot_be_listed_are_not_taken_for_empty() {
     let (_dir, namespace) = redis_namespace();

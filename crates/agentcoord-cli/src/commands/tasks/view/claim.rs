@@ -3,8 +3,9 @@
 use agentcoord_land::{LandContext, Switched, Work};
 use serde::Serialize;
 
+use super::TaskView;
 use super::details::{Audience, print_details};
-use super::{OneTask, TaskView};
+use super::one::OneTask;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::landings::describe_switch;

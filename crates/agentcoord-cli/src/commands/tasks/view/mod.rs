@@ -2,6 +2,7 @@
 
 pub(crate) mod claim;
 mod details;
+mod one;
 
 use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
@@ -11,11 +12,10 @@ use agentcoord::task_state::TaskState;
 use agentcoord_util::text::shorten_title;
 use serde::Serialize;
 
-use self::details::{Audience, print_details};
+pub(crate) use self::one::OneTask;
 use super::outcome_view::OutcomeView;
 use crate::operations::tags::join_tags;
-use crate::output::{Grid, Label, Page, Render, Stamp, Tone, ago};
-use crate::story::{LatestSteps, StoryView};
+use crate::output::{Grid, Label, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct TaskView {
@@ -258,73 +258,6 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
         row.group.starts_at = task.scheduled_start();
     }
     grid
-}
-
-/// A single task, shown either in full or as one line with its state.
-#[derive(Debug, Serialize)]
-pub(crate) struct OneTask {
-    task: TaskView,
-    #[serde(skip)]
-    full: bool,
-    #[serde(skip)]
-    pub(super) story: Option<StoryView>,
-    /// Which branch has the work of a team's task.
-    #[serde(skip)]
-    pub(super) placement: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) transcript: Option<LatestSteps>,
-}
-
-impl OneTask {
-    pub(crate) fn full(detail: TaskDetail, dependency_results: Vec<TaskOutcome>) -> Self {
-        Self {
-            task: TaskView::from(detail).with_dependency_results(dependency_results),
-            full: true,
-            story: None,
-            placement: None,
-            transcript: None,
-        }
-    }
-
-    pub(crate) fn brief(detail: TaskDetail) -> Self {
-        Self {
-            task: detail.into(),
-            full: false,
-            story: None,
-            placement: None,
-            transcript: None,
-        }
-    }
-}
-
-impl Render for OneTask {
-    fn table(&self, page: &mut Page) {
-        let task = &self.task;
-        if self.full {
-            print_details(task, Audience::Anyone, page);
-            if let Some(placement) = &self.placement {
-                page.gap();
-                page.wrapped(Tone::Plain, "", placement);
-            }
-            if let Some(story) = &self.story {
-                story.print(page);
-            }
-            if let Some(transcript) = &self.transcript {
-                transcript.print(&task.id, task.status.is_final(), page);
-            }
-        } else {
-            page.line(format!(
-                "{}  {}  {}",
-                task.id,
-                task.state.word(),
-                shorten_title(&task.title)
-            ));
-        }
-    }
-
-    fn ids(&self) -> Vec<String> {
-        vec![self.task.id.clone()]
-    }
 }
 
 #[cfg(test)]
