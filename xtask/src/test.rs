@@ -13,8 +13,28 @@ use crate::{command, lint, report, servers, setup};
 /// Runs the models and randomized tests at full size; see `size.rs` in the testkit.
 pub(crate) const FULL_SIZE: (&str, &str) = ("AGENTCOORD_TEST_SIZE", "full");
 
-/// Matches the model tests. At full size, [`models`] runs these and [`at_full_size`] runs all the others.
+/// Matches the model tests. At full size, [`models`] runs these and [`at_full_size`] runs the [`SIZED`] ones.
 const MODELS: &str = "_model::";
+
+/// The modules of the other tests that do more at full size.
+const SIZED: [&str; 16] = [
+    "conformance::",
+    "differential::",
+    "fuzz::",
+    "histories::",
+    "interruptions::",
+    "matrix::",
+    "races::",
+    "random_work::",
+    "ranges::",
+    "report::",
+    "sharing::",
+    "simulation::",
+    "successors::",
+    "task_waits::",
+    "ticking::",
+    "weeks::",
+];
 
 /// The slowest tests, which the README's command leaves to the check tier. It still runs others of each kind.
 const SLOW: [&str; 39] = [
@@ -112,13 +132,9 @@ pub(crate) fn models() -> Result<()> {
     command::run(runner(&[MODELS])?.envs([FULL_SIZE]))
 }
 
-/// Runs everything but the models at full size, which gives the randomized tests many more seeds.
+/// Runs the [`SIZED`] tests at full size, which gives the randomized tests many more seeds.
 pub(crate) fn at_full_size() -> Result<()> {
-    command::run(
-        runner(&["--skip", MODELS])?
-            .envs([FULL_SIZE])
-            .env("NEXTEST_PROFILE", "full"),
-    )
+    command::run(runner(&SIZED)?.envs([FULL_SIZE]).env("NEXTEST_PROFILE", "full"))
 }
 
 /// Runs the [`REDIS`] tests once for each of the other servers. The first two tiers run them on the system's Redis.
@@ -206,6 +222,22 @@ fn parallel_tests() -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_test_that_has_two_sizes_runs_at_full_size() {
+        let search = ["grep", "-lE", r"\bsize::(pick|is_full|\{)", "--", "crates"];
+        let files = command::output(command::here("git").args(search)).expect("some tests have two sizes");
+
+        for file in files.lines() {
+            // The testkit's cases run as conformance tests.
+            let modules = file
+                .replace("/src/cases/", "/conformance/")
+                .replace(".rs", "/")
+                .replace('/', "::");
+            let is_selected = SIZED.iter().chain(&[MODELS]).any(|filter| modules.contains(filter));
+            assert!(is_selected, "add the module of {file} to `SIZED`");
+        }
+    }
 
     #[test]
     fn the_testkit_reads_the_variable_that_selects_the_full_size() {

@@ -5,7 +5,8 @@ use agentcoord_land::{Switched, Work};
 use serde::Serialize;
 
 use crate::context::Context;
-use crate::error::{CliError, Exit};
+use crate::error::CliError;
+use crate::exit::Exit;
 use crate::operations::landings::{Repository, describe_switch};
 use crate::operations::tasks::lookup::find_task;
 use crate::output::{Page, Render};

@@ -274,3 +274,19 @@ fn agent_fixes_the_very_code_that_failed_the_check() {
     assert_eq!(project.count_lines("turns-B"), 2);
     assert_eq!(project.sh("repo", "git rev-list --count main..team/plan^"), "2");
 }
+
+#[test]
+fn task_examines_its_tracked_files_no_more_than_it_has_to() {
+    let project = project(&["A"], "touch $task");
+    run(&project, 0, "export GIT_TRACE=$TOP/trace; team");
+
+    let trace = project.sh(".", "cat trace");
+    let count = |words: &str| trace.lines().filter(|line| line.contains(words)).count();
+    assert_eq!(count("built-in: git add --all"), 1, "{trace}");
+    assert_eq!(
+        count("built-in: git diff --no-color --no-ext-diff --stat"),
+        0,
+        "{trace}"
+    );
+    assert_eq!(count("--ignored=matching"), 0, "{trace}");
+}

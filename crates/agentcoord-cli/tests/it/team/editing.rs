@@ -1,7 +1,6 @@
 //! The person edits the plan after some of it has been done. `weeks` combines such edits at random.
 
-use super::fixture::{SPLITTER, project, prompt, run};
-use super::handover::{restore_state, save_state};
+use super::fixture::{SPLITTER, project, prompt, restore_state, run, save_state};
 use crate::land::fixture::Project;
 
 /// Gives the answer in `$TOP/answer` when it's asked to split the plan, and otherwise notes the name of its task.

@@ -1,7 +1,6 @@
 //! What a person sees and types during a run's first day, on a terminal of 80 columns.
 
-use super::fixture::{landed, project, run};
-use super::handover::{restore_state, save_state};
+use super::fixture::{landed, project, restore_state, run, save_state};
 use crate::land::fixture::{Gate, Project};
 use crate::terminal::check_snapshot;
 

@@ -97,3 +97,14 @@ pub(super) fn tasks(project: &Project) -> Vec<Value> {
 pub(super) fn prompt(project: &Project, task: &str) -> String {
     std::fs::read_to_string(project.path(&format!("prompt-{task}"))).unwrap()
 }
+
+/// Copies everything in `$TOP`, so that several cases can start from one run. Nothing may be running there.
+pub(super) fn save_state(project: &Project) {
+    project.sh(".", "mkdir .saved; cp -a ./* .saved");
+}
+
+/// Goes back to what [`save_state`] has copied. The paths stay the same, so it counts as the same workspace.
+pub(super) fn restore_state(project: &Project) {
+    let script = r#"rm -rf "${TOP:?}"/*; cp -a .saved/* .; git -C repo update-index -q --refresh"#;
+    project.sh(".", script);
+}

@@ -1,20 +1,9 @@
 //! `land team/plan`.
 
-use super::fixture::{advice, project, run};
+use super::fixture::{advice, project, restore_state, run, save_state};
 use crate::land::fixture::Project;
 
 const BRANCHES: &str = "git branch --format='%(refname:short)' | xargs; git worktree list | wc -l | xargs";
-
-/// Copies everything in `$TOP`, so that several cases can start from one run. Nothing may be running there.
-pub(super) fn save_state(project: &Project) {
-    project.sh(".", "mkdir .saved; cp -a ./* .saved");
-}
-
-/// Goes back to what [`save_state`] has copied. The paths stay the same, so it counts as the same workspace.
-pub(super) fn restore_state(project: &Project) {
-    let script = r#"rm -rf "${TOP:?}"/*; cp -a .saved/* .; git -C repo update-index -q --refresh"#;
-    project.sh(".", script);
-}
 
 #[test]
 fn run_lands_on_todays_base_from_anywhere_and_leaves_only_unlanded_work() {
