@@ -1,7 +1,6 @@
 //! `land team/plan`.
 
 use super::fixture::{advice, project, restore_state, run, save_state};
-use crate::land::fixture::Project;
 
 const BRANCHES: &str = "git branch --format='%(refname:short)' | xargs; git worktree list | wc -l | xargs";
 
