@@ -83,18 +83,10 @@ enum Action {
 
 impl Arguments for TaskUpdate {
     fn commands(self) -> Vec<Command> {
-        let mut commands = Vec::new();
         let command = match self.action {
             Action::Progress => Command::new("tasks progress").option("note", self.note),
             Action::Done => match self.result {
-                Some(result) => {
-                    // A task has only one result, so the note goes into its history as a last progress report.
-                    if let Some(note) = self.note.filter(|note| !note.trim().is_empty()) {
-                        let progress = Command::new("tasks progress").option("note", [note]);
-                        commands.push(progress.operands([self.task.clone()]));
-                    }
-                    Command::new("tasks done").input("result", Some(format_argument(result)))
-                }
+                Some(result) => Command::new("tasks done").input("result", Some(format_argument(result))),
                 None => Command::new("tasks done").input("result-text", self.note),
             },
             Action::Fail => {
@@ -107,8 +99,7 @@ impl Arguments for TaskUpdate {
         };
         // For any other action, the command rejects a delay, which is better than silently ignoring it.
         let delay = self.delay_s.map(|seconds| format!("{seconds}s"));
-        commands.push(command.option("delay", delay).operands([self.task]));
-        commands
+        vec![command.option("delay", delay).operands([self.task])]
     }
 }
 
@@ -158,28 +149,5 @@ fn format_argument(value: Value) -> String {
     match value {
         Value::String(text) => text,
         value => value.to_string(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn note_that_comes_with_a_result_is_reported_as_progress() {
-        let arguments = json!({"task": "ab", "action": "done", "result": 3, "note": "flaky"});
-        let update: TaskUpdate = serde_json::from_value(arguments).expect("valid arguments");
-
-        let lines: Vec<String> = update
-            .commands()
-            .iter()
-            .map(|command| command.words.join(" "))
-            .collect();
-        assert_eq!(
-            lines,
-            ["tasks progress --note=flaky -- ab", "tasks done --result=- -- ab"]
-        );
     }
 }
