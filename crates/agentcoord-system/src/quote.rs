@@ -13,9 +13,7 @@ pub fn shell_quote(word: &str) -> String {
         return word.to_owned();
     }
 
-    // Inside single quotes, PowerShell doubles an apostrophe, while `sh` has to close the quotes to escape it.
-    let apostrophe = if USES_POWERSHELL { "''" } else { r"'\''" };
-    format!("'{}'", word.replace('\'', apostrophe))
+    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 #[cfg(test)]
@@ -25,12 +23,7 @@ mod tests {
     #[test]
     fn word_survives_the_shell() {
         assert_eq!(shell_quote("src/a.rs"), "src/a.rs");
-        let expected = if USES_POWERSHELL {
-            "'it''s $HOME'"
-        } else {
-            r"'it'\''s $HOME'"
-        };
-        assert_eq!(shell_quote("it's $HOME"), expected);
+        assert_eq!(shell_quote("it's $HOME"), r"'it'\''s $HOME'");
         assert_eq!(shell_quote(""), "''");
     }
 }
