@@ -106,6 +106,9 @@ impl<'scope, 'run> Seat<'scope, 'run> {
 
     /// Turns a claimed task into a job. If that isn't possible, this frees its room, ends the claim and returns `None`.
     async fn start(&self, Claimed { detail, room }: Claimed<'run>) -> Option<Job<'run>> {
+        // This comes first, so that the task starts from a target that has whatever lands in the meantime.
+        self.run.pool.wait_for_reuse().await;
+
         let release = match self.check_readiness(&detail).await {
             Ok(Readiness::Ready(target)) => match Job::start(self.run, &detail, &target, room).await {
                 Ok(job) => return Some(job),

@@ -103,7 +103,6 @@ impl<'a> Job<'a> {
         }
         let record = run.team.read_job(mark)?;
 
-        run.pool.wait_for_reuse().await;
         let (number, worktree) = run.pool.take(record.session.as_ref().map(|session| session.worktree))?;
         let mut job = Self::new(run, (&detail.task).into(), mark, record, (number, worktree));
         job.room = room;

@@ -10,32 +10,34 @@ const GITLINK: &[u8] = b"160000";
 /// Stages all files. A repository that an agent has created becomes ordinary files, because project generators often
 /// run `git init`.
 pub(crate) fn stage_all(worktree: &Checkout, fork: &CommitId) -> Result<()> {
-    stage_with_untracked_repositories(worktree)?;
+    let git = worktree.git.without_hooks();
+    let mut previous = Vec::new();
 
-    // The agent may have staged a repository itself, or put one in place of a file.
-    let mut has_unstaged = false;
-    for path in list_new_gitlinks(worktree, fork)? {
-        if !is_declared_submodule(worktree, &path)? {
-            // Taking it out of the index makes it an untracked repository.
-            let unstage = worktree.git.command(["update-index", "--force-remove", "--"]);
-            unstage.arg(path.under(&worktree.root)).run()?;
-            has_unstaged = true;
+    // The agent may have staged a repository itself, or put one in place of a file. Any of those may hold more.
+    loop {
+        absorb_untracked_repositories(worktree)?;
+        git.command(["add", "--all", "--sparse"]).run()?;
+
+        let mut accidental = Vec::new();
+        for path in list_new_gitlinks(worktree, fork)? {
+            if !is_declared_submodule(worktree, &path)? {
+                accidental.push(path);
+            }
         }
-    }
-    if has_unstaged {
-        stage_with_untracked_repositories(worktree)?;
-    }
-    Ok(())
-}
+        match accidental.first() {
+            None => return Ok(()),
+            // The last round has achieved nothing, so another wouldn't either.
+            Some(path) if accidental == previous => return Err(TeamError::SubmoduleChanged(path.clone())),
+            Some(_) => {}
+        }
 
-fn stage_with_untracked_repositories(worktree: &Checkout) -> Result<()> {
-    absorb_untracked_repositories(worktree)?;
-    worktree
-        .git
-        .without_hooks()
-        .command(["add", "--all", "--sparse"])
-        .run()?;
-    Ok(())
+        // Taking them out of the index makes them untracked repositories.
+        for path in &accidental {
+            let unstage = git.command(["update-index", "--force-remove", "--"]);
+            unstage.arg(path.under(&worktree.root)).run()?;
+        }
+        previous = accidental;
+    }
 }
 
 /// Returns whether `.gitmodules` has a submodule at `path`, which means that it was added on purpose.

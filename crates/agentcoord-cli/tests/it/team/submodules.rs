@@ -6,12 +6,16 @@ use super::fixture::{landed, project, run, states};
 fn new_repository_lands_as_files() {
     let agent = "git init -q $task; touch $task/file
         [ $task = Empty ] || (cd $task; git add .; git -c user.name=a -c user.email=a@b commit -qm a)
-        [ $task != Linked ] || { git add .; git commit -qm link; }";
+        [ $task != Linked ] || { git add .; git commit -qm link
+            git clone -q $task $task/a; git clone -q $task $task/a/b; }";
     let project = project(&["Empty", "Committed", "Linked"], agent);
 
     run(&project, 0, "team");
 
-    assert_eq!(landed(&project), "Committed/file Empty/file Linked/file");
+    assert_eq!(
+        landed(&project),
+        "Committed/file Empty/file Linked/a/b/file Linked/a/file Linked/file"
+    );
 }
 
 #[test]
