@@ -32,6 +32,8 @@ const SIDE_PLAN_HEADINGS: &[&str] = &[
     "reproduction steps",
     "repro steps",
 ];
+/// What's listed under these headings explains the work, and isn't work itself.
+const CONTEXT_HEADINGS: &[&str] = &["background", "context", "environment", "goals", "notes", "risks"];
 
 /// What can come between the number of a step and its title.
 const TITLE_SEPARATORS: &[char] = &[':', ')', '-', '–', '—', ' '];
@@ -105,12 +107,19 @@ pub(super) fn is_plan_heading(block: &Block) -> bool {
 
 /// Whether a heading is one of [`SIDE_PLAN_HEADINGS`], apart from any number or decoration.
 pub(super) fn is_side_plan_heading(block: &Block) -> bool {
+    is_heading_among(block, SIDE_PLAN_HEADINGS)
+}
+
+/// Whether a heading is one of [`CONTEXT_HEADINGS`], in the same way.
+pub(super) fn is_context_heading(block: &Block) -> bool {
+    is_heading_among(block, CONTEXT_HEADINGS)
+}
+
+fn is_heading_among(block: &Block, headings: &[&str]) -> bool {
     if !block.is_heading() {
         return false;
     }
 
     let words = block.title.trim_matches(|c: char| !c.is_alphabetic());
-    SIDE_PLAN_HEADINGS
-        .iter()
-        .any(|heading| words.eq_ignore_ascii_case(heading))
+    headings.iter().any(|heading| words.eq_ignore_ascii_case(heading))
 }

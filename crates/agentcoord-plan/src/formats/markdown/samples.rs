@@ -242,6 +242,7 @@ const SAMPLES: &[(&str, &[&str])] = &[
         "## Steps to reproduce\n1. Run it\n## Changes\n- Add a reader",
         &["Add a reader"],
     ),
+    ("## Goals\n- Coverage\n## Test plan\n1. Add tests", &["Add tests"]),
     ("## Summary\nText.\n## Test plan\n- Run it", &["Run it"]),
     (
         "### Story 1.1: Read\n### Story 1.2: Write\n## Next steps",

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::blocks::{Block, BlockKind};
 use super::checkbox::Mark;
-use super::headings::{StepKind, is_plan_heading, is_side_plan_heading, parse_step};
+use super::headings::{StepKind, is_context_heading, is_plan_heading, is_side_plan_heading, parse_step};
 use crate::formats::prose::parse_title_label;
 use crate::warning::Guess;
 
@@ -65,7 +65,8 @@ fn guess_tasks(blocks: &[Block]) -> Selection {
         return anywhere;
     }
 
-    let elsewhere = guess_tasks_among(blocks, is_outside_side_plan);
+    let is_context = |block: &Block| block.ancestors(blocks).any(|index| is_context_heading(&blocks[index]));
+    let elsewhere = guess_tasks_among(blocks, |block| is_outside_side_plan(block) && !is_context(block));
     if elsewhere.tasks.is_empty() {
         anywhere
     } else {
