@@ -232,8 +232,11 @@ pub(crate) struct View {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         let report = &self.report;
-        if !self.was_listed {
-            page.prose(describe_files(&report.files, !report.written), 0);
+        match (self.was_listed, report.written) {
+            (true, _) => {}
+            (false, true) => page.prose(describe_files(&report.files, false), 0),
+            // A preview includes code, which has to appear exactly as it would be written.
+            (false, false) => page.block(describe_files(&report.files, true), 0),
         }
 
         if report.written {
