@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use agentcoord::attention::QUESTION_TAG;
 use agentcoord::core::record::{Event, MessageRecord, TaskRecord, ThreadRecord};
-use agentcoord::core::task::Task;
+use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::core::time::WallMs;
 use agentcoord::outcome::{Outcome, Record};
 use agentcoord::task_state::TaskState;
@@ -155,13 +155,21 @@ impl Story {
             return Ok(None);
         }
 
-        // A task that has only been offered to a waiting agent may never reach it.
-        let mut tasks = written_records::<TaskRecord>(event);
-        let Some(task) = tasks.find(|task| task.key == key && task.offer.is_none()) else {
+        let Some(mut task) = written_records::<TaskRecord>(event).find(|task| task.key == key) else {
             return Ok(None);
         };
-        if self.record.is_none() && event.verb == "task/create" {
+        let is_creation = self.record.is_none() && event.verb == "task/create";
+        if is_creation {
             self.is_partial = false;
+        }
+
+        // A task that has only been offered to a waiting agent may never reach it, so that isn't a claim yet.
+        if task.offer.is_some() {
+            if !is_creation {
+                return Ok(None);
+            }
+            task.record.status = TaskStatus::Pending;
+            task.record.token = TaskRecord::default().token;
         }
 
         let actor = narrator.describe(connection, event).await?.actor;

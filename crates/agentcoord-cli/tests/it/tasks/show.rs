@@ -2,7 +2,8 @@
 
 use agentcoord::core::op::Actor;
 use agentcoord::outcome::{self, Evidence, Landing, LandingResult, Outcome};
-use agentcoord::{BackendChoice, CoordinationClient};
+use agentcoord::{BackendChoice, CoordinationClient, NewTask};
+use agentcoord_testkit::TEST_TIMEOUT;
 
 use crate::http::{Server, send};
 use crate::land::fixture::{Gate, Project};
@@ -103,6 +104,29 @@ fn task_history_is_shown_in_the_terminal_and_the_dashboard() {
         assert!(server.get(path).body.contains("T1 Paint the shed"), "{path}");
     }
     assert!(!server.get("/log?kind=board").body.contains("claimed"));
+}
+
+#[tokio::test]
+async fn history_is_whole_if_a_worker_was_waiting_for_the_task() {
+    let project = Project::new("branch ann");
+    let open = |name| {
+        CoordinationClient::session(name)
+            .dir(project.path("repo"))
+            .backend(BackendChoice::Files)
+    };
+    let (lead, worker) = (open("lead").await.unwrap(), open("worker").await.unwrap());
+
+    let add = async {
+        while lead.store().await?.now().await?.0.task_waiters == 0 {
+            tokio::task::yield_now().await;
+        }
+        lead.create_task(NewTask::titled("T1 One")).await
+    };
+    let (_claim, _) = tokio::try_join!(worker.claim_task([]).wait(TEST_TIMEOUT).into_future(), add).unwrap();
+
+    let shown = project.sh("repo", "agentcoord tasks show T1");
+    assert_in_order(&shown, &["added it", "claimed it"]);
+    assert!(!shown.contains("pruned"), "{shown}");
 }
 
 #[tokio::test]
