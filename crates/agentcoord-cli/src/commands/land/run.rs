@@ -172,7 +172,8 @@ async fn clean_up(context: &Context, handover: &Handover<'_>, target: &str, land
     let unfinished = handover.list_unfinished();
     if !unfinished.is_empty() {
         context.note(&format!(
-            "these items aren't done, so repeat the command that started the team: {}",
+            "these items aren't done, so repeat the command that started the team, with --retry if any have \
+             failed: {}",
             summarize(unfinished, MAX_TITLES)
         ));
     }

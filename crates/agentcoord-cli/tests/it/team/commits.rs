@@ -288,5 +288,10 @@ fn task_examines_its_tracked_files_no_more_than_it_has_to() {
         0,
         "{trace}"
     );
-    assert_eq!(count("--ignored=matching"), 0, "{trace}");
+    // A listing of ignored files has to end with the paths that it's limited to.
+    assert_eq!(
+        count("--ignored=matching --ignore-submodules=all -- ':"),
+        count("--ignored=matching"),
+        "{trace}"
+    );
 }
