@@ -203,15 +203,6 @@ impl Trailers {
         if is_undone { chain.last().copied() } else { None }
     }
 
-    /// Returns whether `copy` has been undone by a revert that names `original`, as when both were rebased afterwards.
-    pub(crate) fn is_reverted_as(&self, git: &Git, original: &CommitId, copy: &CommitId) -> Result<bool> {
-        match self.find_revert(original) {
-            // If the copy comes after the revert, someone has brought the work back.
-            Some(revert) => Ok(git.is_ancestor(copy, revert)?),
-            None => Ok(false),
-        }
-    }
-
     pub(crate) fn is_dropped(&self, mark: &Mark) -> bool {
         self.dropped.contains(mark)
     }

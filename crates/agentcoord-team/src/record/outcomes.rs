@@ -38,15 +38,9 @@ impl RunRecord {
             if let Some(task) = tasks.get(&entry.mark) {
                 entry.copy_outcome(store, task).await?;
             }
-            if let Some(trailers) = &trailers
-                && let Some(copy) = trailers.find(&entry.mark)
-            {
-                let commit = match entry.commit() {
-                    // If the work was rebased after its revert, only its old ID ties the two together.
-                    Some(old) if trailers.is_reverted_as(git, old, copy)? => old.clone(),
-                    _ => copy.clone(),
-                };
+            if let Some(commit) = trailers.as_ref().and_then(|trailers| trailers.find(&entry.mark)) {
                 let summary = entry.summary().map(str::to_owned);
+                let commit = commit.clone();
                 entry.outcome = Some(Outcome::Landed { commit, summary });
             }
             if !entry.is_done() {
@@ -157,11 +151,12 @@ impl Refs {
         for (entry, commit) in landed {
             // A trailer finds the work even if it has been rebased or squashed. An agent that was started by hand adds
             // none, so then only the commit itself counts.
-            let is_present = match trailers.find(&entry.mark) {
-                Some(copy) => {
-                    trailers.find_revert(copy).is_none() && !trailers.is_reverted_as(self.git(), commit, copy)?
-                }
-                None => trailers.find_revert(commit).is_none() && self.contains(tip, commit)?,
+            let copy = trailers.find(&entry.mark);
+            let is_reverted = trailers.find_revert(copy.unwrap_or(commit)).is_some();
+            let is_present = match copy {
+                _ if is_reverted => false,
+                Some(_) => true,
+                None => self.contains(tip, commit)?,
             };
             if !is_present {
                 absent.push((entry, commit));

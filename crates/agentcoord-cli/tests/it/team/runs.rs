@@ -177,10 +177,6 @@ fn reverted_work_is_not_done() {
     run(&project, 0, "team --onto main");
 
     let refusal = run(&project, 5, "git revert --no-edit HEAD; team --onto main");
-    // A rebase gives the work a new ID, but the revert still names the old one.
-    let rebase = "GIT_COMMITTER_DATE=2020-01-01T12:00:00 git rebase -q --force-rebase HEAD~2";
-    run(&project, 5, &format!("{rebase}; team --onto main"));
-    project.sh("repo", "git reset -q --hard ORIG_HEAD");
     run(
         &project,
         0,
