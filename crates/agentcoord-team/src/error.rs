@@ -186,7 +186,7 @@ pub enum TeamError {
         branch: String,
         why: String,
         log: PathBuf,
-        notes: Vec<String>,
+        notes: Box<[String]>,
     },
 }
 

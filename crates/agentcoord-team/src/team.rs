@@ -297,7 +297,7 @@ impl Team {
                 branch: branch.to_owned(),
                 why: failure.to_string(),
                 log,
-                notes: worktree.explain_failure_of_base(),
+                notes: worktree.explain_failure_of_base().into(),
             }),
         }
     }
