@@ -71,7 +71,7 @@ impl Invocation {
                     enclosing_path: None,
                 }));
             }
-            // `--as` names a different agent, whose locks can conflict with those of the enclosing command.
+            // `--as` names a different agent, whose locks can conflict with the enclosing command's.
             Some(exported) => Some(exported.path),
             None => None,
         };

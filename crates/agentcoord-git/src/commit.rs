@@ -200,7 +200,7 @@ impl Git {
             "--stdin",
         ]);
 
-        // Each line has the id of a commit, followed by those of its parents.
+        // Each line has a commit's id, followed by its parents' ids.
         let revision = |line: &str| {
             let mut ids = line.split(' ').map(CommitId::parse).collect::<Result<Vec<_>>>()?;
             Ok(Revision {

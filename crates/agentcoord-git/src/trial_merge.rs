@@ -83,7 +83,7 @@ pub fn find_conflicts(
     Ok(conflicts)
 }
 
-/// Makes a checkout write new objects to the directory `objects`. It can still read those of its repository.
+/// Makes a checkout write new objects to the directory `objects`. It can still read its repository's objects.
 fn redirect_objects(checkout: Checkout, objects: &Path) -> Checkout {
     let git = checkout
         .git

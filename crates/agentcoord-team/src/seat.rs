@@ -59,7 +59,7 @@ struct Claimed<'run> {
 enum Readiness {
     /// It can, from this commit of the target.
     Ready(CommitId),
-    /// There's nothing for an agent to do, so the claim ends in this way.
+    /// There's nothing for an agent to do, so the claim is released like this.
     NotReady(Release),
 }
 

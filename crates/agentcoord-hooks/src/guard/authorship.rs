@@ -105,7 +105,7 @@ impl Authorship<'_> {
         }
     }
 
-    /// Identifies the tool call. If the coding agent gives an edit no ID, the names of its files serve as one.
+    /// Identifies the tool call. If the coding agent gives an edit no ID, we use its file names instead.
     fn call_id(&self) -> String {
         self.event.command_key().unwrap_or_else(|| match &self.event.change {
             Change::Files(files) => files.join(" "),

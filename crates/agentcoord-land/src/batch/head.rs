@@ -55,7 +55,7 @@ impl Head<'_> {
     /// Checks or delivers one stack. Breaks with the event that ends the submission, or continues if the queue has to
     /// be read again. It continues after a delivery too, which stores the outcome there.
     ///
-    /// After an error that another branch may have caused, this clears `may_batch`, so that later rounds go on alone.
+    /// After an error that another branch may have caused, this clears `may_batch`, so that later rounds don't batch.
     async fn run_round(&self, may_batch: &mut bool) -> Result<ControlFlow<Event>> {
         let Self { environment, lock, own } = *self;
         let LandContext { checkout, queue, .. } = environment.context;

@@ -253,7 +253,7 @@ fn explain_failure(error: GitError) -> LandError {
     }
 }
 
-/// Resolves and stages those of the `unmerged` files that can be auto-merged, and lists them in `record`.
+/// Resolves and stages any `unmerged` files that can be auto-merged, and lists them in `record`.
 fn auto_merge_files(checkout: &Checkout, git: &Git, record: &mut Record, unmerged: Vec<UnmergedFile>) -> Result<()> {
     for file in unmerged {
         // Auto-merging expects the target to be "ours", as it is in a rebase. In a merge, it's "theirs".

@@ -167,7 +167,7 @@ pub(super) fn list_arguments_to_continue() -> Vec<String> {
 
 /// Makes a command work in a task's worktree, which only has the files that are committed.
 ///
-/// Two paths are made absolute: the program's, as in `./agent`, and that of an uncommitted script in the first
+/// Two paths are made absolute: the program, as in `./agent`, and an uncommitted script in the first
 /// argument, as in `python agent.py`.
 fn resolve_command(words: &[String], cwd: &Path, git: &Git) -> Vec<String> {
     // Collecting the components removes any `.` from the path.

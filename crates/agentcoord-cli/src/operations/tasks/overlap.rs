@@ -72,7 +72,7 @@ async fn read_overlaps(context: &Context, task: &Task, wanted: &[LockPath]) -> R
     };
     let (running, agents) = tokio::try_join!(tasks.list(&filter), agents.list(false))?;
 
-    // A task's `name` is that of the agent that has claimed it.
+    // A task's `name` field names the agent that has claimed it.
     let claimant = task.name.as_ref();
     for other in running.items {
         if other.name.as_ref() != claimant && TaskState::of(&other) == TaskState::Active {

@@ -347,7 +347,7 @@ fn is_table_row(line: &str) -> bool {
 }
 
 /// A section is known by its title, and by its number if it has one, as in `3. Usage`. The `#` keeps these names apart
-/// from those of items.
+/// from item names.
 fn name_section(title: &str) -> Vec<String> {
     let names = [Some(title), outline::parse_ordinal(title)].into_iter().flatten();
     names.map(|name| format!("# {}", normalize(name))).collect()
