@@ -72,7 +72,7 @@ fn landing_a_killed_run_only_names_what_is_left() {
     run(&project, 137, "team");
 
     run(&project, 3, "agentcoord report team/plan").assert_mentions(&["If it was killed, repeat the command"]);
-    run(&project, 0, "agentcoord land team/plan").assert_mentions(&["started the team: T2 (depends on T1)\n"]);
+    run(&project, 0, "agentcoord land team/plan").assert_mentions(&["have failed: T2 (depends on T1)\n"]);
 }
 
 #[test]
