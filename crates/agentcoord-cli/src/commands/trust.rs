@@ -42,11 +42,10 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
 
     let file = trust.file.display().to_string();
     let digest = trust.digest();
-    let approved = |line| Fact::new(line, digest, [("file", file.clone().into()), ("digest", digest.into())]);
+    let line = format!("{file} is approved; for CI: AGENTCOORD_TRUST={digest}");
+    let approved = Fact::new(line, digest, [("file", file.into()), ("digest", digest.into())]);
     if trust.is_fully_approved() {
-        return Ok(approved(format!(
-            "{file} is approved; for CI: AGENTCOORD_TRUST={digest}"
-        )));
+        return Ok(approved);
     }
 
     let Some(is_approved) = ask_for_approval(context, trust)? else {
@@ -65,7 +64,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     }
 
     trust.approve()?;
-    Ok(approved(format!("{file} is approved")))
+    Ok(approved)
 }
 
 /// Asks a person at a terminal to approve the settings, if that's still needed. Returns whether they have.

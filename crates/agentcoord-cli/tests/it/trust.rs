@@ -134,14 +134,17 @@ fn agents_cannot_trust_settings_and_are_not_shown_a_workaround() {
 fn trust_digest_stops_working_when_the_settings_change() {
     let repository = Repository::new();
     configure(&repository.root(), "namespace = 'shop'\n");
-    let approval = repository.terminal().typing("y", &["-o", "id", "trust"]);
+    let approval = repository.terminal().typing("y", &["trust"]).expect_success();
+    let (_, digest) = approval.trim().split_once("AGENTCOORD_TRUST=").unwrap();
+    let again = repository.terminal().run(&["-o", "id", "trust"]);
+    assert_eq!(again.stdout.trim(), digest);
 
     let machine = repository
         .terminal()
         .variable("XDG_STATE_HOME", repository.root().join("fresh").to_str().unwrap());
     not_trusted(&machine.run(&["tasks"]));
 
-    let machine = machine.variable("AGENTCOORD_TRUST", approval.stdout.trim());
+    let machine = machine.variable("AGENTCOORD_TRUST", digest);
     machine.data(&["tasks"]);
 
     configure(
