@@ -52,6 +52,13 @@ def log_warnings() -> None:
         logger.warning("%s", warning)
 
 
+def run_signal_handlers() -> None:
+    """Lets the handlers of pending signals run, which the interpreter does whenever it enters a Python function.
+
+    Since Python 3.14, it doesn't always do so after calling a built-in.
+    """
+
+
 def wait(call: _native.Call[Any]) -> None:
     """Blocks until a call has stopped."""
     if not isinstance(threading.get_ident, BuiltinFunctionType):

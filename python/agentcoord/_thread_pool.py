@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Generic, Protocol, TypeVar
 
 from . import _native
-from ._calls import CHECK_INTERVAL, log_warnings, run, wait
+from ._calls import CHECK_INTERVAL, log_warnings, run, run_signal_handlers, wait
 from ._endings import after_raise, after_return, is_interruption
 from ._handling import handling
 from .errors import LeaseLost, SessionEnded
@@ -117,6 +117,7 @@ class Pool(Generic[T]):
                 log_warnings()
                 continue
 
+            run_signal_handlers()
             if finish is None:
                 return join.take()
             finish()

@@ -104,15 +104,23 @@ async def test_a_handler_that_swallows_its_cancellation_does_not_complete_its_ta
             assert (await coord.tasks.get(task_id)).status == "pending"
 
 
-@pytest.mark.parametrize("check", [False, True])
-def test_ctrl_c_that_also_kills_a_subprocess_releases_the_task(coord, check):
+INTERRUPTED_HANDLERS = {
+    "returns": "subprocess.run('kill -INT 0', shell=True)",
+    "raises": "subprocess.run('kill -INT 0', shell=True, check=True)",
+    # Any thread may receive a signal, and then the main thread's wait isn't interrupted.
+    "receives the signal": "signal.raise_signal(signal.SIGINT)",
+}
+
+
+@pytest.mark.parametrize("handler", INTERRUPTED_HANDLERS)
+def test_ctrl_c_that_also_ends_a_handler_releases_the_task(coord, handler):
     task_id = coord.create_task("build", max_attempts=1)
     code = f"""
 import signal, subprocess
 from agentcoord import CoordinationClient
 signal.signal(signal.SIGINT, signal.default_int_handler)
 def build(task):
-    subprocess.run("kill -INT 0", shell=True, check={check})
+    {INTERRUPTED_HANDLERS[handler]}
 CoordinationClient.session("worker").work(build, limit=1)
 """
 
