@@ -139,6 +139,9 @@ fn run_episode(
     let mut recorder = Recorder::create(&history_dir(dir), 0);
     let first = pool.next.clone();
 
+    if chaos.is_some() {
+        pool.connect_hosts();
+    }
     for slot in 0..processes {
         pool.start(slot);
     }

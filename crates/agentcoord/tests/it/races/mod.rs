@@ -182,6 +182,18 @@ impl ProcessPool {
         }
     }
 
+    /// Connects each host once. Call this before any outage, because a host that finds a replica on its very first
+    /// connection reports a wrong address instead of waiting.
+    fn connect_hosts(&self) {
+        for slot in 0..HOSTS {
+            let worker = Worker {
+                slot,
+                ..self.next.clone()
+            };
+            worker.work(|worker| async move { worker.session().await.close().await.unwrap() });
+        }
+    }
+
     fn start(&mut self, slot: u32) {
         let worker = Worker {
             slot,

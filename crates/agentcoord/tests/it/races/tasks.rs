@@ -85,6 +85,8 @@ fn race_through_outages(test: &'static str, backend: BackendChoice) {
 
 fn run_episode(test: &'static str, env: &TestEnv, chaos: Chaos, seed: u64, processes: u32, is_first: bool) {
     let pool = ProcessPool::new(test, env, seed, Duration::from_secs(100_000));
+    pool.connect_hosts();
+
     let supervisor = Supervisor {
         env,
         task_count: CHUNK,
