@@ -131,7 +131,8 @@ async fn pruning_events_frees_a_shared_server_from_a_new_machine() {
     let server = RedisServer::start();
     let service = Repository::new();
     let session = CoordinationClient::session("worker").dir(service.root());
-    fill_with_finished_tasks(&server, session.backend(BackendChoice::Redis), 1_000_000).await;
+    // Redis 8 counts Lua's memory too, and the scripts that stand in for the flushed functions take up to 1 MB.
+    fill_with_finished_tasks(&server, session.backend(BackendChoice::Redis), 2_000_000).await;
     server.command(&["FUNCTION", "FLUSH"]);
 
     let laptop = Repository::new();
