@@ -3,7 +3,6 @@
 use std::fmt::Debug;
 
 use agentcoord::core::agent::Tick;
-use agentcoord::core::engine::EngineKind;
 use agentcoord::core::failpoint;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, NewTask};
@@ -11,7 +10,7 @@ use agentcoord_testkit::size;
 use futures_util::StreamExt;
 
 use super::process::{Fault, FaultKind, READY};
-use super::scenario::Scenario;
+use super::scenario::{Scenario, switch_to_redis};
 
 /// How many cases run at the same time.
 const CONCURRENCY: usize = 2;
@@ -371,7 +370,7 @@ async fn crash_during_manual_switch(failpoint: &'static str) {
     scenario.wait_for_backend("files").await;
     scenario.assert_healthy(true).await;
 
-    scenario.observer.switch(EngineKind::Redis, "human:eve").await.unwrap();
+    switch_to_redis(&scenario.observer).await;
     scenario.assert_healthy(true).await;
 
     scenario.assert_survives_outage(true).await;

@@ -5,10 +5,11 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::Tick;
+use agentcoord::core::engine::EngineKind;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{TaskFilter, TaskQueue};
-use agentcoord::{Condition, Connection, CoordinationClient, ProcessLifetime};
+use agentcoord::{Condition, Connection, CoordinationClient, Error, ProcessLifetime};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::history::locks::{Call, Outcome, check};
 use agentcoord_testkit::history::{self, Recorder};
@@ -44,6 +45,15 @@ pub(super) struct Scenario {
 /// Opens a connection without a session.
 fn connect_observer(env: &TestEnv) -> Connection {
     Connection::unopened(env.config(), ProcessLifetime::OneShot).unwrap()
+}
+
+/// Switches to Redis as a person would, who tries again if a busy machine makes the connection time out.
+pub(super) async fn switch_to_redis(operator: &Connection) {
+    let deadline = Instant::now() + TEST_TIMEOUT;
+    while let Err(error) = operator.switch(EngineKind::Redis, "human:eve").await {
+        let is_unavailable = matches!(error, Error::Unavailable { .. });
+        assert!(is_unavailable && Instant::now() < deadline, "{error:?}");
+    }
 }
 
 impl Scenario {

@@ -11,7 +11,7 @@ use agentcoord_testkit::TEST_TIMEOUT;
 
 use super::matrix::{Case, run_cases};
 use super::process::{Fault, FaultKind, READY};
-use super::scenario::Scenario;
+use super::scenario::{Scenario, switch_to_redis};
 
 fn suspend_at(failpoint: &'static str) -> Fault {
     let case = Case {
@@ -147,7 +147,7 @@ async fn overtaken_failback_is_abandoned() {
     let mut scenario = suspended_in_failback("failback/copied").await;
     scenario.assert_healthy(false).await;
 
-    scenario.observer.switch(EngineKind::Redis, "human:eve").await.unwrap();
+    switch_to_redis(&scenario.observer).await;
     let epoch = scenario.condition().await.epoch;
 
     scenario.victim().resume();
@@ -167,14 +167,14 @@ async fn suspended_failback_cleanup_removes_no_live_data() {
 
     let operator = scenario.observer.clone();
     let switches = tokio::spawn(async move {
-        operator.switch(EngineKind::Files, "human:eve").await?;
-        operator.switch(EngineKind::Redis, "human:eve").await
+        operator.switch(EngineKind::Files, "human:eve").await.unwrap();
+        switch_to_redis(&operator).await;
     });
     // Let the switches get as far as they can while the victim is suspended.
     tokio::time::sleep(Duration::from_secs(1)).await;
 
     scenario.victim().resume();
-    switches.await.unwrap().unwrap();
+    switches.await.unwrap();
 
     scenario.victim().wait_for_progress().await;
     scenario.assert_healthy(false).await;
