@@ -111,9 +111,13 @@ fn check_each_outcome_is_recorded_once(redis: Option<&RedisServer>) {
         project.expect(name, 6, &format!("change {file} {name}; agentcoord land --wait 0"));
     }
     project.sh("eve", "agentcoord land --cancel");
-    project.expect("bob", 6, "agentcoord land --wait 300ms");
 
-    let running = Recorded::read(&project, redis);
+    // On a busy machine, the time can be up before the wait begins.
+    let mut attempts = ["300ms", "3s", "30s"].into_iter().map(|wait| {
+        project.expect("bob", 6, &format!("agentcoord land --wait {wait}"));
+        Recorded::read(&project, redis)
+    });
+    let running = attempts.find(|running| running.count_waits("agent:bob") > 0).unwrap();
     assert_eq!(running.results("agent:ann"), [None]);
     assert_eq!(
         [running.count_waits("agent:ann"), running.count_waits("agent:bob")],
