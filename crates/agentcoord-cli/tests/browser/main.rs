@@ -46,6 +46,14 @@ fn press(browser: &Chromium, button: &str) {
     }
 }
 
+/// Waits for an action to end, and checks what the page says about it.
+fn expect_outcome(browser: &Chromium, expected: &str) {
+    // The text that's shown while an action runs has no element of its own.
+    browser.find("//*[@id='said']/*");
+    let outcome = browser.script("return document.getElementById('said').textContent");
+    assert!(outcome.as_str().unwrap().contains(expected), "{outcome}");
+}
+
 fn assert_nothing_is_wider_than_the_screen(browser: &Chromium) {
     let wide = browser.script(
         "const { scrollWidth, clientWidth } = document.getElementById('page'); return scrollWidth - clientWidth",
@@ -86,7 +94,7 @@ fn agent_waits_until_a_person_has_decided_on_the_page() {
         assert_eq!(browser.script("return document.title.slice(0, 4)"), "(1) ");
         press(&browser, "//button[.='approve']");
         assert_eq!(waiting.finish().exit, 0, "approved");
-        browser.find("//*[@id='said'][contains(., 'Approved: Edit a column')]");
+        expect_outcome(&browser, "Approved: Edit a column");
 
         let waiting = terminal.agent("ann").start(&ask("drop the column"));
         browser.click("//li/a[contains(., 'drop the column')]");
@@ -152,7 +160,11 @@ fn task_can_be_added_from_the_list() {
         browser.write("//input[@name='text']", "Speed up `make test`");
         browser.write("//textarea", "It takes an hour.");
         assert_nothing_is_wider_than_the_screen(&browser);
+        // The outcome has to come with its effect, however long the next poll takes. Here, there isn't any.
+        browser.script("currentPoll.abort(); currentPoll = new AbortController()");
         press(&browser, "//button[.='add task']");
+        expect_outcome(&browser, "Added: Speed up");
+        assert_eq!(browser.script("return document.querySelectorAll('td code').length"), 1);
 
         browser.click("//td/a[code='make test']");
         browser.find("//article[contains(., 'It takes an hour.')]");

@@ -3,7 +3,7 @@
 use crate::chromium::Chromium;
 use crate::http::Server;
 use crate::project::{Gate, Project, expect_exit};
-use crate::{SCREENS, assert_nothing_is_wider_than_the_screen, press};
+use crate::{SCREENS, assert_nothing_is_wider_than_the_screen, expect_outcome, press};
 
 /// Stands in for Claude Code. Left alone, it never finishes the first task.
 const AGENT: &str = r#"#!/bin/sh
@@ -83,13 +83,13 @@ fn task_is_watched_and_redirected_and_results_are_changed_dropped_and_landed() {
     gate.wait_for_arrival();
     assert_eq!(server.get("/log").status, 200);
     gate.open();
-    look("//*[@id='said'][contains(., 'Dropped')]");
+    expect_outcome(&browser, "Dropped");
     look(&format!("{}//span[.='dropped']", row("T3 Gnome")));
 
     browser.script("document.getElementById('page').scrollTop = 0");
     browser.click("//summary[.='Land on main…']");
     press(&browser, "//button[.='Land']");
-    look("//*[@id='said'][contains(., 'deleted team/plan')]");
+    expect_outcome(&browser, "deleted team/plan");
     look(&format!("{}//span[.='on main']", row("T1 Paint")));
     assert_eq!(
         browser.script("return document.querySelectorAll('main form').length"),

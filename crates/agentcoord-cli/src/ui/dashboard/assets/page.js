@@ -143,10 +143,13 @@ async function navigate(url) {
   expandedRow?.scrollIntoView({ block: 'nearest' });
 }
 
-// Posts JSON, shows the response in the message bar, and returns whether it succeeded.
-async function postJson(url, body) {
+// Resolves to null if the server doesn't respond.
+function postJson(url, body) {
   const headers = { 'Content-Type': 'application/json' };
-  const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) }).catch(() => null);
+  return fetch(url, { method: 'POST', headers, body: JSON.stringify(body) }).catch(() => null);
+}
+
+async function showInMessageBar(response) {
   const text = response ? await response.text() : 'No response from the server. Check whether the action went through.';
 
   if (response?.headers.get('Content-Type')?.startsWith('text/html')) {
@@ -157,7 +160,6 @@ async function postJson(url, body) {
 
   const message = messageBar.firstChild;
   if (response?.ok && !message?.classList?.contains('lasting')) setTimeout(() => message?.remove(), SUCCESS_MESSAGE_MS);
-  return response?.ok;
 }
 
 // Signs in if the URL's fragment is a one-time code.
@@ -165,7 +167,9 @@ async function signIn() {
   const code = location.hash.slice(1);
   if (!/^[0-9a-f]{32}$/.test(code)) return;
 
-  if (await postJson('/session', { code })) location.replace(location.pathname);
+  const response = await postJson('/session', { code });
+  await showInMessageBar(response);
+  if (response?.ok) location.replace(location.pathname);
 }
 
 async function submitAction(event) {
@@ -185,8 +189,13 @@ async function submitAction(event) {
 
   if (busy) messageBar.textContent = busy;
   button.disabled = true;
-  if (await postJson(form.getAttribute('action'), { action, digest, title, text, description })) form.reset();
+  const response = await postJson(form.getAttribute('action'), { action, digest, title, text, description });
+  if (response?.ok) form.reset();
+
+  // The outcome invites the next click, so the page catches up first. Its last poll may have seen the action half done.
+  if (response) await reload();
   button.disabled = false;
+  await showInMessageBar(response);
 }
 
 function followLink(event) {
