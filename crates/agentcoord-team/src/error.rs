@@ -145,6 +145,7 @@ pub enum TeamError {
     WorkMissing {
         branch: String,
         titles: Vec<String>,
+        /// Where the branch last had the work, if going back there would restore it.
         commit: Option<CommitId>,
         reverts: Vec<CommitId>,
         has_branch: bool,

@@ -125,6 +125,8 @@ pub(crate) struct Trailers {
     /// comes last.
     reverts: Vec<(String, CommitId)>,
     dropped: BTreeSet<Mark>,
+    /// The latest commit with each subject, among those that have a trailer or revert another.
+    subjects: BTreeMap<String, CommitId>,
 }
 
 impl Trailers {
@@ -164,6 +166,9 @@ impl Trailers {
             for line in message.lines() {
                 self.read_line(line, &commit);
             }
+            let subject = message.lines().next().unwrap_or_default();
+            self.follow_rebase(git, subject, &commit)?;
+            self.subjects.insert(subject.to_owned(), commit);
         }
         self.scanned = Some(tip.clone());
         Ok(self)
@@ -175,13 +180,49 @@ impl Trailers {
             self.commits.insert(Mark::new(mark), commit.clone());
         } else if let Some(mark) = line.trim().strip_prefix(DROP_TRAILER) {
             self.dropped.insert(Mark::new(mark));
-        } else if let Some(rest) = line.strip_prefix(REVERT) {
+        } else if let Some(rest) = line.trim().strip_prefix(REVERT) {
             // The ID is followed by ".", by ", reversing" for a merge, or by " (subject, date)" with `--reference`.
             let reverted: String = rest.chars().take_while(char::is_ascii_hexdigit).collect();
             if reverted.len() >= MIN_ID_DIGITS {
                 self.reverts.push((reverted, commit.clone()));
             }
         }
+    }
+
+    /// Corrects the ID that the commit just read has named, if it's a revert that has been rebased.
+    ///
+    /// A rebase gives the reverted commit a new ID, but leaves the old one in the revert's message. The subject that
+    /// the revert quotes stays the same.
+    fn follow_rebase(&mut self, git: &Git, subject: &str, commit: &CommitId) -> Result<()> {
+        let Some(copy) = read_reverted_subject(subject).and_then(|reverted| self.subjects.get(&reverted)) else {
+            return Ok(());
+        };
+        let Some((named, revert)) = self.reverts.last_mut() else {
+            return Ok(());
+        };
+        if revert != commit || copy.as_str().starts_with(named.as_str()) {
+            return Ok(());
+        }
+
+        // If the history still has the commit that it names, the other one only happens to have the same subject.
+        let is_in_history = match git.find_commit(named)? {
+            Some(original) => git.is_ancestor(&original, commit)?,
+            None => false,
+        };
+        if !is_in_history {
+            *named = copy.to_string();
+        }
+        Ok(())
+    }
+
+    /// Returns whether the work that landed as `commit` has been undone, even if it has been rebased or squashed.
+    pub(crate) fn is_reverted(&self, mark: &Mark, commit: &CommitId) -> bool {
+        let Some(copy) = self.find(mark) else {
+            return self.find_revert(commit).is_some();
+        };
+        // A squash repeats the messages of both the work and its revert.
+        let is_squashed_with_revert = self.find_revert(commit) == Some(copy);
+        is_squashed_with_revert || self.find_revert(copy).is_some()
     }
 
     /// Finds the commit with which a task has landed.
@@ -212,6 +253,17 @@ impl Trailers {
     }
 }
 
+/// Returns the subject of the commit that a revert undoes, given the subject that git has written for the revert.
+fn read_reverted_subject(subject: &str) -> Option<String> {
+    let (verb, quoted) = subject.strip_suffix('"')?.split_once(" \"")?;
+    match verb {
+        "Revert" => Some(quoted.to_owned()),
+        // Since version 2.43, git writes this for the revert of a revert.
+        "Reapply" => Some(format!("Revert \"{quoted}\"")),
+        _ => None,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -234,6 +286,18 @@ mod tests {
 
             trailers.read_line(&format!("{REVERT}{revert}."), &id("c"));
             assert_eq!(trailers.find_revert(&work), None, "{reference}");
+        }
+    }
+
+    #[test]
+    fn subject_of_a_revert_leads_to_the_subject_that_it_undoes() {
+        for (subject, reverted) in [
+            (r#"Revert "Add a "flag"""#, Some(r#"Add a "flag""#)),
+            (r#"Revert "Revert "Add a flag"""#, Some(r#"Revert "Add a flag""#)),
+            (r#"Reapply "Add a flag""#, Some(r#"Revert "Add a flag""#)),
+            (r#"Add a "flag""#, None),
+        ] {
+            assert_eq!(read_reverted_subject(subject).as_deref(), reverted, "{subject}");
         }
     }
 }

@@ -181,26 +181,25 @@ impl From<TeamError> for CliError {
                 remote,
                 ..
             } => {
-                let commit = commit.as_ref().map_or("COMMIT", |commit| commit.short());
-                let branch = shell_quote(&branch);
-                let reverts = reverts
-                    .iter()
-                    .map(|revert| revert.short())
-                    .collect::<Vec<_>>()
-                    .join(" ");
-                let mut restore = if !reverts.is_empty() {
-                    format!("git switch {branch} && git revert --no-edit {reverts} && git switch -")
-                } else if has_branch {
-                    format!("git switch {branch} && git merge {commit} && git switch -")
-                } else {
-                    format!("git branch {branch} {commit}")
-                };
-                restore.extend(remote.map(|remote| format!(" && git push {} {branch}", shell_quote(&remote))));
+                let mut refused = refused.notes(vec![
+                    "to have them done again, reword them, or run without --yes on a terminal".to_owned(),
+                ]);
+                if let Some(commit) = commit {
+                    let branch = shell_quote(&branch);
+                    let commit = commit.short();
+                    let reverts: Vec<&str> = reverts.iter().map(|revert| revert.short()).collect();
+                    let mut restore = if !reverts.is_empty() {
+                        let reverts = reverts.join(" ");
+                        format!("git switch {branch} && git revert --no-edit {reverts} && git switch -")
+                    } else if has_branch {
+                        format!("git switch {branch} && git merge {commit} && git switch -")
+                    } else {
+                        format!("git branch {branch} {commit}")
+                    };
+                    restore.extend(remote.map(|remote| format!(" && git push {} {branch}", shell_quote(&remote))));
+                    refused = refused.next("if the work was dropped by mistake, bring it back", restore);
+                }
                 refused
-                    .notes(vec![
-                        "to have them done again, reword them, or run without --yes on a terminal".to_owned(),
-                    ])
-                    .next("if the work was dropped by mistake, bring it back", restore)
                     .next("if it has been merged, check it off", "agentcoord tasks tick")
                     .next("or start over, by adding", "--fresh")
             }

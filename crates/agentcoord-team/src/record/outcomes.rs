@@ -151,10 +151,8 @@ impl Refs {
         for (entry, commit) in landed {
             // A trailer finds the work even if it has been rebased or squashed. An agent that was started by hand adds
             // none, so then only the commit itself counts.
-            let copy = trailers.find(&entry.mark);
-            let is_reverted = trailers.find_revert(copy.unwrap_or(commit)).is_some();
-            let is_present = match copy {
-                _ if is_reverted => false,
+            let is_present = match trailers.find(&entry.mark) {
+                _ if trailers.is_reverted(&entry.mark, commit) => false,
                 Some(_) => true,
                 None => self.contains(tip, commit)?,
             };

@@ -155,16 +155,26 @@ impl Team {
             None => Trailers::default(),
         };
         let commits = revision.missing.iter().filter_map(Entry::commit);
+        let last_known = revision.record.tip.as_ref().or(revision.missing[0].commit());
+        // Once the run has been merged along with a revert, bringing its branch back would change nothing.
+        let is_restorable = tip.is_some() || !self.has_reached_base(survey, &revision.missing)?;
         Err(TeamError::WorkMissing {
             branch: self.target.clone(),
             titles: revision.missing.iter().map(|entry| entry.part.title.clone()).collect(),
-            commit: revision.record.tip.clone().or(revision.missing[0].commit().cloned()),
+            commit: if is_restorable { last_known.cloned() } else { None },
             reverts: commits
                 .filter_map(|commit| trailers.find_revert(commit).cloned())
                 .collect(),
             has_branch: tip.is_some() || survey.target.local.is_some(),
             remote: self.refs.remote.clone(),
         })
+    }
+
+    /// Returns whether the base has a commit of any of these entries, even if that has been reverted.
+    fn has_reached_base(&self, survey: &Survey, entries: &[Entry]) -> Result<bool> {
+        let Some(base) = &survey.base else { return Ok(false) };
+        let trailers = Trailers::scan(self.refs.git(), &base.commit)?;
+        Ok(entries.iter().any(|entry| trailers.find(&entry.mark).is_some()))
     }
 
     fn ensure_has_work(&self, revision: &Revision) -> Result<()> {

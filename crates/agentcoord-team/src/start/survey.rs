@@ -233,13 +233,15 @@ impl Team {
             }
         }
 
+        let trailers = Trailers::scan(refs.git(), destination)?;
         let mut missing = BTreeSet::new();
         for (entry, commit) in absent_from_both {
             let mut was_squashed = false;
             for tip in &squashed_tips {
                 was_squashed |= refs.contains(tip, commit)?;
             }
-            if !was_squashed {
+            // The destination once had the changes of reverted work too, but that doesn't make it merged.
+            if !was_squashed || trailers.is_reverted(&entry.mark, commit) {
                 missing.insert(entry.mark.clone());
             }
         }

@@ -185,6 +185,21 @@ fn reverted_work_is_not_done() {
 }
 
 #[test]
+fn rebase_does_not_change_which_work_counts_as_reverted() {
+    let project = project(&["A"], "touch $task");
+    let rebase = "change other $(git rev-parse main); git rebase -q main team/plan; git switch -q main";
+    let revert = "git switch -q team/plan; git revert --no-edit $(git log -1 --format=%H -- A); git switch -q main";
+
+    let refusal = run(&project, 5, &format!("team; {revert}; {rebase}; team"));
+    run(&project, 0, &format!("{}\n{rebase}; team", advice(&refusal)));
+
+    // This reverts another commit, which only has the same subject as the task's.
+    let namesake = "git switch -q team/plan; put extra x; save A; git revert --no-edit HEAD; git switch -q main";
+    run(&project, 0, &format!("{namesake}; team"));
+    assert_eq!(landed(&project), "A");
+}
+
+#[test]
 fn work_that_goes_missing_during_a_run_is_not_ticked() {
     let project = project(
         &["T1", "T2 (depends on T1)"],
