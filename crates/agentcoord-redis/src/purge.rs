@@ -101,14 +101,14 @@ pub(crate) async fn delete_matching<F: Future<Output = Result<bool>>>(
     let mut cursor = Cursor::new(pattern);
 
     while let Some(mut names) = cursor.next(conn).await.map_err(Fault::into_error)? {
+        // Check between finding and deleting, because a generation may have become active in the meantime. Checking
+        // for every page lets the caller keep its lease through a long scan.
+        if !may_delete().await? {
+            break;
+        }
         names.retain(|key| filter(key));
         if names.is_empty() {
             continue;
-        }
-
-        // Check between finding and deleting, because a generation may have become active in the meantime.
-        if !may_delete().await? {
-            break;
         }
 
         // Unlike DEL, this frees memory in the background, so it doesn't block other clients.

@@ -4,30 +4,25 @@
 //! The old generation is kept until [`delete_leftovers`]. If a process is killed midway, the namespace stays closed and
 //! the next one to connect starts over.
 
-use std::time::Duration;
+mod lease;
 
 use agentcoord_core::mode::next_epoch;
 use agentcoord_core::op::encode_compact;
 use agentcoord_core::record::SCHEMA_AFTER_FIRST;
 use agentcoord_core::snapshot::Snapshot;
 use agentcoord_core::{Error, Result, boxed, failpoint, formats};
-use redis::{Cmd, Value};
 
+use self::lease::{Lease, Tenure, conversion_in_progress};
 use crate::config::{Deadlines, RedisUrl};
-use crate::error::Fault;
 use crate::failback_writer::{FailbackWriter, new_generation};
 use crate::keys::{self, Keys, STATE_FIELD};
 use crate::namespace::{Meta, ServerInfo, close_namespace, reopen_namespace, server_info};
 use crate::purge::delete_matching;
 use crate::snapshot::read_snapshot;
-use crate::wire::{ServerConnection, call_server};
+use crate::wire::call_server;
 
 const RECORDS_PER_PAGE: usize = 500;
 const BLOBS_PER_PAGE: usize = 16;
-/// If no page is written for this long, another machine may assume that the conversion was interrupted.
-const LEASE_TTL: Duration = Duration::from_secs(10);
-/// Runs SET as a script, which a full server allows. Deleting a conversion's leftovers is a way to free memory.
-const SET_EVEN_IF_FULL: &str = "#!lua flags=allow-oom\nreturn redis.call('SET', KEYS[1], unpack(ARGV))";
 
 /// Returns whether a namespace needs converting: it was written by an earlier release, and no machine has closed it in
 /// order to move it elsewhere.
@@ -103,7 +98,8 @@ async fn convert(url: &RedisUrl, namespace: &str, run_id: &str, current: &Meta, 
     Ok(opened)
 }
 
-/// Writes a snapshot one page at a time, renewing the lease after each.
+/// Writes a snapshot one page at a time, renewing the lease after each. A gap in the lease does no harm, because only
+/// the latest attempt can reopen the namespace.
 async fn write_snapshot(writer: &FailbackWriter, snapshot: &Snapshot, lease: &Lease) -> Result<()> {
     let tables = snapshot.records.chunk_by(|a, b| a.0 == b.0);
     for page in tables.flat_map(|records| records.chunks(RECORDS_PER_PAGE)) {
@@ -150,56 +146,51 @@ async fn delete_inactive_generations(url: &RedisUrl, namespace: &str, lease: &Le
 
     let active = Keys::new(namespace, &meta.generation)?;
     let is_inactive = |key: &str| active.is_in_other_generation(key);
-    let renew_lease = || async { lease.renew().await.map(|()| true) };
+    let renew_lease = || async {
+        match lease.renew().await? {
+            Tenure::Continued => Ok(true),
+            // Another machine may have had the lease in between, and made another generation the active one.
+            Tenure::New => Err(Error::unavailable(
+                "deleting the old copy in Redis has stalled: try again",
+            )),
+        }
+    };
 
     let deleted = delete_matching(&lease.conn, keys::all(namespace)?, is_inactive, renew_lease).await?;
     Ok(deleted > 0)
 }
 
-fn conversion_in_progress() -> Error {
-    Error::unavailable("another machine is converting this workspace from an earlier version's format: wait a moment")
-}
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
 
-/// A machine's exclusive right to convert a namespace. It's released by [`Lease::release`], or expires if it
-/// isn't renewed.
-struct Lease {
-    conn: ServerConnection,
-    key: String,
-}
+    use agentcoord_testkit::redis_server::RedisServer;
 
-impl Lease {
-    async fn acquire(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<Self> {
-        let key = keys::upgrade(namespace)?;
-        let mut command = Self::set_command(&key);
-        let (reply, conn) = call_server::<Option<String>>(url, command.arg("NX"), deadlines).await?;
+    use super::*;
 
-        if reply.is_none() {
-            return Err(conversion_in_progress());
-        }
-        Ok(Self { conn, key })
-    }
+    #[tokio::test]
+    async fn machine_whose_lease_has_expired_deletes_nothing() {
+        let dump = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/data/9d94254/shared/dump.rdb");
+        let server = RedisServer::start_from_dump(&dump);
+        let url = RedisUrl::parse(&server.url()).unwrap();
+        let deadlines = Deadlines::default();
+        let info = server_info(&url, "shop", deadlines).await.unwrap();
+        upgrade(&url, "shop", &info, deadlines).await.unwrap();
 
-    async fn renew(&self) -> Result<()> {
-        self.conn
-            .call::<Value>(&Self::set_command(&self.key))
-            .await
-            .map(drop)
-            .map_err(Fault::into_error)
-    }
+        let key = keys::upgrade("shop").unwrap();
+        let stalled = Lease::acquire(&url, "shop", deadlines).await.unwrap();
+        server.command(&["DEL", &key]);
+        assert!(delete_inactive_generations(&url, "shop", &stalled).await.is_err());
 
-    async fn release(self) {
-        // If this fails, the key will expire anyway.
-        drop(self.conn.call::<Value>(redis::cmd("DEL").arg(&self.key)).await);
-    }
+        // It can neither renew nor release a lease that another machine has taken since.
+        server.command(&["DEL", &key]);
+        let successor = Lease::acquire(&url, "shop", deadlines).await.unwrap();
+        server.command(&["PERSIST", &key]);
+        assert!(delete_inactive_generations(&url, "shop", &stalled).await.is_err());
+        stalled.release().await;
+        assert!(Lease::acquire(&url, "shop", deadlines).await.is_err());
 
-    fn set_command(key: &str) -> Cmd {
-        redis::cmd("EVAL")
-            .arg(SET_EVEN_IF_FULL)
-            .arg(1)
-            .arg(key)
-            .arg("held")
-            .arg("PX")
-            .arg(LEASE_TTL.as_millis() as u64)
-            .take()
+        successor.release().await;
+        assert!(delete_leftovers(&url, "shop", deadlines).await.unwrap());
     }
 }
