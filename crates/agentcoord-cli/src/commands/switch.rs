@@ -63,7 +63,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     Ok(View(switched))
 }
 
-/// Returns whether a lookup failed because the text doesn't name a task, rather than because of the backend.
+/// Returns whether a lookup failed because the text names no task. It may also name several, or the backend may fail.
 fn is_no_such_task(error: &CliError) -> bool {
-    matches!(error.exit, Exit::NotFound | Exit::Invalid)
+    matches!(error.exit, Exit::NotFound | Exit::Invalid) && !error.is_ambiguous()
 }

@@ -121,6 +121,8 @@ fn bad_requests_are_refused_before_anything_is_claimed_or_landed() {
     project.expect("ann", 3, "agentcoord tasks claim --branch --from nowhere");
     project.expect("repo", 5, "put f edited; agentcoord tasks claim --branch");
     project.expect("ann", 9, "agentcoord switch $ONE");
+    let ambiguous = "for id in $ONE $TWO; do agentcoord tasks edit $id --title 'T1 Paint'; done";
+    project.expect("ann", 2, &format!("{ambiguous}; agentcoord switch T1 --from main"));
     project.expect("ann", 3, "change a a; land --task 00000000");
     project.expect("ann", 9, "land --task $ONE");
 
