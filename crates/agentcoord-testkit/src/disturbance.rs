@@ -68,7 +68,8 @@ pub fn fork_idle_child(dir: &Path) {
         }
         libc::alarm(600);
         while libc::access(dir.as_ptr(), libc::F_OK) == 0 {
-            libc::usleep(200_000);
+            // A long run leaves thousands of these children, and frequent checks would starve the test itself.
+            libc::sleep(2);
         }
         libc::_exit(0);
     }
