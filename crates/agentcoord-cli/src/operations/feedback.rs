@@ -66,7 +66,14 @@ pub(crate) async fn drop_result(
 ) -> Result<Dropped, CliError> {
     require_person_outside_team(context, "tasks cancel --revert")?;
     let repository = Repository::open(context)?;
-    Ok(agentcoord_team::drop_result(repository.land_context(context), task, explain, stop).await?)
+    let dropped = agentcoord_team::drop_result(repository.land_context(context), task, explain, stop).await;
+
+    dropped.map_err(|error| {
+        // The merge queue's advice is about the revert's temporary branch, but it would act on the person's own.
+        let mut error = CliError::from(error);
+        error.next.retain(|step| !step.command.contains("agentcoord land"));
+        error
+    })
 }
 
 /// Codex hides our variables from its commands, so a team's agents are also recognized by their worktrees.

@@ -19,7 +19,9 @@ pub(crate) use self::side_landing::{
     SideLanding, explain_plainly, lock_branch, name_revert_branch, remove_worktree, settle_interrupted_revert, work_on,
 };
 use self::title::to_subject;
+use crate::amendment::amend_summary;
 use crate::error::{Result, TeamError};
+use crate::marks::{Mark, Trailers};
 use crate::record::{Entry, EntryKind, Records, RunRecord};
 use crate::refs::Refs;
 use crate::review::close_review;
@@ -36,6 +38,8 @@ pub struct Handover<'a> {
     pub base: String,
     /// The titles of the finished tasks whose work a reviewer has taken off the branch.
     pub dropped: Vec<String>,
+    /// The marks of those among them that the branch has a revert for.
+    reverted: Vec<Mark>,
     plan: Option<LandedPlan>,
     dir: PathBuf,
     _locks: [LockFile; 2],
@@ -73,6 +77,10 @@ impl<'a> Handover<'a> {
             .list_items()
             .filter(|entry| entry.is_done() && !is_absent(entry))
             .collect();
+        let trailers = Trailers::scan(refs.git(), &tip)?;
+        let reverted = absent
+            .iter()
+            .filter(|(entry, commit)| trailers.is_reverted(&entry.mark, commit));
         let tips = Tips {
             run: &tip,
             base: &base_tip,
@@ -81,6 +89,7 @@ impl<'a> Handover<'a> {
         Ok(Self {
             plan: LandedPlan::prepare(&refs, &dir, &record, done, tips)?,
             dropped: absent.iter().map(|(entry, _)| entry.part.title.clone()).collect(),
+            reverted: reverted.map(|(entry, _)| entry.mark.clone()).collect(),
             context,
             refs,
             record,
@@ -176,6 +185,8 @@ impl<'a> Handover<'a> {
 
     /// Deletes the run's branches that have nothing but landed work, and returns the others.
     pub async fn clean_up(&self, landing: &Landing) -> Result<Vec<String>> {
+        self.record_reverts().await?;
+
         let git = self.refs.git();
         let target = &self.record.target;
         let base = self.find_base_tip(landing)?;
@@ -202,6 +213,28 @@ impl<'a> Handover<'a> {
         close_review(self.context.invocation.connection().await?, target).await?;
         kept.extend(self.delete_remote_branch(&base)?);
         Ok(kept)
+    }
+
+    /// Records the work that a reviewer has reverted as dropped. Only the branch shows that for certain, because the base
+    /// may have got it as a squash.
+    async fn record_reverts(&self) -> Result<()> {
+        if self.reverted.is_empty() {
+            return Ok(());
+        }
+        let store = self.context.invocation.store().await?;
+        let drop_reverted = async |record: &mut RunRecord| {
+            record.copy_outcomes(&store, self.refs.git(), None).await?;
+            for mark in &self.reverted {
+                record.drop_work(mark);
+            }
+            Ok(())
+        };
+        let record = Records(&self.refs).update(&self.record.name, drop_reverted).await?;
+
+        let connection = self.context.invocation.connection().await?;
+        let tasks = record.list_tasks(&store).await?;
+        record.queue_feedback(connection, &tasks).await?;
+        amend_summary(&self.refs, &record, None)
     }
 
     /// Deletes the run's branch on the remote if `base` has its work. Returns the branch's name if it stays.

@@ -1,4 +1,4 @@
-//! `tasks cancel --revert` takes a finished task's work off the run's branch.
+//! `tasks cancel --revert` takes a finished task's work off the run's branch, and so does `git revert`.
 
 use super::fixture::{PERSON, landed, project, prompt, run, states};
 use crate::land::fixture::Project;
@@ -171,4 +171,61 @@ fn run_that_has_been_merged_on_the_remote_is_left_alone() {
     run(project, 0, script);
 
     run(project, 5, "agentcoord tasks cancel T1 --revert").assert_mentions(&["has been merged"]);
+}
+
+/// Reverts the last change to `T2` on the run's branch.
+const REVERT: &str =
+    "git switch -q team/plan; git revert --no-edit $(git log -1 --format=%H -- T2); git switch -q main";
+const REBASE: &str = "git rebase -q main team/plan; git switch -q main";
+
+#[test]
+fn work_that_was_reverted_with_git_counts_as_dropped_however_the_run_lands() {
+    for review in [
+        format!("{REVERT}; agentcoord land team/plan"),
+        format!("{REVERT}; {REBASE}; agentcoord land team/plan"),
+        format!("{REBASE}; {REVERT}; agentcoord land team/plan --squash"),
+    ] {
+        let project = &project(&["T1", "T2"], "touch $task");
+        run(project, 0, &format!("team; change other x; {review}")).assert_mentions(&["taken off team/plan"]);
+
+        let report = run(project, 0, "agentcoord report team/plan --json");
+        assert_eq!(states(&report), "landed cancelled");
+        assert_eq!(states(&run(project, 0, "team --json")), "landed cancelled");
+        run(project, 0, "agentcoord tasks tick");
+        assert_eq!(project.sh("repo", "cut -c 3-8 PLAN.md | xargs"), "[x] T1 [ ] T2");
+
+        run(project, 0, "agentcoord tell T2 After all; team");
+        assert_eq!(landed(project), "T2");
+    }
+}
+
+#[test]
+fn work_that_was_reverted_and_merged_with_git_is_not_done() {
+    for merge in [
+        format!("{REBASE}; git merge -q team/plan"),
+        "git merge -q --squash team/plan; git commit -q --no-edit".to_owned(),
+    ] {
+        let project = &project(&["T1", "T2"], "touch $task");
+        let clean_up = "git branch -qD team/plan; change PLAN.md '- [x] T1' '- [ ] T2'";
+        let script = format!("team; change other x; {REVERT}; {merge}; {clean_up}");
+        run(project, 0, &script);
+
+        // Restoring the branch wouldn't undo a revert that has been merged.
+        let refusal = run(project, 5, "team");
+        assert!(!refusal.stderr.contains("git branch"), "{}", refusal.stderr);
+    }
+}
+
+#[test]
+fn refused_drop_gives_no_advice_that_would_move_the_persons_branch() {
+    let project = &project(&["T1", "T2"], "touch $task").with_variable("GIT_AUTHOR_DATE", "2026-01-01T00:00:00Z");
+    run(
+        project,
+        0,
+        &format!("team; {REVERT}; git branch -f team/plan team/plan~"),
+    );
+
+    // The merge queue takes the new revert for the one that has been removed.
+    let refusal = run(project, 5, "agentcoord tasks cancel T2 --revert");
+    assert!(!refusal.stderr.contains("git rebase"), "{}", refusal.stderr);
 }

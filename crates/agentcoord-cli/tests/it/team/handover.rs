@@ -1,6 +1,6 @@
 //! `land team/plan`.
 
-use super::fixture::{advice, landed, project, restore_state, run, save_state};
+use super::fixture::{advice, project, restore_state, run, save_state};
 
 const BRANCHES: &str = "git branch --format='%(refname:short)' | xargs; git worktree list | wc -l | xargs";
 
@@ -265,29 +265,6 @@ fn work_that_a_reviewer_dropped_is_neither_ticked_nor_brought_back() {
 
         project.sh("repo", "test -e A -a ! -e B");
         assert!(project.sh("repo", "cat PLAN.md").contains("[ ] B"));
-    }
-}
-
-#[test]
-fn work_that_a_reviewer_reverted_is_not_done_however_the_branch_lands() {
-    for landing in [
-        "agentcoord land team/plan",
-        "agentcoord land team/plan --squash",
-        "git rebase -q main team/plan; git switch -q main; agentcoord land team/plan",
-    ] {
-        let project = project(&["A", "B (after A)"], "touch $task");
-        let review = "git switch -q team/plan; git revert --no-edit $(git log --format=%H -- B); git switch -q main";
-        run(&project, 0, &format!("team; {review}; change other x"));
-
-        run(&project, 0, landing).assert_mentions(&["taken off team/plan"]);
-
-        assert_eq!(project.show("PLAN.md"), "- [x] A\n- [ ] B (after A)");
-        // Restoring the branch wouldn't undo a revert that has landed.
-        let refusal = run(&project, 5, "team");
-        assert!(!refusal.stderr.contains("git branch"), "{}", refusal.stderr);
-
-        run(&project, 0, "sed -i 's/B (after A)/B again/' PLAN.md; save plan; team");
-        assert_eq!(landed(&project), "B");
     }
 }
 
