@@ -39,9 +39,7 @@ impl RunRecord {
                 entry.copy_outcome(store, task).await?;
             }
             if let Some(commit) = trailers.as_ref().and_then(|trailers| trailers.find(&entry.mark)) {
-                let summary = entry.summary().map(str::to_owned);
-                let commit = commit.clone();
-                entry.outcome = Some(Outcome::Landed { commit, summary });
+                entry.follow_trailer(git, commit)?;
             }
             if !entry.is_done() {
                 entry.add_answers(threads.read_questions(store, &entry.mark).await?);
@@ -94,10 +92,31 @@ impl Entry {
         }
 
         let result = TaskResult::read(store, task).await?;
-        self.landed_on = result.landed_on;
-        if let Outcome::Landed { summary, .. } = result.outcome {
-            self.outcome = Some(Outcome::Landed { commit, summary });
+        let Outcome::Landed {
+            commit: original,
+            summary,
+        } = result.outcome
+        else {
+            return Ok(());
+        };
+        if original == commit {
+            self.landed_on = result.landed_on;
         }
+        self.outcome = Some(Outcome::Landed { commit, summary });
+        Ok(())
+    }
+
+    /// Records the commit that has the entry's trailer, which is a copy if a reviewer has rewritten the branch.
+    fn follow_trailer(&mut self, git: &Git, commit: &CommitId) -> Result<()> {
+        if let (Some(start), Some(original)) = (&self.landed_on, self.commit())
+            && original != commit
+            && !is_still_start(git, start, original, commit)?
+        {
+            self.landed_on = None;
+        }
+        let summary = self.summary().map(str::to_owned);
+        let commit = commit.clone();
+        self.outcome = Some(Outcome::Landed { commit, summary });
         Ok(())
     }
 
@@ -109,6 +128,17 @@ impl Entry {
             _ => None,
         }
     }
+}
+
+/// Returns whether work that went from `start` to `original` still begins there, now that it ends with `copy`.
+///
+/// It does after an amendment or a squash. A rebase puts other people's commits in between, and they aren't the task's.
+fn is_still_start(git: &Git, start: &CommitId, original: &CommitId, copy: &CommitId) -> Result<bool> {
+    // These may have been garbage-collected, or never fetched.
+    if git.find_commit(original.as_str())?.is_none() || git.find_commit(start.as_str())?.is_none() {
+        return Ok(false);
+    }
+    Ok(git.rev_list(copy, [start])?.len() <= git.rev_list(original, [start])?.len())
 }
 
 /// What the result of a completed task says. It's stored as JSON: `{"commit": "…", "onto": "…", "summary": "…"}`.

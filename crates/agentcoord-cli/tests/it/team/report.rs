@@ -2,7 +2,7 @@
 
 use pulldown_cmark::{Event, Options, Parser, Tag};
 
-use super::fixture::{project, run};
+use super::fixture::{project, prompt, run};
 use crate::land::fixture::Project;
 
 /// One agent deletes a test, one is refused a command, one admits to unfinished work, one fails, and one needs a fix.
@@ -210,4 +210,27 @@ fn closing_the_terminal_leaves_a_report() {
 
     run(&project, 0, "agentcoord report team/plan").assert_mentions(&["was interrupted", "team/plan-"]);
     run(&project, 0, "agentcoord inbox").assert_mentions(&["team/plan has stopped early"]);
+}
+
+#[test]
+fn rewriting_the_branch_does_not_change_what_a_task_is_credited_with() {
+    for (agent, rewrite, files) in [
+        ("echo $turn > a", "git rebase -q main", "a"),
+        (
+            "echo $turn > a; git add a; git commit -qm first; echo $turn > b",
+            "git reset -q --hard $(git log -1 --format=%H -- b); git commit -q --amend --no-edit --date 2026-01-01",
+            "a b",
+        ),
+    ] {
+        let project = project(&["T1"], agent);
+        let review = format!("change theirs x; git switch -q team/plan; {rewrite}; git switch -q main");
+        run(&project, 0, &format!("team; {review}; agentcoord tell T1 Again"));
+
+        let summary = run(&project, 0, "team --json").data();
+
+        let changed = summary["tasks"][0]["changes"]["files"].as_array().unwrap().iter();
+        let changed = Vec::from_iter(changed.map(|file| file["path"].as_str().unwrap()));
+        assert_eq!(changed.join(" "), files, "{rewrite}");
+        assert!(!prompt(&project, "T1").contains("theirs"));
+    }
 }
