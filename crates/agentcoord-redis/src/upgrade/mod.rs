@@ -169,28 +169,29 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn machine_whose_lease_has_expired_deletes_nothing() {
+    async fn machine_whose_lease_has_expired_deletes_nothing() -> Result<()> {
         let dump = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/data/9d94254/shared/dump.rdb");
         let server = RedisServer::start_from_dump(&dump);
-        let url = RedisUrl::parse(&server.url()).unwrap();
+        let url = RedisUrl::parse(&server.url())?;
         let deadlines = Deadlines::default();
-        let info = server_info(&url, "shop", deadlines).await.unwrap();
-        upgrade(&url, "shop", &info, deadlines).await.unwrap();
+        let info = server_info(&url, "shop", deadlines).await?;
+        upgrade(&url, "shop", &info, deadlines).await?;
 
-        let key = keys::upgrade("shop").unwrap();
-        let stalled = Lease::acquire(&url, "shop", deadlines).await.unwrap();
+        let key = keys::upgrade("shop")?;
+        let stalled = Lease::acquire(&url, "shop", deadlines).await?;
         server.command(&["DEL", &key]);
         assert!(delete_inactive_generations(&url, "shop", &stalled).await.is_err());
 
         // It can neither renew nor release a lease that another machine has taken since.
         server.command(&["DEL", &key]);
-        let successor = Lease::acquire(&url, "shop", deadlines).await.unwrap();
+        let successor = Lease::acquire(&url, "shop", deadlines).await?;
         server.command(&["PERSIST", &key]);
         assert!(delete_inactive_generations(&url, "shop", &stalled).await.is_err());
         stalled.release().await;
         assert!(Lease::acquire(&url, "shop", deadlines).await.is_err());
 
         successor.release().await;
-        assert!(delete_leftovers(&url, "shop", deadlines).await.unwrap());
+        assert!(delete_leftovers(&url, "shop", deadlines).await?);
+        Ok(())
     }
 }
