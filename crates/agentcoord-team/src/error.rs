@@ -70,6 +70,9 @@ pub enum TeamError {
     #[error("{remote} has commits on {branch} that your copy of the branch lacks")]
     RemoteDiffers { branch: String, remote: String },
 
+    #[error("you've rewritten {branch}, but {remote} still has the old version")]
+    RewriteNotPushed { branch: String, remote: String },
+
     #[error("someone has rewritten {branch} on {remote}, and your copy of the branch has commits that they took off")]
     RemoteRewritten { branch: String, remote: String },
 
@@ -145,11 +148,7 @@ pub enum TeamError {
     WorkMissing {
         branch: String,
         titles: Vec<String>,
-        /// Where the branch last had the work, if going back there would restore it.
-        commit: Option<CommitId>,
-        reverts: Vec<CommitId>,
-        has_branch: bool,
-        remote: Option<String>,
+        remedies: Box<Remedies>,
     },
 
     #[error("task {0} can't be done again while the queue has it as completed")]
@@ -232,3 +231,18 @@ macro_rules! convert_through_land_error {
 }
 convert_through_land_error!(agentcoord::Error, CallerError, CheckError);
 convert_through_land_error!(GitError, SettingsError, StateFileError);
+
+/// What a person can do about work that's missing from a run's branch.
+#[derive(Debug)]
+pub struct Remedies {
+    /// The IDs of the tasks that can still be dropped from the run.
+    pub droppable: Vec<String>,
+    /// Where the branch last had the work, if going back there would restore it.
+    pub commit: Option<CommitId>,
+    /// The commits that have reverted the work.
+    pub reverts: Vec<CommitId>,
+    /// Whether the branch still exists.
+    pub has_branch: bool,
+    /// The remote that the branch is pushed to.
+    pub remote: Option<String>,
+}

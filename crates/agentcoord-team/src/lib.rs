@@ -61,7 +61,7 @@ mod worktrees;
 pub use agent::{Agent, Caveat, Cost, Grant, PRODUCTS, Places, Product};
 pub use amendment::save_outcomes;
 pub use changes::{Changes, FileChange};
-pub use error::{Result, TeamError};
+pub use error::{Remedies, Result, TeamError};
 pub use event::{Event, RetiredAgent, Stop, TaskName};
 pub use feedback::{Addressee, Dropped, Effect, MAX_MESSAGE_BYTES, Told, drop_result, find_run_name, tell};
 pub use handover::{Handover, Landing, PlanOutcome};

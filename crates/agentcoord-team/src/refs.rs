@@ -180,8 +180,7 @@ impl Refs {
         // had.
         if let (Some(local), Some(remote)) = (&position.local, &position.remote) {
             let tracking = to_target(branch, name).tracking_ref(name);
-            let fork_point = git.command(["merge-base", "--fork-point", &tracking, local.as_str()]);
-            match fork_point.run_optional()?.map(CommitId::parse).transpose()? {
+            match self.find_fork_point(&tracking, local)? {
                 // The remote branch is where we left it, so any further local commits are unpushed.
                 Some(pushed) if pushed == *remote => position.tip = Some(local.clone()),
                 // It has moved, either forward or away from commits that it had.
@@ -190,6 +189,37 @@ impl Refs {
             }
         }
         Ok(position)
+    }
+
+    /// Fails if the person has taken commits off the local branch that the remote one still has. Building on the
+    /// remote one would undo their review.
+    pub(crate) fn ensure_rewrite_is_pushed(&self, position: &Position) -> Result<()> {
+        let (Some(name), Some(local), Some(remote)) = (&self.remote, &position.local, &position.remote) else {
+            return Ok(());
+        };
+        if position.is_rewritten || self.git().is_ancestor(remote, local)? {
+            return Ok(());
+        }
+        // A branch that's merely behind has never had those commits.
+        let Some(last_shared) = self.find_fork_point(&branch_ref(&position.branch), remote)? else {
+            return Ok(());
+        };
+        if self.git().is_ancestor(&last_shared, local)? {
+            return Ok(());
+        }
+
+        let has_remote_moved = last_shared != *remote;
+        let (branch, remote) = (position.branch.clone(), name.clone());
+        if has_remote_moved {
+            return Err(TeamError::RemoteDiffers { branch, remote });
+        }
+        Err(TeamError::RewriteNotPushed { branch, remote })
+    }
+
+    /// Finds the latest commit in the history of `tip` that a ref has ever pointed to, according to its reflog.
+    fn find_fork_point(&self, name: &str, tip: &CommitId) -> Result<Option<CommitId>> {
+        let query = self.git().command(["merge-base", "--fork-point", name, tip.as_str()]);
+        Ok(query.run_optional()?.map(CommitId::parse).transpose()?)
     }
 
     /// Moves a branch on the remote, and then here.

@@ -1,7 +1,7 @@
 //! Explains why a run can't start, be changed or land.
 
 use agentcoord_system::quote::shell_quote;
-use agentcoord_team::{TaskName, TeamError};
+use agentcoord_team::{Remedies, TaskName, TeamError};
 use agentcoord_util::escape::escape_line;
 
 use super::CliError;
@@ -101,6 +101,19 @@ impl From<TeamError> for CliError {
                         format!("git switch {branch} && git pull --no-rebase {remote} {branch} && git switch -"),
                     )
             }
+            TeamError::RewriteNotPushed { branch, remote } => {
+                let branch = shell_quote(&branch);
+                let remote = shell_quote(&remote);
+                refused
+                    .next(
+                        "push your version",
+                        format!("git push --force-with-lease {remote} {branch}"),
+                    )
+                    .next(
+                        "or go back to the old one, losing any commits that only yours has",
+                        format!("git branch --force --no-track {branch} {remote}/{branch}"),
+                    )
+            }
             TeamError::RemoteRewritten { branch, remote } => {
                 let branch = shell_quote(&branch);
                 let remote = shell_quote(&remote);
@@ -173,36 +186,7 @@ impl From<TeamError> for CliError {
                     format!("less {}", shell_quote(&log.to_string_lossy())),
                 )
                 .next("or take each checkbox as a task, by adding", "--split literal"),
-            TeamError::WorkMissing {
-                branch,
-                commit,
-                reverts,
-                has_branch,
-                remote,
-                ..
-            } => {
-                let mut refused = refused.notes(vec![
-                    "to have them done again, reword them, or run without --yes on a terminal".to_owned(),
-                ]);
-                if let Some(commit) = commit {
-                    let branch = shell_quote(&branch);
-                    let commit = commit.short();
-                    let reverts: Vec<&str> = reverts.iter().map(|revert| revert.short()).collect();
-                    let mut restore = if !reverts.is_empty() {
-                        let reverts = reverts.join(" ");
-                        format!("git switch {branch} && git revert --no-edit {reverts} && git switch -")
-                    } else if has_branch {
-                        format!("git switch {branch} && git merge {commit} && git switch -")
-                    } else {
-                        format!("git branch {branch} {commit}")
-                    };
-                    restore.extend(remote.map(|remote| format!(" && git push {} {branch}", shell_quote(&remote))));
-                    refused = refused.next("if the work was dropped by mistake, bring it back", restore);
-                }
-                refused
-                    .next("if it has been merged, check it off", "agentcoord tasks tick")
-                    .next("or start over, by adding", "--fresh")
-            }
+            TeamError::WorkMissing { branch, remedies, .. } => suggest_remedies(refused, &branch, &remedies),
             TeamError::StillCompleted(_) => {
                 refused.next("delete the finished tasks", "agentcoord store prune --older-than 0s")
             }
@@ -223,4 +207,42 @@ impl From<TeamError> for CliError {
             }
         }
     }
+}
+
+/// Adds the ways to continue a run whose `branch` lacks some of the finished work.
+fn suggest_remedies(error: CliError, branch: &str, remedies: &Remedies) -> CliError {
+    let mut error = error.notes(vec![
+        "to have them done again, reword them, or run without --yes on a terminal".to_owned(),
+    ]);
+
+    if !remedies.droppable.is_empty() {
+        let to_command = |id| format!("agentcoord tasks cancel {id} --revert");
+        let commands: Vec<String> = remedies.droppable.iter().map(to_command).collect();
+        error = error.next("if you don't want the work, cancel it", commands.join(" && "));
+    }
+    if let Some(command) = build_restore_command(branch, remedies) {
+        error = error.next("if it was dropped by mistake, bring it back", command);
+    }
+    error
+        .next("if it has been merged, check it off", "agentcoord tasks tick")
+        .next("or start over, by adding", "--fresh")
+}
+
+fn build_restore_command(branch: &str, remedies: &Remedies) -> Option<String> {
+    let commit = remedies.commit.as_ref()?.short();
+    let branch = shell_quote(branch);
+    let reverts: Vec<&str> = remedies.reverts.iter().map(|revert| revert.short()).collect();
+
+    let mut command = if !reverts.is_empty() {
+        let reverts = reverts.join(" ");
+        format!("git switch {branch} && git revert --no-edit {reverts} && git switch -")
+    } else if remedies.has_branch {
+        format!("git switch {branch} && git merge {commit} && git switch -")
+    } else {
+        format!("git branch {branch} {commit}")
+    };
+    if let Some(remote) = &remedies.remote {
+        command += &format!(" && git push {} {branch}", shell_quote(remote));
+    }
+    Some(command)
 }

@@ -84,6 +84,8 @@ pub struct TrackedPart {
     pub part: Part,
     /// Whether the task has landed or needed no change.
     pub is_done: bool,
+    /// Whether someone has reverted its work since.
+    pub is_reverted: bool,
     /// Whether the queue still has the task.
     pub is_in_queue: bool,
 }

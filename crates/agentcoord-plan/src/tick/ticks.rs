@@ -58,6 +58,8 @@ pub enum Obstacle {
     NotOpen,
     /// Most of the plan has been replaced since the task completed, so the item may stand for new work.
     PlanReplaced,
+    /// Someone has reverted the task's work.
+    Reverted,
 }
 
 impl Ticks {
@@ -93,13 +95,15 @@ impl Ticks {
         };
         ticks.sort_out(items, &matches);
 
-        let mut lines: Vec<usize> = ticks.ticked.iter().filter_map(|task| task.line).collect();
+        let mut lines = Vec::new();
         if let Some(tracked) = tracked {
             let file = PlanFile::parse(ticks.old.clone(), path, Phases::InOrder)?;
-            lines.extend(ticks.add_parts(&file, tracked));
-            lines.sort_unstable();
-            lines.dedup();
+            lines = ticks.add_parts(&file, tracked);
         }
+        // This comes second, because a run can rule out an imported task that it has adopted.
+        lines.extend(ticks.ticked.iter().filter_map(|task| task.line));
+        lines.sort_unstable();
+        lines.dedup();
         ticks.new = match tick_lines(&ticks.old, &lines) {
             Some(new)
                 if parse_plan(&new, file, path).is_ok_and(|after| differs_only_in(&lines, items, after.items())) =>
@@ -133,7 +137,8 @@ impl Ticks {
         let is_replaced = found.iter().flatten().count() * 2 <= found.len();
         let mut lines = Vec::new();
 
-        for (TrackedPart { id, part, .. }, found) in tracked.iter().zip(found).filter(|(one, _)| one.is_done) {
+        for (one, found) in tracked.iter().zip(found).filter(|(one, _)| one.is_done) {
+            let TrackedPart { id, part, .. } = one;
             // The run may have adopted an imported task.
             self.ticked.retain(|task| task.id != *id);
             self.skipped.retain(|(task, _)| task.id != *id);
@@ -147,6 +152,7 @@ impl Ticks {
             match boxes {
                 None => self.skipped.push((task, Obstacle::NotFound)),
                 Some(boxes) if boxes.is_empty() => self.already_ticked += 1,
+                Some(_) if one.is_reverted => self.skipped.push((task, Obstacle::Reverted)),
                 Some(_) if is_replaced => self.skipped.push((task, Obstacle::PlanReplaced)),
                 Some(boxes) => {
                     self.ticked.push(task);

@@ -82,6 +82,10 @@ pub async fn drop_result(
     let mut subject = Subject::open_for(context, task).await?;
     let _lock = lock_branch(&subject.dir(), &subject.record.target)?;
     settle_interrupted_revert(context.landing_on(&subject.record.target), &subject.record.name).await?;
+    if subject.base.is_some() {
+        let position = subject.refs.locate(&subject.record.target)?;
+        subject.refs.ensure_rewrite_is_pushed(&position)?;
+    }
     // The branch may have moved before we had the lock.
     subject.refresh().await?;
 

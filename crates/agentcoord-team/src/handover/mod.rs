@@ -21,7 +21,7 @@ pub(crate) use self::side_landing::{
 use self::title::to_subject;
 use crate::amendment::amend_summary;
 use crate::error::{Result, TeamError};
-use crate::marks::{Mark, Trailers};
+use crate::marks::Mark;
 use crate::record::{Entry, EntryKind, Records, RunRecord};
 use crate::refs::Refs;
 use crate::review::close_review;
@@ -38,8 +38,7 @@ pub struct Handover<'a> {
     pub base: String,
     /// The titles of the finished tasks whose work a reviewer has taken off the branch.
     pub dropped: Vec<String>,
-    /// The marks of those among them that the branch has a revert for.
-    reverted: Vec<Mark>,
+    dropped_marks: Vec<Mark>,
     plan: Option<LandedPlan>,
     dir: PathBuf,
     _locks: [LockFile; 2],
@@ -77,10 +76,6 @@ impl<'a> Handover<'a> {
             .list_items()
             .filter(|entry| entry.is_done() && !is_absent(entry))
             .collect();
-        let trailers = Trailers::scan(refs.git(), &tip)?;
-        let reverted = absent
-            .iter()
-            .filter(|(entry, commit)| trailers.is_reverted(&entry.mark, commit));
         let tips = Tips {
             run: &tip,
             base: &base_tip,
@@ -89,7 +84,7 @@ impl<'a> Handover<'a> {
         Ok(Self {
             plan: LandedPlan::prepare(&refs, &dir, &record, done, tips)?,
             dropped: absent.iter().map(|(entry, _)| entry.part.title.clone()).collect(),
-            reverted: reverted.map(|(entry, _)| entry.mark.clone()).collect(),
+            dropped_marks: absent.iter().map(|(entry, _)| entry.mark.clone()).collect(),
             context,
             refs,
             record,
@@ -185,7 +180,7 @@ impl<'a> Handover<'a> {
 
     /// Deletes the run's branches that have nothing but landed work, and returns the others.
     pub async fn clean_up(&self, landing: &Landing) -> Result<Vec<String>> {
-        self.record_reverts().await?;
+        self.record_drops().await?;
 
         let git = self.refs.git();
         let target = &self.record.target;
@@ -215,21 +210,20 @@ impl<'a> Handover<'a> {
         Ok(kept)
     }
 
-    /// Records the work that a reviewer has reverted as dropped. Only the branch shows that for certain, because the base
-    /// may have got it as a squash.
-    async fn record_reverts(&self) -> Result<()> {
-        if self.reverted.is_empty() {
+    /// Records which work a reviewer has taken off the branch, because nothing shows that once the branch is deleted.
+    async fn record_drops(&self) -> Result<()> {
+        if self.dropped_marks.is_empty() {
             return Ok(());
         }
         let store = self.context.invocation.store().await?;
-        let drop_reverted = async |record: &mut RunRecord| {
+        let drop_all = async |record: &mut RunRecord| {
             record.copy_outcomes(&store, self.refs.git(), None).await?;
-            for mark in &self.reverted {
+            for mark in &self.dropped_marks {
                 record.drop_work(mark);
             }
             Ok(())
         };
-        let record = Records(&self.refs).update(&self.record.name, drop_reverted).await?;
+        let record = Records(&self.refs).update(&self.record.name, drop_all).await?;
 
         let connection = self.context.invocation.connection().await?;
         let tasks = record.list_tasks(&store).await?;
@@ -287,6 +281,7 @@ fn find_reviewed_tip(refs: &Refs, branch: &str) -> Result<CommitId> {
     let Some(remote) = refs.remote.clone() else {
         return position.local.ok_or_else(|| TeamError::BranchGone(branch.to_owned()));
     };
+    refs.ensure_rewrite_is_pushed(&position)?;
 
     match (&position.local, &position.remote) {
         (None, None) => Err(TeamError::BranchGone(branch.to_owned())),

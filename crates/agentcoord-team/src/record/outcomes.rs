@@ -6,7 +6,7 @@ use agentcoord::Store;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::core::{limits, redact};
-use agentcoord_git::{CommitId, Git};
+use agentcoord_git::{CommitId, Git, branch_ref};
 use agentcoord_land::LandContext;
 use agentcoord_plan::{Phases, PlanFile, TrackedPart};
 use serde_json::Value;
@@ -275,8 +275,10 @@ pub async fn list_tracked_parts(context: LandContext<'_>) -> Result<BTreeMap<Str
     for mut record in records {
         let store = context.invocation.store().await?;
         let tasks = record.copy_outcomes(&store, refs.git(), None).await?;
+        let reverted = list_reverted(refs.git(), &record)?;
         let parts = record.list_items().map(|entry| TrackedPart {
             is_done: entry.is_done(),
+            is_reverted: reverted.contains(&&entry.mark),
             is_in_queue: tasks.contains_key(&entry.mark),
             id: entry.id.clone(),
             part: entry.part.clone(),
@@ -286,4 +288,15 @@ pub async fn list_tracked_parts(context: LandContext<'_>) -> Result<BTreeMap<Str
         }
     }
     Ok(plans)
+}
+
+/// Lists the work that has been reverted on the local copy of a run's target.
+fn list_reverted<'a>(git: &Git, record: &'a RunRecord) -> Result<Vec<&'a Mark>> {
+    let Some(tip) = git.find_commit(&branch_ref(&record.target))? else {
+        return Ok(Vec::new());
+    };
+    let trailers = Trailers::scan(git, &tip)?;
+    let landed = record.list_landed().map(|(entry, commit)| (&entry.mark, commit));
+    let reverted = landed.filter(|(mark, commit)| trailers.is_reverted(mark, commit));
+    Ok(reverted.map(|(mark, _)| mark).collect())
 }

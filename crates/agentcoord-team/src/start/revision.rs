@@ -10,8 +10,8 @@ use agentcoord_plan::Part;
 use super::decision::{Decision, Verdict, decide};
 use super::earlier::{EarlierWork, Treatment, list_earlier_work};
 use super::split::Division;
-use super::survey::Survey;
-use crate::error::{Result, TeamError};
+use super::survey::{Merge, Survey};
+use crate::error::{Remedies, Result, TeamError};
 use crate::marks::{Mark, Trailers};
 use crate::record::{Entry, EntryKind, Outcome, RunRecord};
 use crate::summary::list_left_out;
@@ -158,15 +158,22 @@ impl Team {
         let last_known = revision.record.tip.as_ref().or(revision.missing[0].commit());
         // Once the run has been merged along with a revert, bringing its branch back would change nothing.
         let is_restorable = tip.is_some() || !self.has_reached_base(survey, &revision.missing)?;
-        Err(TeamError::WorkMissing {
-            branch: self.target.clone(),
-            titles: revision.missing.iter().map(|entry| entry.part.title.clone()).collect(),
+        let is_open = tip.is_some() && survey.merge == Merge::Unmerged;
+        let can_be_dropped = |entry: &&Entry| is_open && !entry.is_earlier && survey.tasks.contains_key(&entry.mark);
+        let droppable = revision.missing.iter().filter(can_be_dropped);
+        let remedies = Remedies {
+            droppable: droppable.map(|entry| entry.id.clone()).collect(),
             commit: if is_restorable { last_known.cloned() } else { None },
             reverts: commits
                 .filter_map(|commit| trailers.find_revert(commit).cloned())
                 .collect(),
             has_branch: tip.is_some() || survey.target.local.is_some(),
             remote: self.refs.remote.clone(),
+        };
+        Err(TeamError::WorkMissing {
+            branch: self.target.clone(),
+            titles: revision.missing.iter().map(|entry| entry.part.title.clone()).collect(),
+            remedies: Box::new(remedies),
         })
     }
 

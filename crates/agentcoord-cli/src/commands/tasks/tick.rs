@@ -102,6 +102,7 @@ fn print_plan(plan: &TickedPlan, dry_run: bool, page: &mut Page) {
             Obstacle::Ambiguous => "several items could be the one",
             Obstacle::NotOpen => "its item is marked as cancelled, deferred or blocked",
             Obstacle::PlanReplaced => "the task seems to belong to an earlier plan in this file",
+            Obstacle::Reverted => "its work has been reverted",
         };
         let place = task.line.map(|line| format!(" (see line {line})")).unwrap_or_default();
         let label = task_label(&task.id, &task.title);

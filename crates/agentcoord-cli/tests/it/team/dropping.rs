@@ -1,6 +1,6 @@
 //! `tasks cancel --revert` takes a finished task's work off the run's branch, and so does `git revert`.
 
-use super::fixture::{PERSON, landed, project, prompt, run, states};
+use super::fixture::{PERSON, advice, landed, project, prompt, run, states};
 use crate::land::fixture::Project;
 
 fn read_plan(project: &Project, branch: &str) -> String {
@@ -177,10 +177,14 @@ fn run_that_has_been_merged_on_the_remote_is_left_alone() {
 const REVERT: &str =
     "git switch -q team/plan; git revert --no-edit $(git log -1 --format=%H -- T2); git switch -q main";
 const REBASE: &str = "git rebase -q main team/plan; git switch -q main";
+/// Takes that change out of the branch's history.
+const REMOVE: &str =
+    "c=$(git log -1 --format=%H team/plan -- T2); git rebase -q --onto $c~ $c team/plan; git switch -q main";
 
 #[test]
-fn work_that_was_reverted_with_git_counts_as_dropped_however_the_run_lands() {
+fn work_that_was_undone_with_git_counts_as_dropped_however_the_run_lands() {
     for review in [
+        format!("{REMOVE}; agentcoord land team/plan"),
         format!("{REVERT}; agentcoord land team/plan"),
         format!("{REVERT}; {REBASE}; agentcoord land team/plan"),
         format!("{REBASE}; {REVERT}; agentcoord land team/plan --squash"),
@@ -228,4 +232,55 @@ fn refused_drop_gives_no_advice_that_would_move_the_persons_branch() {
     // The merge queue takes the new revert for the one that has been removed.
     let refusal = run(project, 5, "agentcoord tasks cancel T2 --revert");
     assert!(!refusal.stderr.contains("git rebase"), "{}", refusal.stderr);
+}
+
+#[test]
+fn work_that_was_undone_with_git_can_be_left_out_of_the_rest_of_the_run() {
+    for (review, tick) in [(REVERT, "agentcoord tasks tick"), (REMOVE, "true")] {
+        let project = &project(&["T1", "T2"], "echo $turn > $task");
+        let refusal = run(project, 5, &format!("team; {review}; agentcoord tell T1 Again; team"));
+        run(
+            project,
+            0,
+            &format!("{tick}; grep -F '[ ] T2' PLAN.md; git checkout -q PLAN.md"),
+        );
+
+        let drop = refusal.find_command("agentcoord tasks cancel");
+        run(project, 0, &format!("{drop}; team; agentcoord land team/plan"));
+
+        project.sh("repo", "test -e T1 -a ! -e T2");
+        assert_eq!(project.sh("repo", "cut -c 3-8 PLAN.md | xargs"), "[x] T1 [ ] T2");
+    }
+}
+
+#[test]
+fn remote_does_not_undo_a_review_that_has_yet_to_be_pushed() {
+    for review in [
+        REMOVE.to_owned(),
+        format!("{REVERT}; change other x; git push -q origin main; {REBASE}"),
+        "git branch --force team/plan $(git log -1 --format=%H team/plan -- T1)".to_owned(),
+    ] {
+        let project =
+            &project(&["T1", "T2 (after T1)"], "touch $task").with_variable("AGENTCOORD_LAND_REMOTE", "origin");
+        run(project, 0, &format!("add_origin; team; {review}"));
+        let reviewed = project.sh("repo", "git rev-parse team/plan");
+
+        let commands = [
+            "team",
+            "agentcoord tasks cancel T1 --revert",
+            "agentcoord land team/plan",
+        ];
+        let refusals = commands.map(|command| run(project, 5, command));
+
+        assert_eq!(project.sh("repo", "git rev-parse team/plan"), reviewed);
+        for refusal in &refusals {
+            refusal.assert_mentions(&["you've rewritten team/plan"]);
+        }
+        run(
+            project,
+            0,
+            &format!("{}; agentcoord land team/plan", advice(&refusals[0])),
+        );
+        project.sh("repo", "test -e T1 -a ! -e T2");
+    }
 }
