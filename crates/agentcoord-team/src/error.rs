@@ -70,6 +70,13 @@ pub enum TeamError {
     #[error("{remote} has commits on {branch} that your copy of the branch lacks")]
     RemoteDiffers { branch: String, remote: String },
 
+    #[error("{branch} has been deleted on {remote}, probably by landing it, and {base} doesn't match your copy of it")]
+    RemoteDeleted {
+        branch: String,
+        remote: String,
+        base: String,
+    },
+
     #[error("you've rewritten {branch}, but {remote} still has the old version")]
     RewriteNotPushed { branch: String, remote: String },
 

@@ -127,7 +127,7 @@ impl Run {
         let (Some(plan), Some(tip)) = (team.tracked_plan(), &position.tip) else {
             return Ok(());
         };
-        let absent = team.refs.list_absent(record.list_landed().collect(), tip)?;
+        let absent = team.refs.list_removed(record.list_landed().collect(), tip)?;
         let is_done = |entry: &&Entry| entry.is_done() && absent.iter().all(|(other, _)| other.mark != entry.mark);
         let done: Vec<&Part> = record.list_items().filter(is_done).map(|entry| &entry.part).collect();
 

@@ -46,6 +46,8 @@ pub(crate) struct Position {
     pub(crate) tip: Option<CommitId>,
     /// Whether the local branch has commits that someone has taken off the remote one.
     pub(crate) is_rewritten: bool,
+    /// Whether commits have been added to both, since they were last the same.
+    pub(crate) has_diverged: bool,
 }
 
 impl Refs {
@@ -168,6 +170,7 @@ impl Refs {
             tip: fetched.clone(),
             remote: None,
             is_rewritten: false,
+            has_diverged: false,
             local,
         };
         let Some(name) = &self.remote else {
@@ -183,37 +186,36 @@ impl Refs {
             match self.find_fork_point(&tracking, local)? {
                 // The remote branch is where we left it, so any further local commits are unpushed.
                 Some(pushed) if pushed == *remote => position.tip = Some(local.clone()),
-                // It has moved, either forward or away from commits that it had.
-                Some(pushed) => position.is_rewritten = !git.is_ancestor(&pushed, remote)?,
+                // It has moved away from commits that it had.
+                Some(pushed) if !git.is_ancestor(&pushed, remote)? => position.is_rewritten = true,
+                // It has moved forward.
+                Some(_) => position.has_diverged = !git.is_ancestor(local, remote)?,
                 None => {}
             }
         }
         Ok(position)
     }
 
-    /// Fails if the person has taken commits off the local branch that the remote one still has. Building on the
-    /// remote one would undo their review.
-    pub(crate) fn ensure_rewrite_is_pushed(&self, position: &Position) -> Result<()> {
-        let (Some(name), Some(local), Some(remote)) = (&self.remote, &position.local, &position.remote) else {
+    /// Fails if building on the remote branch would undo what the person has done to the local one.
+    pub(crate) fn ensure_review_is_kept(&self, position: &Position) -> Result<()> {
+        let (Some(name), Some(local), Some(pushed)) = (&self.remote, &position.local, &position.remote) else {
             return Ok(());
         };
-        if position.is_rewritten || self.git().is_ancestor(remote, local)? {
-            return Ok(());
-        }
-        // A branch that's merely behind has never had those commits.
-        let Some(last_shared) = self.find_fork_point(&branch_ref(&position.branch), remote)? else {
-            return Ok(());
-        };
-        if self.git().is_ancestor(&last_shared, local)? {
+        let git = self.git();
+        if position.is_rewritten || git.is_ancestor(pushed, local)? {
             return Ok(());
         }
 
-        let has_remote_moved = last_shared != *remote;
         let (branch, remote) = (position.branch.clone(), name.clone());
-        if has_remote_moved {
-            return Err(TeamError::RemoteDiffers { branch, remote });
+        // This finds the latest of the remote's commits that the local branch has ever had.
+        match self.find_fork_point(&branch_ref(&branch), pushed)? {
+            Some(shared) if shared == *pushed => Err(TeamError::RewriteNotPushed { branch, remote }),
+            // The person has rewritten it, and someone has pushed more in the meantime.
+            Some(shared) if !git.is_ancestor(&shared, local)? => Err(TeamError::RemoteDiffers { branch, remote }),
+            _ if position.has_diverged => Err(TeamError::RemoteDiffers { branch, remote }),
+            // It's merely behind, or it's left from an earlier run.
+            _ => Ok(()),
         }
-        Err(TeamError::RewriteNotPushed { branch, remote })
     }
 
     /// Finds the latest commit in the history of `tip` that a ref has ever pointed to, according to its reflog.

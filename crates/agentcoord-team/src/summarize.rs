@@ -51,7 +51,7 @@ impl Run {
             states.insert(entry.mark.clone(), state);
         }
         if let Some(tip) = &tip {
-            for (entry, commit) in refs.list_absent(record.list_landed().collect(), tip)? {
+            for (entry, commit) in refs.list_removed(record.list_landed().collect(), tip)? {
                 states.insert(entry.mark.clone(), TaskState::Missing { commit: commit.clone() });
             }
         }

@@ -95,10 +95,26 @@ impl From<TeamError> for CliError {
                 let branch = shell_quote(&branch);
                 let remote = shell_quote(&remote);
                 refused
-                    .next("if you dropped them", format!("git push --force {remote} {branch}"))
                     .next(
-                        "or to land them too",
+                        "get them",
                         format!("git switch {branch} && git pull --no-rebase {remote} {branch} && git switch -"),
+                    )
+                    .next("or see them first", format!("git log {branch}..{remote}/{branch}"))
+                    .next(
+                        "if nobody wants them, discard them",
+                        format!("git push --force-with-lease {remote} {branch}"),
+                    )
+            }
+            TeamError::RemoteDeleted { branch, remote, .. } => {
+                let branch = shell_quote(&branch);
+                refused
+                    .next(
+                        "if the run has landed, delete your copy",
+                        format!("git branch -D {branch}"),
+                    )
+                    .next(
+                        "or to land your copy, push it first",
+                        format!("git push {} {branch}", shell_quote(&remote)),
                     )
             }
             TeamError::RewriteNotPushed { branch, remote } => {

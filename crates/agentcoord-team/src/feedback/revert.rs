@@ -84,7 +84,7 @@ pub async fn drop_result(
     settle_interrupted_revert(context.landing_on(&subject.record.target), &subject.record.name).await?;
     if subject.base.is_some() {
         let position = subject.refs.locate(&subject.record.target)?;
-        subject.refs.ensure_rewrite_is_pushed(&position)?;
+        subject.refs.ensure_review_is_kept(&position)?;
     }
     // The branch may have moved before we had the lock.
     subject.refresh().await?;
@@ -178,7 +178,7 @@ impl Subject<'_> {
         let mut versions = Vec::new();
         for old in self.record.list_earlier_versions(entry) {
             let landed = Vec::from_iter(old.commit().map(|commit| (old, commit)));
-            let is_on_target = self.refs.list_absent(landed, tip)?.is_empty();
+            let is_on_target = self.refs.list_removed(landed, tip)?.is_empty();
             if is_on_target && !self.is_from_earlier_run(old)? {
                 versions.push(old.into());
             }
@@ -247,13 +247,13 @@ impl Subject<'_> {
 
         let family = self.record.list_family(entry).into_iter();
         let mut landed: Vec<_> = family.filter_map(|one| Some((one, one.commit()?))).collect();
-        let absent = self.refs.list_absent(landed.clone(), tip)?;
-        landed.retain(|one| !absent.contains(one));
+        let removed = self.refs.list_removed(landed.clone(), tip)?;
+        landed.retain(|one| !removed.contains(one));
 
         let mut head = tip.clone();
         let mut message = format!("Revert \"{}\"\n\n", shorten_title(&entry.part.title));
         for (member, commit) in landed.into_iter().rev() {
-            let Some(start) = self.find_start(member, commit, &trailers)? else {
+            let Some(start) = self.find_start(member, commit, tip, &trailers)? else {
                 return Ok(Revert::Stuck(Obstacle {
                     reason: "the branch doesn't show exactly which commits are the task's own".to_owned(),
                     details: String::new(),
@@ -281,8 +281,20 @@ impl Subject<'_> {
 
     /// Finds the commit that an entry's own have landed on, if that's certain. An agent may have made several, and a
     /// reviewer may have rebased or squashed them since.
-    fn find_start(&self, entry: &Entry, commit: &CommitId, trailers: &Trailers) -> Result<Option<CommitId>> {
+    fn find_start(
+        &self,
+        entry: &Entry,
+        commit: &CommitId,
+        tip: &CommitId,
+        trailers: &Trailers,
+    ) -> Result<Option<CommitId>> {
         let git = self.refs.git();
+        // If a reviewer has reworded it or folded it into another commit, the branch only has its changes.
+        let is_in_history = self.refs.contains(tip, commit)?;
+        if !is_in_history || trailers.is_reverted(&entry.mark, commit) {
+            return Ok(None);
+        }
+
         let others = trailers.marks().filter(|mark| **mark != entry.mark);
         let mut foreign: Vec<CommitId> = others.filter_map(|mark| trailers.find(mark).cloned()).collect();
         // A commit that has been squashed with another task's can't be undone by itself.

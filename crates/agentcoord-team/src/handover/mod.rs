@@ -62,6 +62,10 @@ impl<'a> Handover<'a> {
         let on_base = context.landing_on(&base);
         refs.ensure_base_is_intact(branch, &tip, &base, &on_base.resolve_target()?)?;
         let base_tip = on_base.fetch_target_for(uses_pull_request)?;
+        // A pull request gets its own review, and its branch may have been deleted by merging it.
+        if !uses_pull_request {
+            ensure_not_landed_elsewhere(&refs, &record, &tip, (&base, &base_tip))?;
+        }
 
         // A runner that was killed hasn't recorded its landings.
         let store = context.invocation.store().await?;
@@ -70,7 +74,7 @@ impl<'a> Handover<'a> {
         ensure_no_interrupted_drop(&refs, &record, &dir, &tip)?;
 
         // A reviewer may have taken some of the finished work off the branch, and that isn't to be ticked.
-        let absent = refs.list_absent(record.list_landed().collect(), &tip)?;
+        let absent = refs.list_removed(record.list_landed().collect(), &tip)?;
         let is_absent = |entry: &Entry| absent.iter().any(|(other, _)| other.mark == entry.mark);
         let done = record
             .list_items()
@@ -281,7 +285,7 @@ fn find_reviewed_tip(refs: &Refs, branch: &str) -> Result<CommitId> {
     let Some(remote) = refs.remote.clone() else {
         return position.local.ok_or_else(|| TeamError::BranchGone(branch.to_owned()));
     };
-    refs.ensure_rewrite_is_pushed(&position)?;
+    refs.ensure_review_is_kept(&position)?;
 
     match (&position.local, &position.remote) {
         (None, None) => Err(TeamError::BranchGone(branch.to_owned())),
@@ -296,6 +300,25 @@ fn find_reviewed_tip(refs: &Refs, branch: &str) -> Result<CommitId> {
         }),
         (Some(local), _) => Ok(local.clone()),
     }
+}
+
+/// Fails if the remote's branch is gone, and `tip` has changes that the base never got. Someone has probably landed a
+/// later version from another clone, and this one would bring back whatever they've dropped.
+fn ensure_not_landed_elsewhere(
+    refs: &Refs,
+    record: &RunRecord,
+    tip: &CommitId,
+    (base, base_tip): (&str, &CommitId),
+) -> Result<()> {
+    let Some(remote) = &refs.remote else { return Ok(()) };
+    if !record.is_pushed || refs.fetch_branch(&record.target)?.is_some() || refs.is_merged(tip, base_tip)? {
+        return Ok(());
+    }
+    Err(TeamError::RemoteDeleted {
+        branch: record.target.clone(),
+        remote: remote.clone(),
+        base: base.to_owned(),
+    })
 }
 
 /// Fails if someone has asked for a change that's still to be made, because the branch isn't what they want yet.

@@ -64,10 +64,7 @@ impl Job<'_> {
     fn show_landing(&self, entry: &Entry) -> Result<Option<String>> {
         let refs = &self.run.team.refs;
         let Some(commit) = entry.commit() else { return Ok(None) };
-        let start = match &entry.landed_on {
-            Some(start) if refs.contains(commit, start)? => start.clone(),
-            _ => refs.git().parent_of(commit)?,
-        };
+        let start = refs.find_landing_start(entry, commit)?;
 
         let diff = refs.git().command(["diff", "--no-color", "--no-ext-diff"]);
         let diff = diff.args([&start, commit]).arg("--").run()?;

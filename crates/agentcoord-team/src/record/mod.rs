@@ -6,6 +6,7 @@ mod feedback;
 mod follow_ups;
 mod kind;
 mod outcomes;
+mod presence;
 mod store;
 mod upgrade;
 

@@ -6,11 +6,12 @@ use agentcoord::Store;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::core::{limits, redact};
-use agentcoord_git::{CommitId, Git, branch_ref};
+use agentcoord_git::{CommitId, Git};
 use agentcoord_land::LandContext;
 use agentcoord_plan::{Phases, PlanFile, TrackedPart};
 use serde_json::Value;
 
+use super::presence::list_reverted;
 use super::{Entry, Outcome, Records, RunRecord};
 use crate::agent::shorten_summary;
 use crate::error::{Result, TeamError};
@@ -168,32 +169,6 @@ impl TaskResult {
     }
 }
 
-impl Refs {
-    /// Keeps the entries whose commits aren't in the history of `tip`, not even as rebased or squashed copies, or
-    /// have been reverted there.
-    pub(crate) fn list_absent<'a>(
-        &self,
-        landed: Vec<(&'a Entry, &'a CommitId)>,
-        tip: &CommitId,
-    ) -> Result<Vec<(&'a Entry, &'a CommitId)>> {
-        let trailers = Trailers::scan(self.git(), tip)?;
-        let mut absent = Vec::new();
-        for (entry, commit) in landed {
-            // A trailer finds the work even if it has been rebased or squashed. An agent that was started by hand adds
-            // none, so then only the commit itself counts.
-            let is_present = match trailers.find(&entry.mark) {
-                _ if trailers.is_reverted(&entry.mark, commit) => false,
-                Some(_) => true,
-                None => self.contains(tip, commit)?,
-            };
-            if !is_present {
-                absent.push((entry, commit));
-            }
-        }
-        Ok(absent)
-    }
-}
-
 impl Records<'_> {
     /// Changes the latest version of a record, and stores it if that makes a difference.
     pub(crate) async fn update(
@@ -268,6 +243,13 @@ pub async fn list_tracked_parts(context: LandContext<'_>) -> Result<BTreeMap<Str
     let refs = Refs::new(context);
     let branch = refs.git().current_branch()?;
     let mut records = Records(&refs).list()?;
+    // Someone may have dropped a task in another clone. Ticking also works offline, with what's known here.
+    if records.iter().any(|record| record.is_pushed) {
+        match Records(&refs).fetch() {
+            Ok(()) => records = Records(&refs).list()?,
+            Err(error) => tracing::warn!(%error, "could not fetch the latest records of the runs"),
+        }
+    }
     // The runs of the current branch are sorted last, so that they replace the others in `plans`.
     records.sort_by_key(|record| record.base == branch || Some(&record.target) == branch.as_ref());
 
@@ -288,15 +270,4 @@ pub async fn list_tracked_parts(context: LandContext<'_>) -> Result<BTreeMap<Str
         }
     }
     Ok(plans)
-}
-
-/// Lists the work that has been reverted on the local copy of a run's target.
-fn list_reverted<'a>(git: &Git, record: &'a RunRecord) -> Result<Vec<&'a Mark>> {
-    let Some(tip) = git.find_commit(&branch_ref(&record.target))? else {
-        return Ok(Vec::new());
-    };
-    let trailers = Trailers::scan(git, &tip)?;
-    let landed = record.list_landed().map(|(entry, commit)| (&entry.mark, commit));
-    let reverted = landed.filter(|(mark, commit)| trailers.is_reverted(mark, commit));
-    Ok(reverted.map(|(mark, _)| mark).collect())
 }

@@ -89,11 +89,11 @@ impl Team {
         let merge = self.find_merge(&record, base.as_ref(), &target, role)?;
         // Without a base, the target is the person's own branch, which is never forced.
         if merge == Merge::Unmerged && base.is_some() && !self.options.starts_over {
-            self.refs.ensure_rewrite_is_pushed(&target)?;
+            self.refs.ensure_review_is_kept(&target)?;
         }
         let landed: Vec<(&Entry, &CommitId)> = record.list_landed().collect();
         let absent = match &target.tip {
-            Some(tip) => self.refs.list_absent(landed, tip)?,
+            Some(tip) => self.refs.list_removed(landed, tip)?,
             None => landed,
         };
 

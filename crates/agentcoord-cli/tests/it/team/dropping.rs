@@ -1,6 +1,6 @@
 //! `tasks cancel --revert` takes a finished task's work off the run's branch, and so does `git revert`.
 
-use super::fixture::{PERSON, advice, landed, project, prompt, run, states};
+use super::fixture::{PERSON, advice, landed, project, prompt, restore_state, run, save_state, states};
 use crate::land::fixture::Project;
 
 fn read_plan(project: &Project, branch: &str) -> String {
@@ -283,4 +283,93 @@ fn remote_does_not_undo_a_review_that_has_yet_to_be_pushed() {
         );
         project.sh("repo", "test -e T1 -a ! -e T2");
     }
+}
+
+#[test]
+fn work_whose_commit_has_lost_its_trailer_is_still_there() {
+    for rewrite in [
+        "git reset -q --soft main; git commit -qm Everything",
+        "git reset -q --hard $(git log -1 --format=%H -- T2); git commit -q --amend -m Reworded",
+    ] {
+        let agent = "if [ $task = Revert ]; then rm T2; else echo $task > $task; fi";
+        let project = &project(&["T1", "T2 (after T1)"], agent);
+        run(
+            project,
+            0,
+            &format!("team; git switch -q team/plan; {rewrite}; git switch -q main"),
+        );
+        save_state(project);
+
+        assert_eq!(states(&run(project, 0, "team --json")), "landed landed");
+        run(project, 0, "agentcoord land team/plan");
+        assert_eq!(read_plan(project, "main"), "[x] T1 [x] T2");
+
+        restore_state(project);
+        run(
+            project,
+            0,
+            "agentcoord tasks cancel T2 --revert; team; agentcoord land team/plan",
+        );
+        project.sh("repo", "test -e T1 -a ! -e T2");
+        assert_eq!(read_plan(project, "main"), "[x] T1 [ ] T2");
+    }
+}
+
+/// Runs a plan, and gives a colleague a copy of its branch in `other`.
+fn project_with_colleague() -> Project {
+    let project = project(&["T1", "T2"], "touch $task").with_variable("AGENTCOORD_LAND_REMOTE", "origin");
+    let clone = "git clone -q ../server ../other; git -C ../other switch -q team/plan";
+    run(&project, 0, &format!("add_origin; team; {clone}"));
+    project
+}
+
+#[test]
+fn work_that_a_colleague_has_dropped_does_not_land_from_an_outdated_copy() {
+    let project = &project_with_colleague();
+    project.sh(
+        "other",
+        &format!("{REMOVE}; git push -qf origin team/plan; agentcoord land team/plan"),
+    );
+
+    let refusal = run(project, 5, "git pull -q origin main; agentcoord land team/plan");
+    run(project, 0, &format!("{}; agentcoord inbox --check", advice(&refusal)));
+
+    project.sh("server", "git cat-file -e main:T1; ! git cat-file -e main:T2");
+}
+
+#[test]
+fn tick_skips_work_that_a_colleague_has_dropped() {
+    let project = &project_with_colleague();
+    project.sh(
+        "other",
+        &format!("{REMOVE}; git push -qf origin team/plan; agentcoord land team/plan"),
+    );
+
+    run(
+        project,
+        0,
+        "git pull -q origin main; agentcoord tasks tick; grep -F '[ ] T2' PLAN.md",
+    );
+}
+
+#[test]
+fn fixes_from_two_reviewers_both_land() {
+    let project = &project_with_colleague();
+    project.sh("other", "change theirs x; git push -q origin team/plan");
+
+    let refusal = run(
+        project,
+        5,
+        "git switch -q team/plan; change mine x; git switch -q main; team",
+    );
+    run(
+        project,
+        0,
+        &format!(
+            "export GIT_EDITOR=true; {}; team; agentcoord land team/plan",
+            advice(&refusal)
+        ),
+    );
+
+    project.sh("repo", "test -e mine -a -e theirs");
 }
