@@ -37,7 +37,7 @@ const SIZED: [&str; 16] = [
 ];
 
 /// The slowest tests, which the README's command leaves to the check tier. It still runs others of each kind.
-const SLOW: [&str; 39] = [
+const SLOW: [&str; 40] = [
     "commits::authorship::",
     "crashes::matrix::",
     "crashes::stopped::",
@@ -71,6 +71,7 @@ const SLOW: [&str; 39] = [
     "team::records::",
     "team::report::",
     "team::retries::",
+    "team::reviewing::",
     "team::runs::",
     "team::simulation::",
     "team::splitting::",

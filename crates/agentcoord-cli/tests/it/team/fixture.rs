@@ -86,6 +86,11 @@ pub(super) fn landed(project: &Project) -> String {
     project.sh("repo", "git diff --name-only main team/plan -- ':!PLAN.md' | xargs")
 }
 
+/// Lists the checkbox and the label of each item in the plan.
+pub(super) fn read_plan(project: &Project, branch: &str) -> String {
+    project.sh("repo", &format!("git show {branch}:PLAN.md | cut -c 3-8 | xargs"))
+}
+
 pub(super) fn tasks(project: &Project) -> Vec<Value> {
     let statuses = TaskStatus::ALL.map(|status| ["--status", status.word()]).concat();
     let listed = project

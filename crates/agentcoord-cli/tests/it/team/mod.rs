@@ -16,6 +16,7 @@ mod outages;
 mod records;
 mod report;
 mod retries;
+mod reviewing;
 mod runs;
 mod simulation;
 mod splitting;
