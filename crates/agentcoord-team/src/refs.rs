@@ -208,7 +208,13 @@ impl Refs {
 
         let (branch, remote) = (position.branch.clone(), name.clone());
         // This finds the latest of the remote's commits that the local branch has ever had.
-        match self.find_fork_point(&branch_ref(&branch), pushed)? {
+        let shared = self.find_fork_point(&branch_ref(&branch), pushed)?;
+        // If a running team has moved the branch in the meantime, `local` would look like a step back.
+        if git.find_commit(&branch_ref(&branch))? != position.local {
+            return Ok(());
+        }
+
+        match shared {
             Some(shared) if shared == *pushed => Err(TeamError::RewriteNotPushed { branch, remote }),
             // The person has rewritten it, and someone has pushed more in the meantime.
             Some(shared) if !git.is_ancestor(&shared, local)? => Err(TeamError::RemoteDiffers { branch, remote }),
