@@ -55,11 +55,13 @@ esac
 hear; say "DONE: $task""#;
 
 /// Defines `send TARGET`, which tells it something new as the person, and notes that if it's accepted. The message may
-/// well stop the agent that sends it, so it's sent from a session of its own.
-const SEND: &str = r#"send() {
+/// well stop the agent that sends it, so it's sent from a session of its own. That also has to leave the task and its
+/// worktree behind, or the runner would kill it as a leftover of the turn.
+const SEND: &str = r#"send() (
+    cd $TOP; unset AGENTCOORD_TASK_ID
     message=message-$(od -An -N6 -tx1 /dev/urandom | tr -d ' ')
     perl -MPOSIX -e 'if (fork) { wait; exit } setsid; exec @ARGV' sh $TOP/send $1 $message > /dev/null 2>&1 < /dev/null
-}
+)
 "#;
 /// It marks the message as on its way itself, since an agent that's stopped first would leave the mark forever.
 const SENDER: &str = "touch $TOP/sending/$2
