@@ -133,7 +133,7 @@ impl Entry {
 
 /// Returns whether work that went from `start` to `original` still begins there, now that it ends with `copy`.
 ///
-/// It does after an amendment or a squash. A rebase puts other people's commits in between, and they aren't the task's.
+/// It does after an amend or a squash, but a rebase puts other people's commits in between.
 fn is_still_start(git: &Git, start: &CommitId, original: &CommitId, copy: &CommitId) -> Result<bool> {
     // These may have been garbage-collected, or never fetched.
     if git.find_commit(original.as_str())?.is_none() || git.find_commit(start.as_str())?.is_none() {

@@ -32,7 +32,7 @@ impl Refs {
         Ok(absent)
     }
 
-    /// Keeps the entries whose work has been taken off the target, which is at `tip`.
+    /// Lists the entries whose work has been taken off the target, which is at `tip`.
     ///
     /// Rewording a commit or folding it into another loses its trailer, but not its changes. Looking for those takes
     /// a merge per entry, which is why [`Self::list_absent`] doesn't.
@@ -68,7 +68,7 @@ impl Refs {
         Ok(merged.conflicts.is_empty() && !merged.has_structural_conflict && merged.tree == tree)
     }
 
-    /// Returns the commit that an entry has landed on. If that's no longer known, only its last `commit` counts.
+    /// Returns the commit that an entry landed on, or the parent of `commit` if that's unknown or not an ancestor.
     pub(crate) fn find_landing_start(&self, entry: &Entry, commit: &CommitId) -> Result<CommitId> {
         match &entry.landed_on {
             Some(start) if self.contains(commit, start)? => Ok(start.clone()),
