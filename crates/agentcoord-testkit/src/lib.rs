@@ -33,3 +33,4 @@ pub mod random;
 pub mod redis_server;
 pub mod released;
 pub mod size;
+pub mod wait;
