@@ -73,6 +73,10 @@ local function change_dependency(edge, to)
 
     count_dependency(record, from, -1)
     count_dependency(record, to, 1)
+    if to == 'lost' then
+        workflow.cue_origin(record)
+    end
+
     if record.status == 'blocked' and not record.waits_for then
         task.enqueue(key, record)
     else

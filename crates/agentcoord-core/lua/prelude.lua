@@ -85,6 +85,8 @@ local reap
 local check_fence
 -- Hands over the freed lock paths. Set by the rules.
 local hand_over_paths
+-- The rules for workflows, and the `cues` that this step has left for them. Filled in by workflows.lua.
+local workflow = {}
 
 -- Returns an empty list with room for eight items. Growing a list to that size takes four slow reallocations.
 local function new_list()
@@ -110,6 +112,7 @@ local function reset_step()
     checks_left = WORK_PER_STEP
     seeks_left = SEEKS_PER_STEP
     empty_queues = {}
+    workflow.cues = nil
 end
 
 -- Returns a function that formats a number. Formatting is slow and the same numbers keep coming up, so the function

@@ -41,3 +41,24 @@ function task.handle_crash(key, reason, evicted)
     record.error = 'lost ' .. format_int(record.crashes) .. ' workers'
     task.finish_task(key, record, 'dead')
 end
+
+-- Returns whether a task finished without completing, which is when it can be retried by hand.
+function task.is_retriable(record)
+    return FINAL_STATUSES[record.status] and record.status ~= 'completed'
+end
+
+-- Returns an unclaimed task to the queue with a fresh set of attempts, and returns its status.
+function task.requeue(key, record)
+    task.end_claim(key, record)
+    record.attempt = 0
+    record.crashes = 0
+    record.completed_at = nil
+    record.error = nil
+    record.note = nil
+    record.percent = nil
+
+    local status = task.enqueue(key, record)
+    task.update_dependents(key)
+    workflow.cue(workflow.record_retry, key)
+    return status
+end

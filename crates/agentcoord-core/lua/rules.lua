@@ -95,6 +95,24 @@ function approval.status_reply(key, record)
     return {key = key, status = record.status, duplicate = false}
 end
 
+-- Stores a new approval, whether or not its key has been used before.
+function approval.insert(request, requested_by)
+    local key = allocate_key('approval', request.id)
+    local record = {
+        id = request.id, seq = next_seq(), action_type = request.action_type, description = request.description,
+        digest = request.digest, status = 'pending', requested_by = requested_by, requested_at = wall,
+        expires_at = wall + request.expires_in, deadline = now + request.expires_in, quorum = request.quorum,
+        rejections = request.rejections, eligible = request.eligible, votes = {}, key = request.key,
+        has_payload = request.has_payload or nil, has_diff = request.has_diff or nil, signed = request.signed or nil,
+    }
+    if ACTOR == 'session' then
+        record.session = ACTOR_NAME
+    end
+
+    put('approval', key, record)
+    return approval.status_reply(key, record)
+end
+
 -- Returns whether two names or principals are the same, ignoring ASCII case.
 function approval.same_name(one, other)
     return string.lower(one) == string.lower(other)
@@ -117,6 +135,7 @@ function approval.decide(key, record, status)
     record.status = status
     record.decided_at = wall
     wake('approval/' .. key)
+    workflow.cue_origin(record)
 end
 
 -- Expires an approval that was not decided in time.
@@ -150,13 +169,22 @@ local DUE_HANDLERS = {
     lock = lock.handle_due,
     lock_ticket = lock.time_out_waiter,
     handover = lock.resume_handover,
-    task = task.handle_due,
+    task = function(key)
+        if not workflow.recheck(key) then
+            task.handle_due(key)
+        end
+    end,
     task_ticket = task.time_out_waiter,
     dependency = task.update_dependents,
     approval = approval.expire,
     client = delete_client,
     key = function(key)
-        delete('key', key)
+        local list = string.find(key, '^cancel/') and get('key', key)
+        if list then
+            workflow.cancel_subtasks(key, list.key, list.digest)
+        else
+            delete('key', key)
+        end
     end,
 }
 
@@ -204,6 +232,7 @@ reap = function(limit)
             handle(entry[4])
         end
     end
+    workflow.follow_cues()
     hand_over_paths()
 end
 

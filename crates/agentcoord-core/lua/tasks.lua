@@ -2,6 +2,25 @@
 
 local task = {}
 
+-- Stores a new task, whether or not its idempotency key has been used before. Returns its short ID.
+function task.insert(new, created_by)
+    local key = allocate_key('task', new.id)
+    local record = copy('task', new)
+    record.status = 'pending'
+    record.attempt = 0
+    record.crashes = 0
+    record.seq = next_seq()
+    record.created_by = created_by
+    record.created_at = wall
+    record.has_description = new.has_description or nil
+    record.has_payload = new.has_payload or nil
+    record.has_dependencies = #new.depends_on > 0 or nil
+
+    task.link_dependencies(key, record, new.depends_on)
+    task.enqueue(key, record)
+    return key
+end
+
 -- Releases a claim and its owner's locks. The task keeps its place in the queue.
 function task.end_claim(key, record)
     if record.session and record.token then
@@ -30,9 +49,21 @@ function task.finish_task(key, record, status)
     record.retry_at = nil
     record.status = status
     record.completed_at = wall
+    workflow.cue_origin(record)
 
     put('task', key, record)
     task.update_dependents(key)
+end
+
+function task.cancel_task(key, record, reason)
+    record.error = reason
+
+    -- Finishing the task clears both.
+    local ticket = record.ticket
+    local is_offer = record.offer ~= nil
+    task.finish_task(key, record, 'cancelled')
+    workflow.cue(workflow.abandon, key)
+    task.notify_claim(ticket, is_offer)
 end
 
 -- Enqueues a task and returns its state: blocked if it's waiting for dependencies, scheduled if it's waiting for its

@@ -48,6 +48,7 @@ pub mod table;
 pub mod task;
 pub mod time;
 mod verbs;
+pub mod workflow;
 
 /// Makes an `async fn` return a boxed future, so that its body is compiled once.
 ///

@@ -53,6 +53,17 @@ pub const DEPENDENCIES: usize = 256;
 /// Tasks scanned per page of a filtered listing.
 pub const TASKS_PER_LOOK: usize = 10_000;
 
+// Workflows
+
+/// Maximum saved steps per task, including its waits.
+pub const SAVED_STEPS: usize = 1_000;
+/// Maximum subtasks per call.
+pub const SUBTASKS: usize = 10_000;
+/// Time until a waiting task is first rechecked, in case an earlier release didn't wake it. The interval then doubles.
+pub const RECHECK_FIRST: u64 = 30_000; // ms
+/// Maximum time between those rechecks.
+pub const RECHECK_MOST: u64 = 3_600_000; // ms
+
 // Approvals
 
 /// Default time allowed for a decision.
@@ -104,6 +115,9 @@ pub const REAP_PER_STEP: usize = 8;
 pub const SEEKS_PER_STEP: usize = 1_024;
 /// Maximum tasks examined in one pruning step, including the tasks that depend on them.
 pub const PRUNE_READS: usize = 512;
+/// Maximum subtasks examined at once, to wake or cancel their parent. The same limit applies to the dependencies that
+/// are searched to find out whether one subtask can still run.
+pub const WAIT_READS: usize = 512;
 /// Maximum ready tasks that a claim considers, looking for one whose files aren't in use.
 pub const TASKS_COMPARED: usize = 16;
 /// Maximum tasks in progress that a claim checks for overlapping files.

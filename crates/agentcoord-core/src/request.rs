@@ -40,6 +40,7 @@ record! {
     ///
     /// Every release knows how to store and expire these records, so they also hold other small, expiring facts: an
     /// agent's snooze, an inbox's successor, the progress of a prune, and [outcomes](crate::history::StoredOutcome).
+    /// [Workflows](crate::workflow) keep their saved steps and waits in them too.
     KeyRecord { key: String, digest: String, expires: LeaseMs; }
 }
 

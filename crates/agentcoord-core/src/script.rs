@@ -18,7 +18,7 @@ macro_rules! include_lua {
 
 /// The library's shared files, in order. Each may use the ones before it, and names the file in `machine/` that has the
 /// same rules. The record shapes are inserted after the prelude.
-const SHARED_FILES: [&str; 22] = include_lua![
+const SHARED_FILES: [&str; 23] = include_lua![
     "order",
     "prelude",
     "scans",
@@ -41,6 +41,7 @@ const SHARED_FILES: [&str; 22] = include_lua![
     "board",
     "rules",
     "completion",
+    "workflows",
 ];
 /// How many of those files make up a step's frame. Only they use Redis keys, arguments and commands.
 #[cfg(test)]
@@ -392,6 +393,10 @@ mod tests {
             ("WORK_PER_STEP", limits::WORK_PER_STEP as u64),
             ("DEPENDENCIES", limits::DEPENDENCIES as u64),
             ("PRUNE_READS", limits::PRUNE_READS as u64),
+            ("SAVED_STEPS", limits::SAVED_STEPS as u64),
+            ("WAIT_READS", limits::WAIT_READS as u64),
+            ("RECHECK_FIRST", limits::RECHECK_FIRST),
+            ("RECHECK_MOST", limits::RECHECK_MOST),
             ("OUTCOME_TTL", limits::OUTCOME_TTL),
             ("OUTCOME_REPEATS", limits::OUTCOME_REPEATS.into()),
             ("SEAL_RUN", limits::SEAL_RUN),
@@ -415,10 +420,8 @@ mod tests {
             ("TOKEN_LEAP", crate::ids::TOKEN_LEAP),
             ("TOKENS_OF_TIME", crate::ids::TOKENS_OF_TIME),
         ] {
-            assert!(
-                library().source.contains(&format!("\nlocal {name} = {value}\n")),
-                "{name}"
-            );
+            let is_defined = |scope| library().source.contains(&format!("\n{scope}{name} = {value}\n"));
+            assert!(is_defined("local ") || is_defined("workflow."), "{name}");
         }
     }
 

@@ -23,21 +23,21 @@ local function delete_idempotency_key(record, key)
     end
 end
 
--- Deletes a task's dependencies and failure reasons, then the task. Its idempotency key stays until it expires, so that
--- a repeated request doesn't recreate a task that's already done.
-local function delete_task(key, pass)
+-- Whether this step has deleted a task that other records may have been kept for.
+local has_freed = false
+
+-- Deletes a task, along with its dependencies, failure reasons and saved steps. Its idempotency key stays until it
+-- expires, so that a repeated request doesn't recreate a task that's already done.
+local function delete_task(key)
     local record = edit('task', key)
-    if not record then
-        return true
-    end
     if record.dependents_due then
         -- Some dependents haven't been updated with its outcome yet.
-        return false
+        return 'postponed'
     end
 
     for _, entry in ipairs(scan_under(WORK_PER_STEP, 'needs', key)) do
         delete('dependency', entry[#entry])
-        pass.must_repeat = pass.must_repeat or pass.kept > 0
+        has_freed = true
     end
     while record.failed_attempts and not is_full() do
         delete('failed_attempt', key .. '/' .. format_int(record.failed_attempts))
@@ -46,7 +46,13 @@ local function delete_task(key, pass)
 
     if is_full() then
         put('task', key, record)
-        return false
+        return 'postponed'
+    end
+
+    -- These go at the same time as the task, or a retry could continue from half of them.
+    for _, step_key in ipairs(workflow.list_steps(workflow.SAVED_STEPS + 1, record.id)) do
+        workflow.delete_step(record.id, step_key)
+        has_freed = true
     end
 
     if record.has_description then
@@ -54,7 +60,7 @@ local function delete_task(key, pass)
     end
     delete_blobs('task', record, {'payload', 'result'})
     delete('task', key)
-    return true
+    return 'deleted'
 end
 
 local function has_mail(name)
@@ -109,16 +115,6 @@ local function delete_thread(key, pruned)
     return true
 end
 
-local function delete_approval(key)
-    local record = get('approval', key)
-    if record then
-        delete_blobs('approval', record, {'payload', 'diff'})
-        delete_idempotency_key(record, key)
-        delete('approval', key)
-    end
-    return true
-end
-
 -- Returns whether an agent has messages that may still be read, by a resumed conversation or a process's successor.
 local function is_kept_for_mail(record)
     -- A successor that starts later can only find a numbered name through its agent.
@@ -145,6 +141,12 @@ local function delete_session(key, pruned)
     return true
 end
 
+-- Returns whether a task may still run. That includes a failed or cancelled one, which can be retried.
+local function may_run_again(key)
+    local record = key and get('task', key)
+    return record and record.status ~= 'completed'
+end
+
 -- Returns whether any of a task's dependents may still run, or whether there are too many to check.
 local function is_needed(dependents)
     if #dependents > DEPENDENCIES then
@@ -152,37 +154,56 @@ local function is_needed(dependents)
     end
 
     for _, entry in ipairs(dependents) do
-        local dependent = get('task', string.match(entry[4], '/(.*)$'))
-        if dependent and dependent.status ~= 'completed' then
+        if may_run_again(string.match(entry[4], '/(.*)$')) then
             return true
         end
     end
     return false
 end
 
--- A pass over the finished tasks can take several steps. src/machine/history/tasks.rs explains its fields.
-local PASS_KEY = 'history/prune'
+-- Each of these deletes a record unless it's still needed. It returns 'deleted', 'kept' or 'postponed', and how many
+-- other records it has read.
 
-local function load_pass()
-    local saved = get('key', PASS_KEY)
-    if not saved then
-        return {kept = 0, must_repeat = false}
+local function visit_approval(key)
+    local record = get('approval', key)
+    if record and may_run_again(workflow.origin_task(record)) then
+        return 'kept', 0
+    elseif record then
+        delete_blobs('approval', record, {'payload', 'diff'})
+        delete_idempotency_key(record, key)
+        delete('approval', key)
     end
-    local kept, must_repeat = string.match(saved.digest, '^(%d+)/(.*)$')
-    return {last_kept = saved.key, kept = tonumber(kept or '0'), must_repeat = must_repeat == '1'}
+    return 'deleted', 0
 end
 
-local function save_pass(pass)
-    if pass.last_kept then
-        put_key_record(PASS_KEY, pass.last_kept, format_int(pass.kept) .. (pass.must_repeat and '/1' or '/0'), KEY_TTL)
+local function visit_task(key)
+    local record = get('task', key)
+    if not record then
+        return 'deleted', 0
     end
+
+    local dependents = scan_under(DEPENDENCIES + 1, 'dep', key)
+    if is_needed(dependents) or may_run_again(workflow.origin_task(record)) then
+        return 'kept', #dependents
+    end
+    return delete_task(key), #dependents
 end
 
--- Continues the current pass, or starts one. Returns whether there's more to do.
-local function prune_tasks(keeps, pruned)
-    local pass = load_pass()
+-- A pass over a table's finished records can take several steps. src/machine/history/pass.rs explains its fields.
+local function load_pass(kind, key)
+    local pass = {kind = kind, key = key, kept = 0, must_repeat = false, deleted = 0}
+    local saved = get('key', key)
+    if saved then
+        local kept, must_repeat = string.match(saved.digest, '^(%d+)/(.*)$')
+        pass.last_kept, pass.kept, pass.must_repeat = saved.key, tonumber(kept or '0'), must_repeat == '1'
+    end
+    return pass
+end
+
+-- Visits the old records. Returns whether it got to the end.
+local function advance_pass(pass, keeps, visit)
     local reads = 0
-    local from, to = under('final', 'task')
+    local from, to = under('final', pass.kind)
     if pass.last_kept then
         from = from .. string.gsub(pass.last_kept, '/', '\0') .. '\0'
     end
@@ -190,36 +211,44 @@ local function prune_tasks(keeps, pruned)
     for _, entry in ipairs(scan(from, to, PRUNE_READS + 1)) do
         local finished_at = entry[3]
         local key = entry[4]
-        if keeps(finished_at, finals('task', state.counts) - pass.kept) then
+        if keeps(finished_at, finals(pass.kind, state.counts) - pass.kept) then
             break
         end
         if is_full() or reads >= PRUNE_READS then
-            save_pass(pass)
-            return true
+            return false
         end
 
-        local dependents = scan_under(DEPENDENCIES + 1, 'dep', key)
-        reads = reads + 1 + #dependents
-        if is_needed(dependents) then
+        local outcome, other_reads = visit(key)
+        reads = reads + 1 + other_reads
+        if outcome == 'kept' then
             pass.last_kept = finished_at .. '/' .. key
             pass.kept = pass.kept + 1
-        elseif delete_task(key, pass) then
-            pruned.tasks = pruned.tasks + 1
+        elseif outcome == 'deleted' then
+            pass.deleted = pass.deleted + 1
         else
-            save_pass(pass)
-            return true
+            return false
         end
     end
+    return true
+end
 
-    if get('key', PASS_KEY) then
-        delete('key', PASS_KEY)
+-- Saves the pass for the next step or, if it's complete, lets the next one start from the beginning. Returns whether
+-- there's more to do.
+local function close_pass(pass, is_complete)
+    local must_repeat = pass.must_repeat or (has_freed and pass.kept > 0)
+    if is_complete then
+        workflow.delete_if_stored(pass.key)
+        return must_repeat
     end
-    return pass.must_repeat
+
+    if pass.last_kept then
+        put_key_record(pass.key, pass.last_kept, format_int(pass.kept) .. (must_repeat and '/1' or '/0'), KEY_TTL)
+    end
+    return true
 end
 
 local NOUNS = {
     {table = 'thread', counter = 'threads', delete = delete_thread},
-    {table = 'approval', counter = 'approvals', delete = delete_approval},
     {table = 'session', counter = 'sessions', delete = delete_session},
 }
 
@@ -248,6 +277,13 @@ return run_step(function(request)
         end
     end
 
-    pruned.more = prune_tasks(keeps, pruned)
+    local approvals = load_pass('approval', 'history/prune-approvals')
+    local tasks = load_pass('task', 'history/prune')
+    local is_complete = advance_pass(approvals, keeps, visit_approval) and advance_pass(tasks, keeps, visit_task)
+
+    pruned.approvals, pruned.tasks = approvals.deleted, tasks.deleted
+    for _, pass in ipairs({approvals, tasks}) do
+        pruned.more = close_pass(pass, is_complete) or pruned.more
+    end
     return pruned
 end)

@@ -9,10 +9,6 @@ return run_step(function(request)
         task.wrong_state(key, record, 'blocked, scheduled, pending, claimed, in_progress, failed or dead')
     end
 
-    record.error = 'cancelled by ' .. by .. (request.reason and ': ' .. request.reason or '')
-    local ticket = record.ticket
-    local is_offer = record.offer ~= nil
-    task.finish_task(key, record, 'cancelled')
-    task.notify_claim(ticket, is_offer)
+    task.cancel_task(key, record, 'cancelled by ' .. by .. (request.reason and ': ' .. request.reason or ''))
     return {key = key, status = 'cancelled'}
 end)

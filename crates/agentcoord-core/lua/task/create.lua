@@ -9,21 +9,8 @@ local function create_task(new, created_by)
         return {key = existing.key, duplicate = true}
     end
 
-    local key = allocate_key('task', new.id)
-    local record = copy('task', new)
-    record.status = 'pending'
-    record.attempt = 0
-    record.crashes = 0
-    record.seq = next_seq()
-    record.created_by = created_by
-    record.created_at = wall
-    record.has_description = new.has_description or nil
-    record.has_payload = new.has_payload or nil
-    record.has_dependencies = #new.depends_on > 0 or nil
-
+    local key = task.insert(new, created_by)
     put_key_record(idempotency_key, key, new.digest, KEY_TTL)
-    task.link_dependencies(key, record, new.depends_on)
-    task.enqueue(key, record)
     return {key = key, duplicate = false}
 end
 

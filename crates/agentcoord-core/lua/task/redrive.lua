@@ -9,19 +9,8 @@ return run_step(function(request)
         return {key = key, status = task.enqueue(key, record)}
     end
 
-    if not FINAL_STATUSES[record.status] or record.status == 'completed' then
+    if not task.is_retriable(record) then
         task.wrong_state(key, record, 'failed, cancelled or dead')
     end
-
-    task.end_claim(key, record)
-    record.attempt = 0
-    record.crashes = 0
-    record.completed_at = nil
-    record.error = nil
-    record.note = nil
-    record.percent = nil
-
-    local status = task.enqueue(key, record)
-    task.update_dependents(key)
-    return {key = key, status = status}
+    return {key = key, status = task.requeue(key, record)}
 end)

@@ -11,5 +11,6 @@ return run_step(function(request)
 
     record.note = request.note or record.note
     task.finish_task(key, record, 'completed')
+    workflow.cue(workflow.abandon, key)
     return {key = key, status = 'completed'}
 end)

@@ -6,7 +6,10 @@
 mod finite;
 mod text;
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
+use serde_json::value::RawValue;
 
 use self::finite::FiniteCheck;
 pub use self::text::JsonText;
@@ -29,13 +32,47 @@ pub fn encode<T: Serialize + ?Sized>(field: &'static str, value: &T) -> Result<S
     Ok(json)
 }
 
+/// Returns whether two JSON texts only differ in their layout and the order of their keys, which a `HashMap` changes
+/// from one run to the next. Numbers must have the same digits.
+#[must_use]
+pub fn is_same(one: &str, other: &str) -> bool {
+    let as_object = serde_json::from_str::<BTreeMap<String, &RawValue>>;
+    let as_array = serde_json::from_str::<Vec<&RawValue>>;
+
+    let mut pairs = vec![(one, other)];
+    while let Some((one, other)) = pairs.pop() {
+        if one == other {
+            continue;
+        }
+
+        if let (Ok(one), Ok(other)) = (as_object(one), as_object(other))
+            && one.keys().eq(other.keys())
+        {
+            pairs.extend(
+                one.into_values()
+                    .map(RawValue::get)
+                    .zip(other.into_values().map(RawValue::get)),
+            );
+        } else if let (Ok(one), Ok(other)) = (as_array(one), as_array(other))
+            && one.len() == other.len()
+        {
+            pairs.extend(
+                one.into_iter()
+                    .map(RawValue::get)
+                    .zip(other.into_iter().map(RawValue::get)),
+            );
+        } else {
+            return false;
+        }
+    }
+    true
+}
+
 const ENCODABLE: &str = "a value that can be serialized as JSON";
 const FINITE: &str = "finite numbers only, because JSON has no NaN or infinity; use `None` or a string instead";
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
 
     #[derive(Serialize)]
@@ -62,6 +99,20 @@ mod tests {
             let error = encode("result", &BTreeMap::from([("key", (u128::MAX, shape))])).expect_err(given);
             let expected = format!("invalid result `{given}`: expected {FINITE}");
             assert_eq!(error.to_string(), expected);
+        }
+    }
+
+    #[test]
+    fn only_layout_and_the_order_of_keys_are_ignored() {
+        assert!(is_same(r#"[{"a": 1, "b": [2]}]"#, r#"[{"b":[2],"a":1}]"#));
+
+        for (one, other) in [
+            ("[1,2]", "[2,1]"),
+            ("[1]", "[1,1]"),
+            (r#"{"a":1}"#, r#"{"b":1}"#),
+            ("[100000000000000000001]", "[100000000000000000002]"),
+        ] {
+            assert!(!is_same(one, other), "{one} and {other}");
         }
     }
 

@@ -26,6 +26,16 @@ pub(super) fn request(step: &mut Step<'_>, request: RequestApproval) -> StepResu
         });
     }
 
+    // While people can still decide, a repeated request must not ask them again.
+    let key_ttl = limits::KEY_TTL.max(request.expires_in);
+    let digest = request.digest.clone();
+    let reply = insert(step, request, requested_by)?;
+    step.put_key_record(idempotency_key, reply.key.clone(), digest, key_ttl)?;
+    Ok(reply)
+}
+
+/// Stores a new approval, whether or not its key has been used before.
+pub(super) fn insert(step: &mut Step<'_>, request: RequestApproval, requested_by: String) -> StepResult<ApprovalRef> {
     let key = step.allocate_key::<ApprovalRecord>(&request.id, |record| &record.id)?;
     let session = match &step.call.actor {
         Actor::Session(id) => Some(id.clone()),
@@ -36,7 +46,7 @@ pub(super) fn request(step: &mut Step<'_>, request: RequestApproval) -> StepResu
         seq: step.next_seq(),
         action_type: request.action_type,
         description: request.description,
-        digest: request.digest.clone(),
+        digest: request.digest,
         status: ApprovalStatus::Pending,
         requested_by,
         requested_at: step.wall,
@@ -56,13 +66,6 @@ pub(super) fn request(step: &mut Step<'_>, request: RequestApproval) -> StepResu
     };
 
     step.put(&key, &approval)?;
-    // While people can still decide, a repeated request must not ask them again.
-    step.put_key_record(
-        idempotency_key,
-        key.clone(),
-        request.digest,
-        limits::KEY_TTL.max(request.expires_in),
-    )?;
     Ok(status_reply(key, &approval))
 }
 
@@ -145,10 +148,11 @@ fn is_overdue(step: &Step<'_>, approval: &ApprovalRecord) -> bool {
     approval.status == ApprovalStatus::Pending && approval.deadline <= step.now
 }
 
-fn decide(step: &mut Step<'_>, key: &str, approval: &mut ApprovalRecord, status: ApprovalStatus) {
+pub(super) fn decide(step: &mut Step<'_>, key: &str, approval: &mut ApprovalRecord, status: ApprovalStatus) {
     approval.status = status;
     approval.decided_at = Some(step.wall);
     step.wake(format!("approval/{key}"));
+    step.work.cue_origin(approval.key.as_deref());
 }
 
 pub(super) fn cancel(step: &mut Step<'_>, request: CancelApproval) -> StepResult<ApprovalRef> {

@@ -18,6 +18,7 @@ mod step;
 mod succession;
 mod task;
 mod work;
+mod workflow;
 
 use crate::error::{Error, Refusal, Result};
 use crate::limits;
@@ -105,6 +106,7 @@ fn try_step(
     reap(&mut step, limits::REAP_PER_STEP)?;
     lock::check_fence(&mut step)?;
     let answer = apply_rule(&mut step)?;
+    workflow::follow_cues(&mut step)?;
 
     // Rules only record the paths that they free. Waiters get them in the same step, so a later request can't jump the
     // queue.

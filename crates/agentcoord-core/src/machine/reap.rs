@@ -2,7 +2,7 @@
 
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
-use crate::machine::{approval, lock, session, task};
+use crate::machine::{approval, lock, session, task, workflow};
 use crate::record::{ClientRecord, KeyRecord, RingRecord};
 use crate::table::Table;
 
@@ -31,10 +31,15 @@ pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> StepResult<()> {
             Table::Lock => lock::handle_due(step, key)?,
             Table::LockTicket => lock::time_out_waiter(step, key)?,
             Table::Handover => lock::resume_handover(step, key)?,
-            Table::Task => task::handle_due(step, key)?,
+            Table::Task => {
+                if !workflow::recheck(step, key)? {
+                    task::handle_due(step, key)?;
+                }
+            }
             Table::TaskTicket => task::time_out_waiter(step, key)?,
             Table::Approval => approval::expire(step, key)?,
             Table::Client => delete_client(step, key)?,
+            Table::Key if key.starts_with(workflow::CANCELLATION_PREFIX) => workflow::continue_cancelling(step, key)?,
             Table::Key => step.delete::<KeyRecord>(key)?,
             // The key belongs to a task whose state has changed, and whose dependents haven't all been updated yet.
             Table::Dependency => task::update_dependents(step, key)?,
@@ -51,17 +56,14 @@ pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> StepResult<()> {
         }
     }
 
+    workflow::follow_cues(step)?;
     lock::hand_over_paths(step)
 }
 
 /// Deletes an inactive client's replay slots.
 fn delete_client(step: &mut Step<'_>, client: &str) -> StepResult<()> {
     for slot in 0..limits::REPLAY_WINDOW {
-        let key = format!("{client}/{slot}");
-        // Deleting a slot that doesn't exist would count as a change and use up the step's budget.
-        if step.get::<RingRecord>(&key)?.is_some() {
-            step.delete::<RingRecord>(&key)?;
-        }
+        step.delete_if_stored::<RingRecord>(&format!("{client}/{slot}"))?;
     }
     step.delete::<ClientRecord>(client)
 }

@@ -153,6 +153,15 @@ impl<'a> Step<'a> {
         self.write_record::<T>(key, None)
     }
 
+    /// Deletes a record if it exists, and returns whether it did. A plain `delete` uses up the step's budget either way.
+    pub(crate) fn delete_if_stored<T: Record>(&mut self, key: &str) -> StepResult<bool> {
+        let is_stored = load_record(&mut self.cache, self.rows, T::TABLE, key)?.bytes.is_some();
+        if is_stored {
+            self.delete::<T>(key)?;
+        }
+        Ok(is_stored)
+    }
+
     fn write_record<T: Record>(&mut self, key: &str, record: Option<&T>) -> StepResult<()> {
         let cached = load_record(&mut self.cache, self.rows, T::TABLE, key)?;
         let old = cached.decode::<T>()?;

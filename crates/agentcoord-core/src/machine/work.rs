@@ -5,12 +5,24 @@ use std::collections::{BTreeSet, VecDeque};
 
 use crate::limits;
 use crate::lock::LockPath;
+use crate::workflow::Origin;
 
 /// A freed lock path, and the index position from which its waiters still have to be checked.
 #[derive(Clone, Debug)]
 pub(crate) struct FreedPath {
     pub(crate) path: LockPath,
     pub(crate) from: Vec<u8>,
+}
+
+/// Something that has happened to a task, which matters if the task has saved steps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cue {
+    /// One of its approvals has been decided, or one of its subtasks has finished or can never run.
+    TargetEnded,
+    /// It has been cancelled, or completed by hand.
+    Abandoned,
+    /// It has been retried by hand.
+    Retried,
 }
 
 /// One step's work budget, which locks and tasks share.
@@ -24,6 +36,25 @@ pub(crate) struct PendingWork {
     pub(crate) seeks_left: usize,
     /// The tags that have no waiting claims. No claim joins their wait queues until the very end of the step.
     pub(crate) empty_queues: BTreeSet<String>,
+    /// The cues that the rules for workflows still have to handle, each with its task's key.
+    pub(crate) cues: VecDeque<(Cue, String)>,
+}
+
+impl PendingWork {
+    pub(crate) fn cue(&mut self, cue: Cue, task: &str) {
+        let cue = (cue, task.to_owned());
+        // Subtasks often finish in batches.
+        if self.cues.back() != Some(&cue) {
+            self.cues.push_back(cue);
+        }
+    }
+
+    /// Has the task that created a subtask or an approval check its wait. `key` is that record's `key` field.
+    pub(crate) fn cue_origin(&mut self, key: Option<&str>) {
+        if let Some(origin) = Origin::from_key(key) {
+            self.cue(Cue::TargetEnded, origin.task);
+        }
+    }
 }
 
 impl Default for PendingWork {
@@ -33,6 +64,7 @@ impl Default for PendingWork {
             checks_left: limits::WORK_PER_STEP,
             seeks_left: limits::SEEKS_PER_STEP,
             empty_queues: BTreeSet::new(),
+            cues: VecDeque::new(),
         }
     }
 }

@@ -115,9 +115,11 @@ impl Store {
         let state = self.state().await?;
         let clock = &state.clock;
 
-        // Deadlines in lease time and in wall-clock time have separate indexes.
+        // Deadlines in lease time and in wall-clock time have separate indexes. The subtasks that are still to be
+        // cancelled are at the very start of a third.
         Ok(self.has_passed_deadline("due", state.next_due, clock.now).await?
-            || self.has_passed_deadline("cal", state.next_calendar, clock.wall).await?)
+            || self.has_passed_deadline("cal", state.next_calendar, clock.wall).await?
+            || self.has_passed_deadline("idle", state.next_due, 0).await?)
     }
 
     /// Returns whether an index has a deadline at or before `now`. None of its deadlines is before `earliest`, which

@@ -14,6 +14,7 @@ mod lock;
 mod pending;
 mod search;
 mod task;
+mod workflow;
 
 use std::fmt;
 use std::sync::Arc;
@@ -37,6 +38,8 @@ use crate::time::LeaseClock;
 const SCAN_PAGE_SIZE: usize = 1_000;
 /// The number of records per fetch.
 const FETCH_PAGE_SIZE: usize = 200;
+/// The number of blobs per read. Each can be a megabyte.
+const BLOB_PAGE_SIZE: usize = 32;
 /// The maximum number of candidates listed for an ambiguous ID.
 const MAX_CANDIDATES: usize = 6;
 
@@ -253,6 +256,19 @@ impl Store {
         for (text, name) in texts.iter_mut().zip(names) {
             if let Some(bytes) = blobs.next().flatten() {
                 *text = Some(String::from_utf8(bytes).map_err(|error| Error::corrupt(name, error))?);
+            }
+        }
+        Ok(texts)
+    }
+
+    /// Reads any number of blobs as strings, in the order given.
+    #[boxed]
+    async fn read_blobs(&self, names: &[String]) -> Result<Vec<Option<String>>> {
+        let mut texts = Vec::with_capacity(names.len());
+        for page in names.chunks(BLOB_PAGE_SIZE) {
+            for (name, blob) in page.iter().zip(self.engine.blobs(page).await?) {
+                let text = blob.map(String::from_utf8).transpose();
+                texts.push(text.map_err(|error| Error::corrupt(name, error))?);
             }
         }
         Ok(texts)

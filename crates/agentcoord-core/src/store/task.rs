@@ -15,9 +15,6 @@ use crate::task::{ClaimRef, ClaimedTask, Dependency, Issue, Task, TaskDetail, Ta
 use crate::time::LeaseClock;
 use crate::{boxed, limits};
 
-/// How many results are read at once. Each can be a megabyte.
-const RESULT_PAGE_SIZE: usize = 32;
-
 fn build_task(key: String, record: TaskRecord, clock: &LeaseClock) -> Task {
     let deadline_at = record.deadline.map(|at| clock.wall_at(at));
     let next_attempt_at = record.retry_at.map(|at| clock.wall_at(at));
@@ -276,17 +273,8 @@ impl Store {
 
     /// Reads the results of tasks by their full IDs, in the same order. A missing result is `None`.
     pub async fn task_results(&self, ids: &[Id]) -> Result<Vec<Option<String>>> {
-        let mut results = Vec::with_capacity(ids.len());
-        for page in ids.chunks(RESULT_PAGE_SIZE) {
-            let names: Vec<_> = page.iter().map(|id| Blob::name("task", id, "result")).collect();
-            let blobs = self.engine.blobs(&names).await?;
-
-            for (name, blob) in names.into_iter().zip(blobs) {
-                let text = blob.map(String::from_utf8).transpose();
-                results.push(text.map_err(|error| Error::corrupt(name, error))?);
-            }
-        }
-        Ok(results)
+        let names: Vec<_> = ids.iter().map(|id| Blob::name("task", id, "result")).collect();
+        self.read_blobs(&names).await
     }
 
     /// Returns a claimed task's details, including its long texts. Whatever came with the claim isn't read again.

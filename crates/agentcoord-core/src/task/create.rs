@@ -199,6 +199,11 @@ impl NewTask {
         check::blob("payload", self.payload.as_deref().map(str::as_bytes))
     }
 
+    pub(crate) fn blobs(&self) -> Vec<Blob> {
+        let fields = [("description", &self.description), ("payload", &self.payload)];
+        Blob::from_text_fields("task", &self.id, fields)
+    }
+
     fn check_touches(&self) -> Result<()> {
         if self.touches.len() > limits::TOUCHES {
             let allowed = format!(
@@ -292,16 +297,11 @@ impl CreateTasks {
         // A task with too many dependencies doesn't fit in any request. Send it alone, so that it gets a clear error.
         fitting.count().max(1)
     }
-}
 
-impl Verb for CreateTasks {
-    const NAME: &'static str = "task/create";
-    type Reply = Created;
+    pub(crate) fn validate_batch(tasks: &[NewTask]) -> Result<()> {
+        check::range("tasks", tasks.len() as u64, 1, limits::CREATE_CHUNK as u64)?;
 
-    fn validate(&self) -> Result<()> {
-        check::range("tasks", self.tasks.len() as u64, 1, limits::CREATE_CHUNK as u64)?;
-
-        let dependencies: usize = self.tasks.iter().map(|task| task.depends_on.len()).sum();
+        let dependencies: usize = tasks.iter().map(|task| task.depends_on.len()).sum();
         if dependencies > limits::DEPENDENCIES {
             let max = limits::DEPENDENCIES;
             let allowed =
@@ -309,18 +309,20 @@ impl Verb for CreateTasks {
             return Err(Error::invalid("depends_on", format!("{dependencies} tasks"), allowed));
         }
 
-        self.tasks.iter().try_for_each(NewTask::validate)
+        tasks.iter().try_for_each(NewTask::validate)
+    }
+}
+
+impl Verb for CreateTasks {
+    const NAME: &'static str = "task/create";
+    type Reply = Created;
+
+    fn validate(&self) -> Result<()> {
+        Self::validate_batch(&self.tasks)
     }
 
     fn blobs(&self) -> Vec<Blob> {
-        let blobs = |task: &NewTask| {
-            Blob::from_text_fields(
-                "task",
-                &task.id,
-                [("description", &task.description), ("payload", &task.payload)],
-            )
-        };
-        self.tasks.iter().flat_map(blobs).collect()
+        self.tasks.iter().flat_map(NewTask::blobs).collect()
     }
 }
 

@@ -40,6 +40,12 @@ impl TaskStatus {
         matches!(self, Self::Completed | Self::Failed | Self::Cancelled | Self::Dead)
     }
 
+    /// Returns whether the task finished without completing, which is when it can be retried by hand.
+    #[must_use]
+    pub fn is_retriable(self) -> bool {
+        matches!(self, Self::Failed | Self::Cancelled | Self::Dead)
+    }
+
     /// Parses a status. The error lists the valid values.
     pub fn parse(word: &str) -> Result<Self> {
         check::parse_variant("status", word, &Self::ALL, Self::word)

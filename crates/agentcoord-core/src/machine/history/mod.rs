@@ -2,10 +2,12 @@
 
 mod cutoff;
 mod outcome;
+mod pass;
 mod tasks;
 
 use self::cutoff::Cutoff;
 pub(super) use self::outcome::record;
+use self::pass::{Pass, Visit, may_be_replayed};
 use crate::error::Policy;
 use crate::history::{PruneHistory, Pruned};
 use crate::limits;
@@ -30,7 +32,7 @@ pub(super) fn prune(step: &mut Step<'_>, request: PruneHistory) -> StepResult<Pr
     };
     let mut pruned = Pruned::default();
 
-    for table in [Table::Thread, Table::Approval, Table::Session] {
+    for table in [Table::Thread, Table::Session] {
         // Scan one more than a step can delete, to find out whether anything is left.
         for entry in step.scan(&index::finals(table), limits::WORK_PER_STEP + 1)? {
             let [_, _, finished_at, key] = entry.parts()[..] else {
@@ -46,8 +48,18 @@ pub(super) fn prune(step: &mut Step<'_>, request: PruneHistory) -> StepResult<Pr
         }
     }
 
-    // Tasks come last, because a pass over them can take many steps without deleting anything.
-    pruned.more = tasks::prune(step, &cutoff, &mut pruned)?;
+    // These come last, because a pass over them can take many steps without deleting anything.
+    let mut approvals = Pass::load(step, Table::Approval)?;
+    let mut tasks = Pass::load(step, Table::Task)?;
+    let mut has_freed = false;
+    let mut visit_task =
+        |step: &mut Step<'_>, key: &str, reads: &mut usize| tasks::visit(step, key, reads, &mut has_freed);
+
+    let is_complete = approvals.advance(step, &cutoff, &mut pruned.approvals, &mut visit_approval)?
+        && tasks.advance(step, &cutoff, &mut pruned.tasks, &mut visit_task)?;
+    for pass in [approvals, tasks] {
+        pruned.more |= pass.close(step, is_complete, has_freed)?;
+    }
     Ok(pruned)
 }
 
@@ -56,7 +68,6 @@ pub(super) fn prune(step: &mut Step<'_>, request: PruneHistory) -> StepResult<Pr
 fn delete_record(step: &mut Step<'_>, table: Table, key: &str, pruned: &mut Pruned) -> StepResult<bool> {
     let (is_deleted, counter) = match table {
         Table::Thread => (delete_thread(step, key, &mut pruned.agents)?, &mut pruned.threads),
-        Table::Approval => (delete_approval(step, key)?, &mut pruned.approvals),
         _ => (delete_session(step, key, &mut pruned.agents)?, &mut pruned.sessions),
     };
     if is_deleted {
@@ -113,10 +124,14 @@ fn delete_recipient(step: &mut Step<'_>, address: &str, deleted_agents: &mut u64
     step.delete::<InboxRecord>(address)
 }
 
-fn delete_approval(step: &mut Step<'_>, key: &str) -> StepResult<bool> {
+/// Deletes an approval, unless its task still needs it.
+fn visit_approval(step: &mut Step<'_>, key: &str, _reads: &mut usize) -> StepResult<Visit> {
     let Some(approval) = step.get::<ApprovalRecord>(key)? else {
-        return Ok(true);
+        return Ok(Visit::Deleted);
     };
+    if may_be_replayed(step, approval.key.as_deref())? {
+        return Ok(Visit::Kept);
+    }
 
     if approval.has_payload == Some(true) {
         step.delete_blob("approval", &approval.id, "payload");
@@ -127,7 +142,7 @@ fn delete_approval(step: &mut Step<'_>, key: &str) -> StepResult<bool> {
 
     delete_idempotency_key(step, approval.key.as_deref(), key)?;
     step.delete::<ApprovalRecord>(key)?;
-    Ok(true)
+    Ok(Visit::Deleted)
 }
 
 /// Deletes an approval's idempotency key if it still points to that approval. The verdict can no longer be consumed, so

@@ -8,7 +8,7 @@ use crate::record::TaskRecord;
 use crate::task::{TaskChanged, TaskStatus};
 
 /// Ends a claim and releases its locks. The task keeps its place in the order.
-pub(super) fn end_claim(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -> StepResult<()> {
+pub(in crate::machine) fn end_claim(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -> StepResult<()> {
     if let (Some(session), Some(token)) = (task.session.take(), task.token.take()) {
         lock::release_claim_locks(step, &session, key, token)?;
     }
@@ -23,7 +23,11 @@ pub(super) fn end_claim(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -
 }
 
 /// Finds the task, provided that the acting session still holds it under this exact claim.
-pub(super) fn require_claim(step: &mut Step<'_>, id: &str, token: Token) -> StepResult<(String, TaskRecord)> {
+pub(in crate::machine) fn require_claim(
+    step: &mut Step<'_>,
+    id: &str,
+    token: Token,
+) -> StepResult<(String, TaskRecord)> {
     let actor = step.require_actor()?;
     require_claim_by(step, &actor, id, token)
 }
@@ -62,7 +66,7 @@ pub(super) fn require_status(key: &str, actual: TaskStatus, expected: TaskStatus
     Err(wrong_state(key, actual, expected.word()))
 }
 
-pub(super) fn wrong_state(key: &str, actual: TaskStatus, expected: &str) -> StepError {
+pub(in crate::machine) fn wrong_state(key: &str, actual: TaskStatus, expected: &str) -> StepError {
     Refusal::WrongState {
         noun: Noun::Task,
         id: key.to_owned(),

@@ -96,6 +96,9 @@ fn change_dependency(step: &mut Step<'_>, edge: &str, to: DependencyState) -> St
     };
     count_dependency(&mut task, from, -1);
     count_dependency(&mut task, to, 1);
+    if to == DependencyState::Lost {
+        step.work.cue_origin(task.key.as_deref());
+    }
 
     // A dependent that was cancelled in the meantime stays cancelled.
     if task.status == TaskStatus::Blocked && task.waits_for.is_none() {
@@ -148,6 +151,7 @@ pub(super) fn finish_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, 
     task.retry_at = None;
     task.status = status;
     task.completed_at = Some(step.wall);
+    step.work.cue_origin(task.key.as_deref());
 
     step.put(key, &task)?;
     // This reads the stored task, so it has to come after the write.

@@ -482,7 +482,7 @@ pub(super) fn notify_claim(step: &mut Step<'_>, ticket: Option<Ticket>, is_offer
 
 /// Stores a task as blocked if it's waiting for dependencies, as scheduled if it's waiting for its start time or
 /// backoff, and otherwise as ready.
-pub(super) fn enqueue(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<TaskStatus> {
+pub(in crate::machine) fn enqueue(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<TaskStatus> {
     let start_at = task.not_before.filter(|at| *at > step.wall);
 
     // A backoff is dropped once it has ended, or if the task has to wait for its start time anyway.

@@ -12,19 +12,21 @@ mod edit;
 mod retry;
 
 pub(super) use assign::assign;
-use claimed::{changed_reply, end_claim, require_claim, wrong_state};
+use claimed::changed_reply;
+pub(super) use claimed::{end_claim, require_claim, wrong_state};
 pub(super) use completion::{complete, fail, turn};
 use dependency::finish_task;
 pub(super) use dependency::update_dependents;
-pub(super) use dispatch::{claim, confirm, remove_waiter, time_out_waiter, withdraw};
-use dispatch::{enqueue, hand_over_task, make_ready, notify_claim, suspend_waiter};
+pub(super) use dispatch::{claim, confirm, enqueue, remove_waiter, time_out_waiter, withdraw};
+use dispatch::{hand_over_task, make_ready, notify_claim, suspend_waiter};
 pub(super) use edit::{edit, update};
-pub(super) use retry::{handle_crash, redrive};
+pub(super) use retry::{handle_crash, redrive, requeue};
 
 use crate::error::Noun;
 use crate::limits;
 use crate::machine::lock;
 use crate::machine::step::{Step, StepResult};
+use crate::machine::work::Cue;
 use crate::record::{KeyRecord, TaskRecord};
 use crate::task::{
     CancelTask, CreateTasks, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ReleaseTask,
@@ -49,8 +51,15 @@ fn create_task(step: &mut Step<'_>, new: NewTask, created_by: &str) -> StepResul
         });
     }
 
-    let key = step.allocate_key::<TaskRecord>(&new.id, |record| &record.id)?;
     let digest = new.digest.clone();
+    let key = insert(step, new, created_by)?;
+    step.put_key_record(idempotency_key, key.clone(), digest, limits::KEY_TTL)?;
+    Ok(CreatedTask { key, duplicate: false })
+}
+
+/// Stores a new task, whether or not its idempotency key has been used before. Returns its short ID.
+pub(super) fn insert(step: &mut Step<'_>, new: NewTask, created_by: &str) -> StepResult<String> {
+    let key = step.allocate_key::<TaskRecord>(&new.id, |record| &record.id)?;
     let depends_on = new.depends_on.clone();
     let mut task = TaskRecord {
         seq: step.next_seq(),
@@ -59,11 +68,10 @@ fn create_task(step: &mut Step<'_>, new: NewTask, created_by: &str) -> StepResul
         ..new.into()
     };
 
-    step.put_key_record(idempotency_key, key.clone(), digest, limits::KEY_TTL)?;
     // Link before storing the task, so that it can't depend on itself and dependencies never form a cycle.
     dependency::link_dependencies(step, &key, &mut task, &depends_on)?;
     enqueue(step, &key, task)?;
-    Ok(CreatedTask { key, duplicate: false })
+    Ok(key)
 }
 
 pub(super) fn start(step: &mut Step<'_>, request: StartTask) -> StepResult<TaskChanged> {
@@ -119,6 +127,7 @@ pub(super) fn settle(step: &mut Step<'_>, request: SettleTask) -> StepResult<Tas
 
     task.note = request.note.or(task.note);
     finish_task(step, &key, task, TaskStatus::Completed)?;
+    step.work.cue(Cue::Abandoned, &key);
     Ok(changed_reply(key, TaskStatus::Completed))
 }
 
@@ -137,7 +146,7 @@ pub(super) fn wake(step: &mut Step<'_>, request: WakeTask) -> StepResult<TaskCha
 
 pub(super) fn cancel(step: &mut Step<'_>, request: CancelTask) -> StepResult<TaskChanged> {
     let by = step.require_principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
+    let (key, task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
     if matches!(task.status, TaskStatus::Completed | TaskStatus::Cancelled) {
         return Err(wrong_state(
             &key,
@@ -146,17 +155,23 @@ pub(super) fn cancel(step: &mut Step<'_>, request: CancelTask) -> StepResult<Tas
         ));
     }
 
-    task.error = Some(match request.reason {
+    let reason = match request.reason {
         Some(reason) => format!("cancelled by {by}: {reason}"),
         None => format!("cancelled by {by}"),
-    });
+    };
+    cancel_task(step, &key, task, reason)?;
+    Ok(changed_reply(key, TaskStatus::Cancelled))
+}
+
+pub(super) fn cancel_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, reason: String) -> StepResult<()> {
+    task.error = Some(reason);
 
     // Finishing the task clears both.
     let ticket = task.ticket.clone();
     let is_offer = task.offer.is_some();
-    finish_task(step, &key, task, TaskStatus::Cancelled)?;
-    notify_claim(step, ticket, is_offer)?;
-    Ok(changed_reply(key, TaskStatus::Cancelled))
+    finish_task(step, key, task, TaskStatus::Cancelled)?;
+    step.work.cue(Cue::Abandoned, key);
+    notify_claim(step, ticket, is_offer)
 }
 
 pub(super) fn release(step: &mut Step<'_>, request: ReleaseTask) -> StepResult<TaskChanged> {

@@ -6,6 +6,7 @@ use super::dispatch::{enqueue, make_ready};
 use crate::error::Noun;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
+use crate::machine::work::Cue;
 use crate::record::{FailedAttemptRecord, TaskRecord};
 use crate::task::{RedriveTask, TaskChanged, TaskStatus};
 
@@ -66,15 +67,18 @@ pub(in crate::machine) fn redrive(step: &mut Step<'_>, request: RedriveTask) -> 
         return Ok(changed_reply(key, status));
     }
 
-    if !matches!(
-        task.status,
-        TaskStatus::Failed | TaskStatus::Cancelled | TaskStatus::Dead
-    ) {
+    if !task.status.is_retriable() {
         return Err(wrong_state(&key, task.status, "failed, cancelled or dead"));
     }
 
+    let status = requeue(step, &key, task)?;
+    Ok(changed_reply(key, status))
+}
+
+/// Returns an unclaimed task to the queue with a fresh set of attempts.
+pub(in crate::machine) fn requeue(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<TaskStatus> {
     // A finished task has no claim, but still has its last holder's name.
-    end_claim(step, &key, &mut task)?;
+    end_claim(step, key, &mut task)?;
     task.attempt = 0;
     task.crashes = 0;
     task.completed_at = None;
@@ -82,8 +86,9 @@ pub(in crate::machine) fn redrive(step: &mut Step<'_>, request: RedriveTask) -> 
     task.note = None;
     task.percent = None;
 
-    let status = enqueue(step, &key, task)?;
+    let status = enqueue(step, key, task)?;
     // Dependents that had lost this dependency can wait for it again.
-    update_dependents(step, &key)?;
-    Ok(changed_reply(key, status))
+    update_dependents(step, key)?;
+    step.work.cue(Cue::Retried, key);
+    Ok(status)
 }

@@ -1,0 +1,17 @@
+-- workflow/ask: requests an approval for a claimed task, and saves it as a step.
+-- request {key, token, approval}
+-- returns {key, status, duplicate}
+
+return run_step(function(request)
+    local key, record = task.require_claim(request.key, request.token)
+    local requested_by = require_principal()
+    local new = request.approval
+
+    local step_key = workflow.step_key(record.id, 'approval', new.action_type)
+    workflow.cancel_request(step_key)
+
+    new.key = workflow.origin_key(key, new.action_type)
+    local reply = approval.insert(new, requested_by)
+    workflow.put_step(record.id, step_key, {targets = reply.key .. ',', ends = NEVER, total = 0, blob = ''})
+    return reply
+end)

@@ -1,0 +1,41 @@
+-- workflow/spawn: creates or retries subtasks of a step that a claimed task has saved.
+-- request {key, token, name, after, tasks, retry}
+-- returns {items = {{key, duplicate} ..}}
+
+local function last_target(step)
+    -- A key is at most twice as long as a short ID.
+    return string.match(string.sub(step.targets, -2 * SHORT_ID - 1), '([^,]+),$')
+end
+
+return run_step(function(request)
+    local key, record = task.require_claim(request.key, request.token)
+    local created_by = require_principal()
+    local origin = workflow.origin_key(key, request.name)
+
+    local step_key = workflow.step_key(record.id, 'subtasks', request.name)
+    local step = workflow.get_step(step_key)
+    if not step or last_target(step) ~= request.after then
+        refuse({
+            wrong_state = {noun = 'task', id = key, actual = 'missing its latest subtasks', expected = 'up to date'},
+        })
+    end
+
+    for _, subtask_key in ipairs(request.retry) do
+        local subtask = edit('task', subtask_key)
+        if subtask and subtask.key == origin and task.is_retriable(subtask) then
+            task.requeue(subtask_key, subtask)
+        end
+    end
+
+    local items = {}
+    local targets = {step.targets}
+    for i, new in ipairs(request.tasks) do
+        new.key = origin
+        items[i] = {key = task.insert(new, created_by), duplicate = false}
+        targets[i + 1] = items[i].key .. ','
+    end
+
+    step.targets = table.concat(targets)
+    put('key', step_key, workflow.encode_step(step))
+    return {items = items}
+end)

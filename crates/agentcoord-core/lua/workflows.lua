@@ -1,0 +1,303 @@
+-- workflows: saved steps, waits, and the cancellation of what a task has started. Mirrors src/machine/workflow/.
+
+-- These are defined in src/limits.rs; a test compares them.
+workflow.SAVED_STEPS = 1000
+workflow.WAIT_READS = 512
+workflow.RECHECK_FIRST = 30000
+workflow.RECHECK_MOST = 3600000
+
+-- Steps, which are stored as src/workflow/record.rs describes
+
+function workflow.step_key(id, kind, name)
+    return 'saved/' .. id .. '/' .. kind .. '/' .. name
+end
+
+function workflow.origin_key(key, name)
+    return 'saved-step/' .. key .. '/' .. name
+end
+
+-- Returns the task that created a subtask or an approval, or nil.
+function workflow.origin_task(record)
+    return record.key and string.match(record.key, '^saved%-step/([^/]*)/')
+end
+
+-- Returns the keys of up to `limit` of a task's steps. `kind` is optional.
+function workflow.list_steps(limit, id, kind)
+    local folder = join('idle', pad(NEVER), 'key', 'saved/' .. id .. (kind and '/' .. kind or ''))
+    local keys = {}
+    for i, entry in ipairs(scan(folder .. '/', folder .. '0', limit)) do
+        keys[i] = entry[4]
+    end
+    return keys
+end
+
+-- Returns a step that the caller may modify, or nil. `until` is a keyword in Lua, so that field is called `ends`.
+function workflow.get_step(key)
+    local record = get('key', key)
+    if not record then
+        return nil
+    end
+
+    local seq, at, ends, total, blob = string.match(record.digest, '^(%d+)/(%d+)/(%d+)/(%d+)/([^/]*)')
+    if not seq then
+        fail_corrupt(key)
+    end
+    return {
+        targets = record.key, seq = tonumber(seq), at = tonumber(at), ends = tonumber(ends), total = tonumber(total),
+        blob = blob,
+    }
+end
+
+-- Returns the short IDs of a step's approval or subtasks, each followed by a comma.
+function workflow.targets(key)
+    local record = get('key', key)
+    return record and record.key or ''
+end
+
+function workflow.encode_step(step)
+    local digest = string.format('%d/%d/%d/%d/', step.seq, step.at, step.ends, step.total) .. step.blob
+    return {key = step.targets, digest = digest, expires = NEVER}
+end
+
+-- Deletes a step along with its value.
+function workflow.delete_step(id, key)
+    local step = workflow.get_step(key)
+    if step and step.blob ~= '' then
+        delete_blob('task', id, step.blob)
+    end
+    delete('key', key)
+end
+
+-- Stores a record as the task's latest step, in place of any with the same key.
+function workflow.put_step(id, key, step)
+    local earlier = workflow.get_step(key)
+    if earlier and earlier.blob ~= step.blob then
+        workflow.delete_step(id, key)
+    end
+
+    step.seq = next_seq()
+    step.at = wall
+    put('key', key, workflow.encode_step(step))
+end
+
+-- Deletes a key record. Returns whether there was one.
+function workflow.delete_if_stored(key)
+    local is_stored = get('key', key) ~= nil
+    if is_stored then
+        delete('key', key)
+    end
+    return is_stored
+end
+
+-- Waits
+
+-- Returns the wait that a task is parked in, or nil.
+function workflow.load_parking(key, record)
+    local stored = record.status == 'scheduled' and get('key', 'wait/' .. key)
+    if stored and stored.expires == record.retry_at then
+        return {step_key = stored.key, offset = tonumber(stored.digest) or 0}
+    end
+end
+
+-- Returns whether a subtask may still run, given that none of the earlier ones in its step can, and how many other
+-- tasks that took to find out.
+function workflow.may_still_run(key)
+    local subtask = get('task', key)
+    if not subtask or subtask.status ~= 'blocked' then
+        return subtask and not FINAL_STATUSES[subtask.status], 0
+    elseif subtask.lost then
+        return false, 0
+    end
+
+    -- A task only counts its own lost dependencies, so look at the blocked tasks that it depends on too.
+    local blocked = {key}
+    local visited, reads = 0, 0
+    while visited < #blocked and reads < workflow.WAIT_READS do
+        visited = visited + 1
+        for _, entry in ipairs(scan_under(DEPENDENCIES, 'needs', blocked[visited])) do
+            reads = reads + 1
+            local dependency_key = string.match(entry[#entry], '^[^/]*')
+            local dependency = get('task', dependency_key)
+
+            if dependency and dependency.status == 'blocked' then
+                if dependency.key == subtask.key or dependency.lost then
+                    return false, reads
+                elseif not contains(blocked, dependency_key) then
+                    blocked[#blocked + 1] = dependency_key
+                end
+            end
+        end
+    end
+    return true, reads
+end
+
+-- Returns when to check a wait again, or nil if it's over.
+function workflow.find_next_check(parking)
+    local step = workflow.get_step(parking.step_key)
+    local kind = string.match(parking.step_key, '^saved/%x+/(%l+)/')
+    if not step or step.ends <= now then
+        return nil
+    elseif kind == 'sleep' and step.ends < NEVER then
+        return step.ends
+    end
+
+    local reads = 0
+    while parking.offset < #step.targets do
+        if reads >= workflow.WAIT_READS then
+            return now + 1
+        end
+
+        local key = string.match(step.targets, '^[^,]*', parking.offset + 1)
+        local is_open, other_reads = false, 0
+        if kind == 'approval' then
+            local record = get('approval', key)
+            is_open = record and record.status == 'pending'
+        else
+            is_open, other_reads = workflow.may_still_run(key)
+        end
+
+        if is_open then
+            -- Pausing for as long as the wait has lasted doubles the pause each time.
+            local pause = math.min(math.max(wall - step.at, workflow.RECHECK_FIRST), workflow.RECHECK_MOST)
+            return math.min(step.ends, now + pause)
+        end
+        reads = reads + 1 + other_reads
+        parking.offset = parking.offset + #key + 1
+    end
+end
+
+-- Returns a task to the queue if its wait is over, and otherwise makes sure that it will be checked again. Returns its
+-- status.
+function workflow.check_wait(key, record, parking)
+    local check_at = workflow.find_next_check(parking)
+    if not check_at then
+        workflow.delete_if_stored('wait/' .. key)
+        record.retry_at = nil
+        record.note = nil
+        return task.enqueue(key, record)
+    end
+
+    -- A check that's already scheduled will do, so that a parent isn't rewritten for each of its subtasks.
+    local is_scheduled = record.retry_at and now < record.retry_at and record.retry_at <= check_at
+    if not is_scheduled then
+        record.retry_at = check_at
+    end
+    put('key', 'wait/' .. key, {key = parking.step_key, digest = format_int(parking.offset), expires = record.retry_at})
+    return is_scheduled and 'scheduled' or task.enqueue(key, record)
+end
+
+-- Checks whether a task's wait is over. Returns false if the task isn't waiting.
+function workflow.recheck(key)
+    local record = get('task', key)
+    local parking = record and workflow.load_parking(key, record)
+    if parking then
+        workflow.check_wait(key, copy('task', record), parking)
+    end
+    return parking ~= nil
+end
+
+-- Cancellation
+
+-- Cancels the request of an approval step, if it's pending.
+function workflow.cancel_request(step_key)
+    for key in string.gmatch(workflow.targets(step_key), '[^,]+') do
+        local record = edit('approval', key)
+        if record and record.status == 'pending' then
+            approval.decide(key, record, 'cancelled')
+            put('approval', key, record)
+        end
+    end
+end
+
+-- Cancels as many subtasks as fit in this step, and lists the rest in a record that's due at once.
+function workflow.cancel_subtasks(list_key, subtasks, reason)
+    local reads = 0
+    for position, key in string.gmatch(subtasks, '()([^,]+)') do
+        if is_full() or reads >= workflow.WAIT_READS then
+            wake('leader')
+            return put('key', list_key, {key = string.sub(subtasks, position), digest = reason, expires = 0})
+        end
+
+        local subtask = get('task', key)
+        if subtask and not FINAL_STATUSES[subtask.status] then
+            task.cancel_task(key, copy('task', subtask), reason)
+        end
+        reads = reads + 1
+    end
+    workflow.delete_if_stored(list_key)
+end
+
+-- Cancels what a task has started. `fate` says what happened to the task.
+function workflow.cancel_outstanding(key, id, fate)
+    for _, step_key in ipairs(workflow.list_steps(workflow.SAVED_STEPS, id, 'approval')) do
+        workflow.cancel_request(step_key)
+    end
+
+    local list_key = 'cancel/' .. key
+    local lists = {workflow.targets(list_key)}
+    for _, step_key in ipairs(workflow.list_steps(workflow.SAVED_STEPS, id, 'subtasks')) do
+        lists[#lists + 1] = workflow.targets(step_key)
+    end
+
+    local reason = 'cancelled because its parent task ' .. key .. ' was ' .. fate
+    workflow.cancel_subtasks(list_key, table.concat(lists), reason)
+end
+
+-- Cues, which the rules for tasks and approvals leave for later in the same step
+
+function workflow.abandon(key)
+    local record = edit('task', key)
+    -- The note says what it was waiting for. A task that was completed by hand may have been given another.
+    if workflow.delete_if_stored('wait/' .. key) and task.is_retriable(record) then
+        record.note = nil
+        put('task', key, record)
+    end
+    workflow.cancel_outstanding(key, record.id, record.status)
+end
+
+-- Records a manual retry among a task's steps, so that its handler repeats a wait that went badly.
+function workflow.record_retry(key)
+    local record = get('task', key)
+    local parent = workflow.origin_task(record)
+    local wait = parent and get('key', 'wait/' .. parent)
+    if wait then
+        -- The parent has to look at all of its subtasks again.
+        put('key', 'wait/' .. parent, {key = wait.key, digest = '0', expires = wait.expires})
+    end
+
+    local id = record.id
+    if workflow.list_steps(1, id)[1] then
+        workflow.delete_if_stored('cancel/' .. key)
+        workflow.put_step(id, workflow.step_key(id, 'retry', ''), {targets = '', ends = 0, total = 0, blob = ''})
+    end
+end
+
+-- Arranges for `handle` to be called with a task's key.
+function workflow.cue(handle, key)
+    local cues = workflow.cues or {}
+    local last = cues[#cues]
+    if not last or last.handle ~= handle or last.key ~= key then
+        cues[#cues + 1] = {handle = handle, key = key}
+    end
+    workflow.cues = cues
+end
+
+-- Has the task that created a subtask or an approval check its wait.
+function workflow.cue_origin(record)
+    local key = workflow.origin_task(record)
+    if key then
+        workflow.cue(workflow.recheck, key)
+    end
+end
+
+-- Handles the cues, and any that this leads to.
+function workflow.follow_cues()
+    while workflow.cues and workflow.cues[1] do
+        local cue = table.remove(workflow.cues, 1)
+        if get('task', cue.key) then
+            -- The rule may have added a claim to a wait queue that was empty.
+            empty_queues = {}
+            cue.handle(cue.key)
+        end
+    end
+end

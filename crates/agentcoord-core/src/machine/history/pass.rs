@@ -1,0 +1,145 @@
+//! A pass over one table's finished records, which can take several steps.
+//!
+//! The records that are kept stay at the front of the index, and there may be more of them than one step can read. So
+//! each step continues where the last one stopped.
+
+use super::cutoff::Cutoff;
+use crate::limits;
+use crate::machine::step::{Step, StepResult};
+use crate::record::{KeyRecord, TaskRecord};
+use crate::table::{Entry, Range, Table, index};
+use crate::task::TaskStatus;
+use crate::workflow::Origin;
+
+/// How far a pass has come.
+///
+/// Between steps, it's saved in a [`KeyRecord`]. The record's `key` holds `last_kept`, and its `digest` holds the next
+/// two fields: `12/1` means that 12 records were kept and that the pass must be repeated.
+pub(super) struct Pass {
+    table: Table,
+    /// The last record that was kept, as `time/key`. Every earlier one has been kept or deleted.
+    last_kept: Option<String>,
+    /// How many records were kept. They don't count towards the limit, or they'd push out younger ones.
+    kept: u64,
+    /// Whether a deleted task may have been the last one to need a record that was kept.
+    must_repeat: bool,
+}
+
+/// What became of a record that's old enough to be deleted.
+pub(super) enum Visit {
+    Deleted,
+    /// A task still needs it.
+    Kept,
+    /// It has to wait for a later step, for example because this one is full.
+    Postponed,
+}
+
+/// Tries to delete the record with a key, and adds the number of other records that it read to a counter.
+type Visitor<'a> = &'a mut dyn FnMut(&mut Step<'_>, &str, &mut usize) -> StepResult<Visit>;
+
+impl Pass {
+    /// Continues the current pass over the tasks or the approvals, or starts one.
+    pub(super) fn load(step: &mut Step<'_>, table: Table) -> StepResult<Self> {
+        let mut pass = Self {
+            table,
+            last_kept: None,
+            kept: 0,
+            must_repeat: false,
+        };
+
+        if let Some(saved) = step.get::<KeyRecord>(pass.key())? {
+            let (kept, must_repeat) = saved.digest.split_once('/').unwrap_or_default();
+            pass.kept = kept.parse().unwrap_or(0);
+            pass.must_repeat = must_repeat == "1";
+            pass.last_kept = Some(saved.key);
+        }
+        Ok(pass)
+    }
+
+    fn key(&self) -> &'static str {
+        match self.table {
+            Table::Approval => "history/prune-approvals",
+            _ => "history/prune",
+        }
+    }
+
+    /// Visits the old records, and counts the ones that are deleted. Returns whether it got to the end.
+    pub(super) fn advance(
+        &mut self,
+        step: &mut Step<'_>,
+        cutoff: &Cutoff,
+        deleted: &mut u64,
+        visit: Visitor<'_>,
+    ) -> StepResult<bool> {
+        let mut reads = 0;
+
+        // Scan one more than a step can read, to find out whether anything is left.
+        for entry in step.scan(&self.remaining(), limits::PRUNE_READS + 1)? {
+            let [_, _, finished_at, key] = entry.parts()[..] else {
+                continue;
+            };
+
+            let finished_count = step.state.counts.finals(self.table).saturating_sub(self.kept);
+            if cutoff.keeps(finished_at, finished_count) {
+                break;
+            }
+            if step.is_full() || reads >= limits::PRUNE_READS {
+                return Ok(false);
+            }
+
+            reads += 1;
+            match visit(step, key, &mut reads)? {
+                Visit::Deleted => *deleted += 1,
+                Visit::Kept => {
+                    self.last_kept = Some(format!("{finished_at}/{key}"));
+                    self.kept += 1;
+                }
+                Visit::Postponed => return Ok(false),
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns the part of the index that the pass hasn't covered yet.
+    fn remaining(&self) -> Range {
+        let all = index::finals(self.table);
+        match self.last_kept.as_ref().and_then(|position| position.split_once('/')) {
+            Some((finished_at, key)) => all.after(&Entry::of(&["final", self.table.name(), finished_at, key])),
+            None => all,
+        }
+    }
+
+    /// Saves the pass for the next step or, if `is_complete`, lets the next one start from the beginning. Returns
+    /// whether there's more to do.
+    ///
+    /// `has_freed` says whether this step deleted a task that needed other records.
+    pub(super) fn close(self, step: &mut Step<'_>, is_complete: bool, has_freed: bool) -> StepResult<bool> {
+        let key = self.key();
+        let must_repeat = self.must_repeat || (has_freed && self.kept > 0);
+        if is_complete {
+            step.delete_if_stored::<KeyRecord>(key)?;
+            return Ok(must_repeat);
+        }
+
+        // If it hasn't kept anything, the next step can simply start over.
+        if let Some(last_kept) = self.last_kept {
+            let digest = format!("{}/{}", self.kept, u8::from(must_repeat));
+            step.put_key_record(Some(key.to_owned()), last_kept, digest, limits::KEY_TTL)?;
+        }
+        Ok(true)
+    }
+}
+
+/// Returns whether a task may still run. That includes a failed or cancelled one, which can be retried.
+pub(super) fn may_run_again(step: &mut Step<'_>, key: &str) -> StepResult<bool> {
+    let task = step.get::<TaskRecord>(key)?;
+    Ok(task.is_some_and(|task| task.status != TaskStatus::Completed))
+}
+
+/// Returns whether the subtask or approval with this `key` field belongs to a task that may still replay it.
+pub(super) fn may_be_replayed(step: &mut Step<'_>, key: Option<&str>) -> StepResult<bool> {
+    match Origin::from_key(key) {
+        Some(origin) => may_run_again(step, origin.task),
+        None => Ok(false),
+    }
+}

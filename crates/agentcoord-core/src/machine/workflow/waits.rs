@@ -1,0 +1,224 @@
+//! Parks a task, and returns it to the queue when its wait is over.
+//!
+//! Whether a wait is over is always worked out from the approval or the subtasks themselves. Nothing is counted, so
+//! checking twice is harmless, and a later check makes up for one that an earlier release didn't make.
+
+use super::steps::get_step;
+use crate::approval::ApprovalStatus;
+use crate::limits;
+use crate::machine::step::{Step, StepResult};
+use crate::machine::task;
+use crate::record::{ApprovalRecord, KeyRecord, TaskRecord};
+use crate::table::index;
+use crate::task::{TaskChanged, TaskStatus};
+use crate::time::{LeaseMs, NEVER};
+use crate::workflow::{ParkTask, StepKind, StepRecord, step_key};
+
+/// The wait that a task is parked in.
+///
+/// It's stored in a [`KeyRecord`] that expires along with the task's snooze. If anything else wakes the task, the two
+/// times stop matching, so the record is ignored until it expires.
+struct Parking {
+    /// The key of the step's record.
+    step_key: String,
+    /// How many bytes of the step's targets are subtasks that have finished or can never run.
+    offset: usize,
+}
+
+impl Parking {
+    fn load(step: &mut Step<'_>, key: &str, task: &TaskRecord) -> StepResult<Option<Self>> {
+        if task.status != TaskStatus::Scheduled {
+            return Ok(None);
+        }
+
+        let stored = step.get::<KeyRecord>(&wait_key(key))?;
+        let current = stored.filter(|record| Some(record.expires) == task.retry_at);
+        Ok(current.map(|record| Self {
+            step_key: record.key,
+            // Starting over is always correct.
+            offset: record.digest.parse().unwrap_or(0),
+        }))
+    }
+
+    fn store(self, step: &mut Step<'_>, key: &str, expires: LeaseMs) -> StepResult<()> {
+        let record = KeyRecord {
+            key: self.step_key,
+            digest: self.offset.to_string(),
+            expires,
+        };
+        step.put(&wait_key(key), &record)
+    }
+
+    fn is_for(&self, kind: StepKind) -> bool {
+        self.step_key.split('/').nth(2) == Some(kind.word())
+    }
+}
+
+fn wait_key(task: &str) -> String {
+    format!("wait/{task}")
+}
+
+pub(in crate::machine) fn park(step: &mut Step<'_>, request: ParkTask) -> StepResult<TaskChanged> {
+    let (key, mut task) = task::require_claim(step, &request.key, request.token)?;
+    task::end_claim(step, &key, &mut task)?;
+    task.attempt = task.attempt.saturating_sub(1);
+    task.note = Some(request.note);
+    task.percent = None;
+
+    let step_key = step_key(&task.id, request.kind.word(), &request.name);
+    if request.kind == StepKind::Approval {
+        detach_request(step, &step_key)?;
+    }
+
+    let status = check_wait(step, &key, task, Parking { step_key, offset: 0 })?;
+    Ok(TaskChanged { key, status })
+}
+
+/// Stops a request from making its worker look as if it were waiting too.
+fn detach_request(step: &mut Step<'_>, step_key: &str) -> StepResult<()> {
+    for key in get_step(step, step_key)?.unwrap_or_default().targets() {
+        if let Some(mut approval) = step.get::<ApprovalRecord>(key)? {
+            approval.session = None;
+            step.put(key, &approval)?;
+        }
+    }
+    Ok(())
+}
+
+/// Checks whether a task's wait is over. Returns `false` if the task isn't waiting.
+pub(in crate::machine) fn recheck(step: &mut Step<'_>, key: &str) -> StepResult<bool> {
+    let Some(task) = step.get::<TaskRecord>(key)? else {
+        return Ok(false);
+    };
+    let Some(parking) = Parking::load(step, key, &task)? else {
+        return Ok(false);
+    };
+    check_wait(step, key, task, parking)?;
+    Ok(true)
+}
+
+/// Makes a waiting task look at all of its subtasks again, because one of them has been retried.
+pub(super) fn rewind(step: &mut Step<'_>, key: &str) -> StepResult<()> {
+    match step.get::<KeyRecord>(&wait_key(key))? {
+        Some(record) => Parking {
+            step_key: record.key,
+            offset: 0,
+        }
+        .store(step, key, record.expires),
+        None => Ok(()),
+    }
+}
+
+pub(super) fn is_waiting(step: &mut Step<'_>, key: &str, task: &TaskRecord) -> StepResult<bool> {
+    Ok(Parking::load(step, key, task)?.is_some())
+}
+
+/// Deletes the record of a task's wait. Returns whether there was one.
+pub(super) fn forget_wait(step: &mut Step<'_>, key: &str) -> StepResult<bool> {
+    step.delete_if_stored::<KeyRecord>(&wait_key(key))
+}
+
+/// Returns a task to the queue if its wait is over, and otherwise makes sure that it will be checked again.
+fn check_wait(step: &mut Step<'_>, key: &str, mut task: TaskRecord, mut parking: Parking) -> StepResult<TaskStatus> {
+    let Some(check_at) = find_next_check(step, &mut parking)? else {
+        forget_wait(step, key)?;
+        task.retry_at = None;
+        task.note = None;
+        return task::enqueue(step, key, task);
+    };
+
+    // A check that's already scheduled will do, so that a parent isn't rewritten for each of its subtasks.
+    if let Some(scheduled) = task.retry_at.filter(|at| step.now < *at && *at <= check_at) {
+        parking.store(step, key, scheduled)?;
+        return Ok(TaskStatus::Scheduled);
+    }
+
+    parking.store(step, key, check_at)?;
+    task.retry_at = Some(check_at);
+    task::enqueue(step, key, task)
+}
+
+/// Returns when to check a wait again, or `None` if it's over.
+///
+/// A missing record ends the wait, which leaves it to the handler to repeat the step or to report the loss.
+fn find_next_check(step: &mut Step<'_>, parking: &mut Parking) -> StepResult<Option<LeaseMs>> {
+    let Some(record) = get_step(step, &parking.step_key)?.filter(|record| record.until > step.now) else {
+        return Ok(None);
+    };
+    if parking.is_for(StepKind::Sleep) && record.until < NEVER {
+        return Ok(Some(record.until));
+    }
+
+    let mut reads = 0;
+    for key in record
+        .targets
+        .get(parking.offset..)
+        .unwrap_or_default()
+        .split_terminator(',')
+    {
+        if reads >= limits::WAIT_READS {
+            return Ok(Some(step.now + 1));
+        }
+        reads += 1;
+
+        let is_open = if parking.is_for(StepKind::Approval) {
+            let approval = step.get::<ApprovalRecord>(key)?;
+            approval.is_some_and(|approval| approval.status == ApprovalStatus::Pending)
+        } else {
+            may_still_run(step, key, &mut reads)?
+        };
+        if is_open {
+            return Ok(Some(recheck_time(step, &record)));
+        }
+        parking.offset += key.len() + 1;
+    }
+    Ok(None)
+}
+
+/// Pauses for as long as the wait has lasted, which doubles the pause each time.
+fn recheck_time(step: &Step<'_>, record: &StepRecord) -> LeaseMs {
+    let waited = step.wall.saturating_sub(record.at);
+    let pause = waited.clamp(limits::RECHECK_FIRST, limits::RECHECK_MOST);
+    record.until.min(step.now + pause)
+}
+
+/// Returns whether a subtask may still run, given that none of the earlier ones in its step can.
+fn may_still_run(step: &mut Step<'_>, key: &str, reads: &mut usize) -> StepResult<bool> {
+    let Some(subtask) = step.get::<TaskRecord>(key)? else {
+        return Ok(false);
+    };
+    if subtask.status != TaskStatus::Blocked {
+        return Ok(!subtask.status.is_final());
+    }
+    if subtask.lost.is_some() {
+        return Ok(false);
+    }
+
+    // A task only counts its own lost dependencies, so look at the blocked tasks that it depends on too.
+    let max_reads = *reads + limits::WAIT_READS;
+    let mut blocked = vec![key.to_owned()];
+    let mut visited = 0;
+    while visited < blocked.len() && *reads < max_reads {
+        for entry in step.scan(&index::needs(&blocked[visited]), limits::DEPENDENCIES)? {
+            *reads += 1;
+            // A dependency record's key is `<dependency>/<dependent>`.
+            let (key, _) = entry.key().split_once('/').unwrap_or_default();
+            let Some(dependency) = step
+                .get::<TaskRecord>(key)?
+                .filter(|task| task.status == TaskStatus::Blocked)
+            else {
+                continue;
+            };
+
+            let is_earlier_subtask = dependency.key == subtask.key;
+            if is_earlier_subtask || dependency.lost.is_some() {
+                return Ok(false);
+            }
+            if !blocked.iter().any(|seen| seen == key) {
+                blocked.push(key.to_owned());
+            }
+        }
+        visited += 1;
+    }
+    Ok(true)
+}

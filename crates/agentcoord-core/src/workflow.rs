@@ -1,0 +1,257 @@
+//! Requests with which a task saves its steps, and waits for an approval, its subtasks or a time.
+
+mod record;
+mod wait;
+
+pub use record::{Origin, SavedStep, StepKind};
+pub(crate) use record::{RETRY_KIND, StepRecord, step_key, steps_of, steps_of_kind};
+use serde::{Deserialize, Serialize};
+pub use wait::{Awaited, Wait};
+
+use crate::approval::{ApprovalRef, RequestApproval};
+use crate::error::{Error, Result};
+use crate::ids::{Id, IdPrefix, Token};
+use crate::op::{Blob, Verb};
+use crate::task::{CreateTasks, Created, NewTask, TaskChanged};
+use crate::time::LeaseMs;
+use crate::{check, limits};
+
+/// Checks the name of a saved step.
+pub fn check_name(name: &str) -> Result<()> {
+    check::name("step name", name)
+}
+
+/// Saves the result of a step, or the start or the outcome of a wait.
+///
+/// # Behavior
+/// - `only_the_claimer_saves_a_step`.
+/// - `saved_steps_outlive_their_claim`, and a saved result is never replaced.
+/// - `saving_a_step_resets_the_crash_count`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SaveStep {
+    /// The task's full ID, which the value is stored under.
+    pub id: Id,
+    /// The claim's token.
+    pub token: Token,
+    /// The kind of step.
+    pub kind: StepKind,
+    /// The step's name.
+    pub name: String,
+    /// How long a wait lasts at most, in milliseconds from now.
+    pub timeout: Option<u64>,
+    /// How many subtasks the step has once they've all been created.
+    pub total: u32,
+    /// Names the value's blob. Set by [`SaveStep::with_value`].
+    pub blob: Option<Id>,
+    /// The result or outcome as JSON, which is stored as a blob. A wait has none until it's over.
+    #[serde(skip)]
+    pub value: Option<String>,
+}
+
+impl SaveStep {
+    /// Creates a request that starts a wait, or starts it again.
+    #[must_use]
+    pub fn new(id: Id, token: Token, kind: StepKind, name: String) -> Self {
+        Self {
+            id,
+            token,
+            kind,
+            name,
+            timeout: None,
+            total: 0,
+            blob: None,
+            value: None,
+        }
+    }
+
+    /// Makes the request finish the step with this JSON value.
+    #[must_use]
+    pub fn with_value(self, value: String) -> Self {
+        Self {
+            blob: Some(Id::random()),
+            value: Some(value),
+            ..self
+        }
+    }
+}
+
+impl Verb for SaveStep {
+    const NAME: &'static str = "workflow/save";
+    type Reply = StepSaved;
+
+    fn validate(&self) -> Result<()> {
+        check_name(&self.name)?;
+        check::range("subtasks", self.total.into(), 0, limits::SUBTASKS as u64)?;
+        if let Some(timeout) = self.timeout.filter(|timeout| *timeout > limits::DURATION) {
+            return Err(Error::invalid("duration", format!("{timeout} ms"), "at most ten years"));
+        }
+        check::blob("result", self.value.as_deref().map(str::as_bytes))
+    }
+
+    fn blobs(&self) -> Vec<Blob> {
+        match &self.blob {
+            Some(blob) => Blob::from_text_fields("task", &self.id, [(blob.as_str(), &self.value)]),
+            None => Vec::new(),
+        }
+    }
+}
+
+/// The outcome of a [`SaveStep`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepSaved {
+    /// See [`SavedStep::until`].
+    pub until: LeaseMs,
+}
+
+/// Requests an approval for a claimed task, and saves it as a step that's named after its kind of action.
+///
+/// Both happen atomically, so a crash can't make the task ask twice. The request's key is replaced by its [`Origin`].
+///
+/// # Behavior
+/// - `a_tasks_request_belongs_to_the_task`, so any worker can use the verdict.
+/// - `asking_again_cancels_the_earlier_request`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AskApproval {
+    /// The task's short ID.
+    pub key: String,
+    /// The claim's token.
+    pub token: Token,
+    /// The sealed request.
+    pub approval: RequestApproval,
+}
+
+impl Verb for AskApproval {
+    const NAME: &'static str = "workflow/ask";
+    type Reply = ApprovalRef;
+
+    fn validate(&self) -> Result<()> {
+        IdPrefix::parse("id", &self.key)?;
+        self.approval.validate()
+    }
+
+    fn blobs(&self) -> Vec<Blob> {
+        self.approval.blobs()
+    }
+}
+
+/// Creates or retries up to 100 subtasks of a step that a claimed task has saved.
+///
+/// Each subtask is added to the step as it's created, and its key is its [`Origin`].
+///
+/// # Behavior
+/// - `subtasks_are_added_to_their_step_in_order`.
+/// - `a_task_only_retries_its_own_failed_subtasks`.
+/// - `cancelling_a_task_cancels_its_request_and_subtasks`, in as many steps as that takes.
+/// - `pruning_keeps_what_a_task_can_still_replay`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SpawnSubtasks {
+    /// The task's short ID.
+    pub key: String,
+    /// The claim's token.
+    pub token: Token,
+    /// The step's name.
+    pub name: String,
+    /// The step's latest subtask. If it isn't, Redis has lost an earlier batch, and the request is refused.
+    pub after: Option<String>,
+    /// The subtasks to create, as [`CreateTasks::new`] returns them.
+    pub tasks: Vec<NewTask>,
+    /// The short IDs of subtasks to retry, if they finished without completing.
+    pub retry: Vec<String>,
+}
+
+impl Verb for SpawnSubtasks {
+    const NAME: &'static str = "workflow/spawn";
+    type Reply = Created;
+
+    fn validate(&self) -> Result<()> {
+        IdPrefix::parse("id", &self.key)?;
+        check_name(&self.name)?;
+        check::names("retry", &self.retry, limits::CREATE_CHUNK)?;
+
+        if let Some(key) = self.tasks.iter().find_map(|task| task.key.as_ref()) {
+            return Err(Error::invalid(
+                "key",
+                key,
+                "no key, because subtasks are only created once anyway",
+            ));
+        }
+        if self.tasks.is_empty() {
+            return Ok(());
+        }
+        CreateTasks::validate_batch(&self.tasks)
+    }
+
+    fn blobs(&self) -> Vec<Blob> {
+        self.tasks.iter().flat_map(NewTask::blobs).collect()
+    }
+}
+
+/// Gives up a claim until a saved wait is over, without counting the attempt.
+///
+/// The task is snoozed in the meantime, which earlier releases understand. They don't wake it when they cast a vote, so
+/// the wait is also rechecked on a timer.
+///
+/// # Behavior
+/// - `a_waiting_task_holds_nothing`.
+/// - `any_decision_wakes_the_waiting_task`; `the_last_subtask_wakes_its_parent`, even one that can never run.
+/// - `a_wait_that_is_already_over_requeues_the_task`.
+/// - `rechecks_back_off_and_leave_the_task_waiting`.
+/// - `a_sleep_counts_from_its_first_call`, and so does a timeout.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ParkTask {
+    /// The task's short ID.
+    pub key: String,
+    /// The claim's token.
+    pub token: Token,
+    /// The kind of wait.
+    pub kind: StepKind,
+    /// The step's name.
+    pub name: String,
+    /// The task's note while it waits.
+    pub note: String,
+}
+
+impl ParkTask {
+    /// Creates the request for a wait.
+    #[must_use]
+    pub fn new(key: String, token: Token, wait: &Wait) -> Self {
+        Self {
+            key,
+            token,
+            kind: wait.kind(),
+            name: wait.step.clone(),
+            note: wait.to_note(),
+        }
+    }
+}
+
+impl Verb for ParkTask {
+    const NAME: &'static str = "workflow/park";
+    type Reply = TaskChanged;
+
+    fn validate(&self) -> Result<()> {
+        IdPrefix::parse("id", &self.key)?;
+        check_name(&self.name)?;
+        check::text("note", &self.note, limits::NOTE_BYTES)
+    }
+}
+
+/// Retries a waiting, failed, cancelled or dead task from the start.
+///
+/// # Behavior
+/// - `restart_cancels_what_is_outstanding_and_forgets_the_steps`.
+/// - `an_ordinary_retry_keeps_the_steps`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestartTask {
+    /// The task's ID, as the user typed it.
+    pub key: String,
+}
+
+impl Verb for RestartTask {
+    const NAME: &'static str = "workflow/restart";
+    type Reply = TaskChanged;
+
+    fn validate(&self) -> Result<()> {
+        IdPrefix::parse("id", &self.key).map(drop)
+    }
+}

@@ -1,0 +1,157 @@
+//! How saved steps are stored, and how approvals and subtasks point back to them.
+//!
+//! Earlier releases can't read a new table, and drop new fields. So a step is a [`KeyRecord`] that never expires, under
+//! `saved/TASK_ID/KIND/NAME`. The shared expiry also puts a task's steps next to each other in the `idle` index.
+
+use std::time::SystemTime;
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::{Error, Result};
+use crate::ids::Id;
+use crate::request::KeyRecord;
+use crate::string_enum::string_enum;
+use crate::table::{Range, Table, index};
+use crate::time::{LeaseMs, NEVER, WallMs, system_time};
+
+string_enum! {
+    /// The method that a handler called to save a step.
+    #[derive(Serialize, Deserialize)]
+    #[serde(rename_all = "snake_case")]
+    StepKind::word, ALL {
+        /// A function's result.
+        Step = "step",
+        /// A wait for an approval.
+        Approval = "approval",
+        /// A wait for subtasks.
+        Subtasks = "subtasks",
+        /// A wait for some time to pass.
+        Sleep = "sleep",
+    }
+}
+
+/// The kind of the nameless record that marks a task's latest manual retry among its steps.
+pub(crate) const RETRY_KIND: &str = "retry";
+
+pub(crate) fn step_key(task: &Id, kind: &str, name: &str) -> String {
+    format!("saved/{task}/{kind}/{name}")
+}
+
+/// Returns the index entries of all of a task's steps.
+pub(crate) fn steps_of(task: &Id) -> Range {
+    keys_under(&format!("saved/{task}"))
+}
+
+pub(crate) fn steps_of_kind(task: &Id, kind: StepKind) -> Range {
+    keys_under(&format!("saved/{task}/{}", kind.word()))
+}
+
+fn keys_under(folder: &str) -> Range {
+    // `0` is the character after the slash.
+    Range {
+        from: index::idle(NEVER, Table::Key, &format!("{folder}/")).0,
+        to: index::idle(NEVER, Table::Key, &format!("{folder}0")).0,
+    }
+}
+
+/// A step's [`KeyRecord`]. Its `key` holds `targets`, and its `digest` the other fields, separated by slashes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct StepRecord {
+    /// The short IDs of its approval or subtasks, each followed by a comma.
+    pub(crate) targets: String,
+    pub(crate) seq: u64,
+    pub(crate) at: WallMs,
+    pub(crate) until: LeaseMs,
+    pub(crate) total: u32,
+    /// The task's blob that holds the value, or empty if there's none.
+    pub(crate) blob: String,
+}
+
+impl StepRecord {
+    pub(crate) fn decode(key: &str, record: KeyRecord) -> Result<Self> {
+        let fields: Vec<&str> = record.digest.split('/').collect();
+        let [seq, at, until, total, blob, ..] = fields[..] else {
+            return Err(Error::corrupt(key, "it has too few fields"));
+        };
+
+        let corrupt = |error| Error::corrupt(key, error);
+        Ok(Self {
+            seq: seq.parse().map_err(corrupt)?,
+            at: at.parse().map_err(corrupt)?,
+            until: until.parse().map_err(corrupt)?,
+            total: total.parse().map_err(corrupt)?,
+            blob: blob.to_owned(),
+            targets: record.key,
+        })
+    }
+
+    pub(crate) fn encode(self) -> KeyRecord {
+        KeyRecord {
+            digest: format!("{}/{}/{}/{}/{}", self.seq, self.at, self.until, self.total, self.blob),
+            key: self.targets,
+            expires: NEVER,
+        }
+    }
+
+    pub(crate) fn targets(&self) -> impl DoubleEndedIterator<Item = &str> {
+        self.targets.split_terminator(',')
+    }
+}
+
+/// A call that a task has saved.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SavedStep {
+    /// Its name, which is unique within the task.
+    pub name: String,
+    /// The method that was called.
+    pub kind: StepKind,
+    /// When it finished or, if it's a wait that hasn't, when it began.
+    pub saved_at: WallMs,
+    /// A function's result as JSON. For a wait, this is an internal record of how it ended, or `None` until the handler
+    /// has continued.
+    pub value: Option<String>,
+    /// The short IDs of the approval or the subtasks that it waits for.
+    pub targets: Vec<String>,
+    /// How many subtasks it has once they've all been created.
+    pub total: u32,
+    /// When a sleep ends or a wait times out, on the [lease clock](crate::time). [`NEVER`] means that there's no limit.
+    pub until: LeaseMs,
+    /// When the task was retried by hand, if this step is where it had stopped.
+    pub retried_at: Option<WallMs>,
+}
+
+impl SavedStep {
+    /// Returns the field of the same name as a `SystemTime`.
+    #[must_use]
+    pub fn saved_at(&self) -> SystemTime {
+        system_time(self.saved_at)
+    }
+}
+
+/// The saved step that created an approval or a subtask.
+///
+/// It's stored in place of an idempotency key, which every release preserves. The rules therefore know whom to wake
+/// without a lookup, and other tasks pay nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Origin<'a> {
+    /// The short ID of the step's task.
+    pub task: &'a str,
+    /// The step's name.
+    pub step: &'a str,
+}
+
+impl<'a> Origin<'a> {
+    /// Reads the `key` field of a task or an approval. Returns `None` if no step created it.
+    #[must_use]
+    pub fn from_key(key: Option<&'a str>) -> Option<Self> {
+        let (task, step) = key?.strip_prefix("saved-step/")?.split_once('/')?;
+        Some(Self { task, step })
+    }
+
+    /// The inverse of [`Origin::from_key`].
+    #[must_use]
+    pub fn to_key(self) -> String {
+        format!("saved-step/{}/{}", self.task, self.step)
+    }
+}
