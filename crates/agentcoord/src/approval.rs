@@ -144,10 +144,11 @@ impl ApprovalBuilder<'_> {
         self
     }
 
-    /// Sets an idempotency key. A later request with the same key returns the same approval, so a task that's
+    /// Sets an idempotency key. A later request with the same key returns the same approval, so a program that's
     /// interrupted while it waits doesn't ask twice. The key lasts for 24 hours.
     ///
-    /// If the task is interrupted after it has been approved, its next attempt gets [`Decision::ConsumedBefore`].
+    /// If the program had already used the approval, it then gets [`Decision::ConsumedBefore`]. In a task's handler, use
+    /// [`Task::approval`](crate::Task::approval) instead.
     pub fn key(mut self, key: impl Into<String>) -> Self {
         self.request.key = Some(key.into());
         self

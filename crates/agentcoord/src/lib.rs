@@ -63,6 +63,7 @@
 //! | limit concurrency across processes | [`CoordinationClient::semaphore`] | [`Semaphore::holders`] |
 //! | say what an agent is doing | [`CoordinationClient::working_on`] | [`AgentRegistry`] |
 //! | hand out work and collect results | [`NewTask`], [`Worker`], [`CoordinationClient::wait_tasks`] | [`TaskQueue`] |
+//! | save steps, and wait without a worker | [`Task::step`], [`Task::approval`], [`Task::subtasks`] | [`TaskWatch`] |
 //! | shut a worker down gracefully | [`Worker::until`], [`Worker::grace`] | [`WorkerSummary`] |
 //! | exchange messages | [`CoordinationClient::post_thread`] | [`Board`] |
 //! | ask a person | [`CoordinationClient::request_approval`], [`Connection::vote`] | [`ApprovalWorkflow`] |
@@ -142,12 +143,13 @@ pub use semaphore::{Permit, PermitBuilder, Semaphore};
 #[doc(hidden)]
 pub use session::ReopeningClient;
 pub use session::{CoordinationClient, SessionBuilder};
-#[doc(hidden)]
-pub use task::Fate;
 pub use task::{
-    ClaimBuilder, CompleteAndClaimBuilder, Failure, IntoFailure, OutcomeKind, Tags, Task, TaskOutcome, WaitTaskBuilder,
-    WaitTasksBuilder,
+    ApprovalOutcome, ClaimBuilder, CompleteAndClaimBuilder, Failure, FailureCause, IntoFailure, OutcomeKind,
+    SubtasksBuilder, Tags, Task, TaskApprovalBuilder, TaskOutcome, TaskWatch, WaitTaskBuilder, WaitTasksBuilder,
+    WorkflowError,
 };
+#[doc(hidden)]
+pub use task::{Fate, WorkflowCall};
 pub use temporary::TempWorkspace;
 pub use updates::Updates;
 #[doc(hidden)]
@@ -177,6 +179,7 @@ pub use agentcoord_core::{
     record::Event,
     store::Backend,
     task::{Backoff, CreatedTask, Dependency, Task as TaskInfo, TaskDetail, TaskFilter, TaskQueue, TaskStatus},
+    workflow::{Awaited, SavedStep, StepKind, Wait},
 };
 
 // Internals that have been released, and so have to keep compiling. The `semver` stage reveals them to check that.

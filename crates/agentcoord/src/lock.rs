@@ -277,7 +277,7 @@ impl LockBuilder {
         let taken = self
             .client
             .held_locks()
-            .add(grant.paths.clone(), self.mode, self.caller);
+            .add(grant.paths.clone(), self.mode, request.lane.clone(), self.caller);
         Ok(FileLock {
             client: self.client,
             lane: request.lane,

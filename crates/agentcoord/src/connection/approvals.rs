@@ -94,6 +94,15 @@ impl Asked {
         }
     }
 
+    /// Refers to an approval that any agent may have requested with this idempotency key and digest.
+    pub(crate) fn with_key(id: String, idempotency_key: String, digest: String) -> Self {
+        Self {
+            idempotency_key: Some(idempotency_key),
+            digest: Some(digest),
+            ..Self::known_as(id)
+        }
+    }
+
     fn from_request(request: RequestApproval, reply: ApprovalRef) -> Self {
         // If the idempotency key was used before, the approval is an earlier record with its own terms.
         let terms = (!reply.duplicate).then(|| Terms::from(&request));

@@ -80,15 +80,30 @@ impl Connection {
     pub(super) async fn catch_up(&self, blockers: &Blockers) -> Result<()> {
         loop {
             let evicted = evict_blocking(self, blockers).await?;
-            while self.store().await?.has_overdue_work().await? {
-                let most = limits::WORK_PER_STEP as u64;
-                self.run(&Actor::System, Tick { most }).await?;
-            }
+            self.process_overdue_work().await?;
 
             // What one dead process held may be offered to another that was waiting for it.
             if evicted == 0 {
                 return Ok(());
             }
+        }
+    }
+
+    #[boxed]
+    async fn process_overdue_work(&self) -> Result<()> {
+        while self.store().await?.has_overdue_work().await? {
+            let most = limits::WORK_PER_STEP as u64;
+            self.run(&Actor::System, Tick { most }).await?;
+        }
+        Ok(())
+    }
+
+    /// Cancels the subtasks that didn't fit in the step that cancelled or restarted their parent.
+    #[doc(hidden)]
+    pub async fn finish_cancelling(&self) {
+        if let Err(error) = self.process_overdue_work().await {
+            // They're on record, so the next steps of any process will continue.
+            tracing::debug!(%error, "could not cancel the remaining subtasks yet");
         }
     }
 

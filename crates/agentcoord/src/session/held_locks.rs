@@ -6,6 +6,7 @@ use std::panic::Location;
 use std::sync::Arc;
 
 use agentcoord_core::lock::{LockMode, LockPath};
+use agentcoord_core::owner::Lane;
 use parking_lot::Mutex;
 
 /// The line of a program that asked for a lock.
@@ -29,6 +30,7 @@ impl fmt::Display for CallSite {
 struct HeldLock {
     paths: Vec<LockPath>,
     mode: LockMode,
+    lane: Lane,
     call_site: CallSite,
 }
 
@@ -54,12 +56,20 @@ pub(crate) struct HeldLockEntry {
 
 impl HeldLocks {
     /// Records a lock and where it was acquired.
-    pub(crate) fn add(&self, paths: Vec<LockPath>, mode: LockMode, call_site: CallSite) -> HeldLockEntry {
+    pub(crate) fn add(&self, paths: Vec<LockPath>, mode: LockMode, lane: Lane, call_site: CallSite) -> HeldLockEntry {
         let mut state = self.state.lock();
         state.last_id += 1;
 
         let id = state.last_id;
-        state.locks.insert(id, HeldLock { paths, mode, call_site });
+        state.locks.insert(
+            id,
+            HeldLock {
+                paths,
+                mode,
+                lane,
+                call_site,
+            },
+        );
         HeldLockEntry {
             held_locks: self.clone(),
             id,
@@ -77,6 +87,16 @@ impl HeldLocks {
             let path = lock.paths.iter().find(is_requested)?;
             Some((path.clone(), lock.call_site.clone()))
         })
+    }
+
+    /// Returns a path that's locked in a lane, or in one that's nested in it.
+    pub(crate) fn find_in_lane(&self, lane: &Lane) -> Option<LockPath> {
+        let state = self.state.lock();
+        let lock = state
+            .locks
+            .values()
+            .find(|lock| lock.lane.as_str().starts_with(lane.as_str()))?;
+        lock.paths.first().cloned()
     }
 
     /// Records a warning about a line, and returns whether it's the first.

@@ -47,7 +47,8 @@ impl Task {
     /// This method is cancel safe. If you drop the future once the request is in flight, this task is still completed
     /// and nothing is claimed.
     pub fn complete_and_claim(&self, result: impl Serialize, tags: impl Tags) -> CompleteAndClaimBuilder<'_> {
-        self.end_and_claim(encode_result(&result).map(Ok), tags)
+        let result = self.require_unhalted().and_then(|()| encode_result(&result));
+        self.end_and_claim(result.map(Ok), tags)
     }
 
     /// Like [`Task::complete_and_claim`], but fails this task instead of completing it.
@@ -59,7 +60,7 @@ impl Task {
     /// This method is cancel safe. If you drop the future once the request is in flight, the failure is still recorded
     /// and nothing is claimed.
     pub fn fail_and_claim(&self, failure: impl Into<Failure>, tags: impl Tags) -> CompleteAndClaimBuilder<'_> {
-        self.end_and_claim(Ok(Err(failure.into())), tags)
+        self.end_and_claim(self.vet_failure(failure.into()).map(Err), tags)
     }
 
     /// Works out how to record an outcome.

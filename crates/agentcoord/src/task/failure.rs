@@ -5,6 +5,7 @@ use std::error::Error;
 use std::fmt::{self, Display};
 use std::time::Duration;
 
+use agentcoord_core::workflow::Wait;
 use agentcoord_core::{Result, json, limits};
 use serde::Serialize;
 
@@ -15,12 +16,13 @@ pub(crate) type Outcome = Result<Option<String>, Failure>;
 const TRUNCATION_MARKER: &str = " [truncated]";
 
 /// What happens to a task after an unsuccessful attempt.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RetryPolicy {
     Retry,
     Fatal,
     PutBack,
     Snooze(Duration),
+    Wait(Box<Wait>),
 }
 
 /// Why an attempt at a task didn't succeed, and what should happen to the task next.
@@ -69,8 +71,13 @@ impl Failure {
         Self::new(reason, RetryPolicy::Snooze(delay))
     }
 
+    pub(crate) fn wait(wait: Wait) -> Self {
+        Self::new(format!("the task is {wait}"), RetryPolicy::Wait(Box::new(wait)))
+    }
+
     fn with_causes(error: &dyn Error) -> Self {
         let mut reason = error.to_string();
+        let mut policy = RetryPolicy::Retry;
         let mut source = error.source();
 
         while let Some(cause) = source {
@@ -79,10 +86,13 @@ impl Failure {
             if !reason.contains(&text) {
                 reason = format!("{reason}: {text}");
             }
+            if let Some(FailureCause(failure)) = cause.downcast_ref() {
+                policy = failure.policy.clone();
+            }
             source = cause.source();
         }
 
-        Self::retry(reason)
+        Self::new(reason, policy)
     }
 
     pub(crate) fn from_panic(panic: &(dyn Any + Send)) -> Self {
@@ -100,8 +110,8 @@ impl Failure {
         self.policy == RetryPolicy::Retry
     }
 
-    pub(crate) fn policy(&self) -> RetryPolicy {
-        self.policy
+    pub(crate) fn policy(&self) -> &RetryPolicy {
+        &self.policy
     }
 
     /// Returns the reason, cleaned up and truncated so that it can be stored with the task.
@@ -122,6 +132,11 @@ impl<'a, E: Into<Box<dyn Error + 'a>>> From<E> for Failure {
         Self::with_causes(&*error.into())
     }
 }
+
+/// A [`Failure`] as the source of an error. When that error becomes a failure again, it gets this one's retry policy.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct FailureCause(pub(crate) Failure);
 
 /// An error that a handler can return from [`Worker::serve`](crate::Worker::serve): a [`Failure`], an `anyhow::Error`, a
 /// boxed error, or any other error that's `Send` and `Sync`.

@@ -12,6 +12,7 @@ use agentcoord_core::op::{Verb, decode};
 use agentcoord_core::record::{Event, TaskRecord};
 use agentcoord_core::table::Table;
 use agentcoord_core::task::{CompleteTask, FailTask, ReleaseTask, SnoozeTask, TaskStatus, TurnTasks};
+use agentcoord_core::workflow::Wait;
 use agentcoord_core::{Result, boxed, limits};
 
 use super::{Outcome, RetryPolicy, Task};
@@ -42,6 +43,8 @@ pub enum Fate {
     Failed(String),
     /// The task returns to the queue after this delay, and the attempt didn't count.
     Released(Duration),
+    /// The task returns to the queue when this wait is over, and the attempt didn't count.
+    Waiting(Wait),
     /// Another session holds the claim on this one's behalf, as the merge queue does.
     Delegated,
     /// The claim was taken away from its holder.
@@ -172,7 +175,8 @@ impl Task {
 
         match failure.policy() {
             RetryPolicy::PutBack => Fate::Released(Duration::ZERO),
-            RetryPolicy::Snooze(delay) => Fate::Released(delay),
+            RetryPolicy::Snooze(delay) => Fate::Released(*delay),
+            RetryPolicy::Wait(wait) => Fate::Waiting(Wait::clone(wait)),
             RetryPolicy::Fatal => Fate::Failed(reason),
             RetryPolicy::Retry if self.attempt() < self.detail.task.max_attempts => {
                 Fate::Retried(reason, self.max_retry_delay())

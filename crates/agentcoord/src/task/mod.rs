@@ -8,9 +8,12 @@ mod outcome;
 mod queue;
 mod tags;
 mod wait;
+mod watch;
+mod workflow;
 
 use std::fmt::{self, Display};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use agentcoord_core::Result;
@@ -22,9 +25,10 @@ use agentcoord_core::task::{
     TaskDetail, TaskStatus,
 };
 use agentcoord_core::time::millis;
+use agentcoord_core::workflow::ParkTask;
 pub use complete_and_claim::CompleteAndClaimBuilder;
 pub(crate) use complete_and_claim::EndRequest;
-pub use failure::{Failure, IntoFailure};
+pub use failure::{Failure, FailureCause, IntoFailure};
 pub(crate) use failure::{Outcome, RetryPolicy, encode_result, truncate_result};
 pub(crate) use fate::ClaimStatus;
 pub use fate::Fate;
@@ -35,6 +39,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 pub use tags::Tags;
 pub use wait::{WaitTaskBuilder, WaitTasksBuilder};
+pub use watch::TaskWatch;
+pub use workflow::{ApprovalOutcome, Call as WorkflowCall, SubtasksBuilder, TaskApprovalBuilder, WorkflowError};
 
 use crate::audit_entry::Entry;
 use crate::connection::UnreadClaim;
@@ -56,6 +62,9 @@ pub struct Task {
     last_valid_csn: AtomicU64,
     is_completed: AtomicBool,
     releases_on_drop: bool,
+    is_in_worker: AtomicBool,
+    /// Set by the first step or wait.
+    run: OnceLock<Arc<workflow::Run>>,
 }
 
 impl fmt::Debug for Task {
@@ -92,6 +101,8 @@ impl Task {
             last_valid_csn: AtomicU64::new(0),
             is_completed: AtomicBool::new(false),
             releases_on_drop: false,
+            is_in_worker: AtomicBool::new(false),
+            run: OnceLock::new(),
         })
     }
 
@@ -284,6 +295,7 @@ impl Task {
     /// Like [`Task::complete`], for a result that's already JSON text.
     #[doc(hidden)]
     pub async fn complete_raw(&self, result: Option<String>) -> Result<()> {
+        self.require_unhalted()?;
         self.end(self.complete_request(result)).await?;
         self.is_completed.store(true, Ordering::Relaxed);
         Ok(())
@@ -304,7 +316,7 @@ impl Task {
     /// # Errors
     /// `Stale` if the claim is over, in which case nothing is written.
     pub async fn fail(&self, failure: impl Into<Failure> + Send) -> Result<TaskStatus> {
-        let failure = failure.into();
+        let failure = self.vet_failure(failure.into())?;
         match self.fail_request(&failure)? {
             Some(request) => self.end(request).await,
             None => self.put_back(&failure).await,
@@ -313,17 +325,23 @@ impl Task {
 
     /// Returns the task to the queue, for a failure that doesn't count as an attempt.
     pub(crate) async fn put_back(&self, failure: &Failure) -> Result<TaskStatus> {
-        let RetryPolicy::Snooze(delay) = failure.policy() else {
-            return self.release().await.map(|()| TaskStatus::Pending);
-        };
+        let key = self.key();
+        let token = self.token();
 
-        let request = SnoozeTask {
-            key: self.key(),
-            token: self.token(),
-            delay: millis(delay),
-            reason: Some(failure.reason().to_owned()),
-        };
-        self.end(request).await
+        match failure.policy() {
+            RetryPolicy::Snooze(delay) => {
+                let reason = Some(failure.reason().to_owned());
+                self.end(SnoozeTask {
+                    key,
+                    token,
+                    delay: millis(*delay),
+                    reason,
+                })
+                .await
+            }
+            RetryPolicy::Wait(wait) => self.end(ParkTask::new(key, token, wait)).await,
+            _ => self.end(ReleaseTask { key, token }).await,
+        }
     }
 
     /// Builds the request that records a failure. Returns `None` if the task should just go back in the queue.
@@ -331,7 +349,7 @@ impl Task {
         let retry = match failure.policy() {
             RetryPolicy::Retry => true,
             RetryPolicy::Fatal => false,
-            RetryPolicy::PutBack | RetryPolicy::Snooze(_) => return Ok(None),
+            RetryPolicy::PutBack | RetryPolicy::Snooze(_) | RetryPolicy::Wait(_) => return Ok(None),
         };
 
         let task = &self.detail.task;
@@ -351,7 +369,7 @@ impl Task {
     /// # Errors
     /// `Stale` if the claim is over, and `Invalid` for a delay of more than ten years.
     pub async fn snooze(&self, delay: Duration, reason: impl Display + Send) -> Result<()> {
-        self.put_back(&Failure::snooze(delay, reason)).await.map(drop)
+        self.fail(Failure::snooze(delay, reason)).await.map(drop)
     }
 
     /// Gives up the claim, and returns the task to its place in the queue.
@@ -359,10 +377,6 @@ impl Task {
     /// # Errors
     /// `Stale` if the claim is over, in which case nothing is written.
     pub async fn release(&self) -> Result<()> {
-        let request = ReleaseTask {
-            key: self.key(),
-            token: self.token(),
-        };
-        self.end(request).await.map(drop)
+        self.fail(Failure::put_back("the program released it")).await.map(drop)
     }
 }

@@ -5,6 +5,7 @@ use std::fmt;
 use agentcoord_core::task::{TaskDetail, TaskStatus};
 use agentcoord_core::{Error, Result, Store, boxed};
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use crate::connection::{Connection, TaskState};
 
@@ -24,7 +25,9 @@ pub struct TaskOutcome {
 }
 
 /// How a task finished, or why it hasn't.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+// Saved steps store this format.
+#[serde(rename_all = "snake_case")]
 pub enum OutcomeKind {
     /// The task completed.
     Completed {

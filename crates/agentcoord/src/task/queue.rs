@@ -9,6 +9,7 @@ use agentcoord_core::task::{
     TaskStatus,
 };
 use agentcoord_core::time::millis;
+use agentcoord_core::workflow::RestartTask;
 use agentcoord_core::{Error, Result, boxed};
 
 use super::{Tags, Task};
@@ -74,16 +75,22 @@ impl CoordinationClient {
     /// Like [`CoordinationClient::create_tasks`], for callers that need to know how far a failed call got.
     #[doc(hidden)]
     pub async fn create_tasks_into(&self, mut tasks: Vec<NewTask>, created: &mut Vec<CreatedTask>) -> Result<()> {
-        let root = &self.connection().config().root;
-        for task in &mut tasks {
-            let paths = lock_paths(root, self.cwd(), &task.touches)?;
-            task.touches = paths.iter().map(ToString::to_string).collect();
-        }
+        self.resolve_touches(&mut tasks)?;
 
         while !tasks.is_empty() {
             let rest = tasks.split_off(CreateTasks::chunk(tasks.iter()));
             let batch = std::mem::replace(&mut tasks, rest);
             created.extend(self.run(CreateTasks::new(batch)).await?.items);
+        }
+        Ok(())
+    }
+
+    /// Makes the paths that the tasks touch relative to the workspace's root.
+    pub(super) fn resolve_touches(&self, tasks: &mut [NewTask]) -> Result<()> {
+        let root = &self.connection().config().root;
+        for task in tasks {
+            let paths = lock_paths(root, self.cwd(), &task.touches)?;
+            task.touches = paths.iter().map(ToString::to_string).collect();
         }
         Ok(())
     }
@@ -132,7 +139,8 @@ impl CoordinationClient {
         self.run(edit(EditTask::new(task.record.id))).await.map(drop)
     }
 
-    /// Cancels a task, even if it has been claimed. Its worker is notified through [`Task::lost`].
+    /// Cancels a task, even if it has been claimed. Its worker is notified through [`Task::lost`]. Its pending
+    /// [request](Task::approval) and unfinished [subtasks](Task::subtasks) are cancelled too.
     ///
     /// ```
     /// use agentcoord::TaskStatus;
@@ -153,7 +161,9 @@ impl CoordinationClient {
             key: id.to_owned(),
             reason,
         };
-        self.run(request).await.map(drop)
+        self.run(request).await?;
+        self.connection().finish_cancelling().await;
+        Ok(())
     }
 
     /// Marks a task that no agent has started as completed, because the work was done elsewhere.
@@ -171,10 +181,24 @@ impl CoordinationClient {
     /// Retries a failed, cancelled or dead task, by returning it to the queue with a full set of attempts. Returns its
     /// new status.
     ///
+    /// It keeps its [saved steps](Task::step). If it stopped at a request that was denied, it asks again, and if it
+    /// stopped at subtasks that failed, it retries them.
+    ///
     /// # Errors
     /// `NotFound` if the task doesn't exist, or `WrongState` if it's completed or hasn't finished yet.
     pub async fn redrive_task(&self, id: &str) -> Result<TaskStatus> {
         Ok(self.run(RedriveTask { key: id.to_owned() }).await?.status)
+    }
+
+    /// Like [`CoordinationClient::redrive_task`], but forgets the task's saved steps, and cancels its pending request and
+    /// unfinished subtasks. This also works on a task that's waiting.
+    ///
+    /// # Errors
+    /// `NotFound` if the task doesn't exist, or `WrongState` if it isn't waiting, failed, cancelled or dead.
+    pub async fn restart_task(&self, id: &str) -> Result<TaskStatus> {
+        let restarted = self.run(RestartTask { key: id.to_owned() }).await?;
+        self.connection().finish_cancelling().await;
+        Ok(restarted.status)
     }
 
     /// Claims the next task that has at least one of `tags`. Pass `"backend"`, `["backend", "docs"]`, or `[]` for any

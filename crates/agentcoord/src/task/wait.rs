@@ -23,8 +23,7 @@ impl CoordinationClient {
     /// A task has finished once it's completed or cancelled, or has failed and won't be retried. This also stops
     /// waiting for a task that can never run because of its dependencies.
     ///
-    /// A worker's handler keeps its slot while it waits, so handlers that wait for subtasks can deadlock. Create a task
-    /// that depends on the subtasks instead, and have it call [`dependency_results`](crate::Task::dependency_results).
+    /// A worker's handler would keep its slot while it waits, so use [`Task::subtasks`](crate::Task::subtasks) there.
     ///
     /// ```
     /// use std::time::Duration;

@@ -47,7 +47,13 @@ impl Handler {
 
         // A `JoinSet` aborts the handler when it's dropped, which happens before the task is released.
         let mut running = JoinSet::new();
-        running.spawn(async move { start(handler_task, claim_lost).await }.in_current_span());
+        let handle = async move {
+            handler_task.enter_worker();
+            let returned = start(Arc::clone(&handler_task), claim_lost).await;
+            handler_task.let_steps_save(&returned).await;
+            returned
+        };
+        running.spawn(handle.in_current_span());
 
         let mut notify_lost = Some(notify_lost);
         // This is set if the claim ends while the handler is still running, and then takes precedence over its result.
@@ -83,7 +89,8 @@ impl Handler {
         match fate {
             Some(fate) => HandlerExit::ClaimEnded(fate),
             None if task.is_completed() => HandlerExit::ClaimEnded(Fate::Completed),
-            None => HandlerExit::Returned(result),
+            // Frameworks wrap and swallow errors, so a wait or a misuse counts whatever the handler has returned.
+            None => HandlerExit::Returned(task.halt().map_or(result, Err)),
         }
     }
 }

@@ -12,6 +12,7 @@ mod slot;
 mod succession;
 mod summary;
 mod trace;
+mod waiting;
 
 use std::fmt;
 use std::pin::Pin;
@@ -158,8 +159,8 @@ impl Worker {
     }
 
     /// Stops the worker once there's nothing left to claim, none of its tasks is running, and none that it failed or
-    /// snoozed is still due to return to the queue. It doesn't wait for other workers' tasks, unlike
-    /// [`Worker::until_done`].
+    /// snoozed is still due to return to the queue. It also stays until the tasks that it has left
+    /// [waiting](Task::sleep) have finished. It doesn't wait for other workers' tasks, unlike [`Worker::until_done`].
     pub fn until_empty(mut self) -> Self {
         self.config.until = self.config.until.max(Until::Empty);
         self
@@ -242,7 +243,7 @@ impl Worker {
 
     /// Gives running handlers this long to finish once the worker stops claiming. After that, they're dropped, and
     /// their tasks return to the queue without using up an attempt. This is shorthand for [`Worker::release_when`] with
-    /// a timer. A handler that's waiting for an approval or a lock uses up this time too.
+    /// a timer. A handler that's waiting for a lock uses up this time too.
     pub fn grace(self, grace: Duration) -> Self {
         // The async block keeps the timer from starting until it's first polled.
         self.release_when(async move { tokio::time::sleep(grace).await })

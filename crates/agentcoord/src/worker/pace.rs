@@ -198,7 +198,8 @@ impl Pace {
                     self.interruptions.send_replace(());
                 }
             }
-            Fate::Delegated => {}
+            // Neither says whether the cause of the failures has gone.
+            Fate::Waiting(_) | Fate::Delegated => {}
         }
 
         if was_throttled {

@@ -91,8 +91,10 @@ impl Recorder {
             EndRequest::PutBack(failure) => {
                 guard.task.put_back(failure).await?;
                 // The reason isn't stored with the task, so log it instead.
-                let reason = failure.reason();
-                tracing::info!(task = guard.task.id(), reason, "returned a task to the queue");
+                if *failure.policy() == RetryPolicy::PutBack {
+                    let reason = failure.reason();
+                    tracing::info!(task = guard.task.id(), reason, "returned a task to the queue");
+                }
                 return Ok(Receipt {
                     is_recorded: true,
                     next: None,
@@ -103,7 +105,7 @@ impl Recorder {
         end.validate()?;
 
         // A retryable failure may start a pause, so its slot has to ask for a new permit before it claims again.
-        let may_back_off = matches!(outcome, Err(failure) if failure.policy() == RetryPolicy::Retry);
+        let may_back_off = matches!(outcome, Err(failure) if failure.is_retry());
         let wants_next = !may_back_off && self.phases.is_claiming();
         let takes_next = if wants_next { permit.claim_next() } else { false };
 

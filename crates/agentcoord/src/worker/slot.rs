@@ -20,6 +20,7 @@ use super::phase::{Phase, Phases};
 use super::recorder::Recorder;
 use super::summary::WorkerSummary;
 use super::trace;
+use super::waiting::WaitingTasks;
 use crate::session::CoordinationClient;
 use crate::task::{self, Fate, Task};
 
@@ -71,6 +72,7 @@ pub(super) struct Slots {
     idle_waiter: tokio::sync::Mutex<()>,
     /// The tasks whose handlers are running. A handler can outlast its claim.
     running: watch::Sender<HashSet<String>>,
+    waiting: WaitingTasks,
     summary: Mutex<WorkerSummary>,
 }
 
@@ -89,6 +91,7 @@ impl Slots {
             handler,
             idle_waiter: tokio::sync::Mutex::default(),
             running: watch::Sender::default(),
+            waiting: WaitingTasks::default(),
             summary: Mutex::default(),
         }
     }
@@ -232,8 +235,10 @@ impl Slots {
     /// Waits until there's no task left that the worker waits for. Returns the number of tasks that it has started.
     async fn wait_until_finished(&self) -> Result<u64> {
         let started = self.pace.wait_until_idle().await;
+        let client = self.client();
+        self.waiting.finished(client.connection()).await?;
+
         if self.config.until == Until::Done {
-            let client = self.client();
             client
                 .connection()
                 .wait_until_done(client.session_id(), &self.config.claim.tags)
@@ -345,6 +350,9 @@ impl Slots {
 
     fn report(&self, task: &Task, fate: &Fate) {
         task.remember_release();
+        if self.stops_when_idle() {
+            self.waiting.record(task.id(), fate);
+        }
         self.summary.lock().record(fate);
         (self.config.on_fate)(task, fate);
     }

@@ -14,7 +14,7 @@ pub struct WorkerSummary {
     /// Tasks that failed permanently, because of a fatal failure, or because they ran out of attempts or their lease
     /// expired too often.
     pub failed: u64,
-    /// Tasks that were put back or snoozed, or were still in the merge queue when the worker was stopped.
+    /// Tasks that were put back, snoozed or left waiting, or were still in the merge queue when the worker was stopped.
     pub released: u64,
     /// Claims that were lost before the result could be recorded, so nothing was written.
     pub lost: u64,
@@ -30,7 +30,7 @@ impl WorkerSummary {
             Fate::Completed => self.completed += 1,
             Fate::Retried(..) => self.retried += 1,
             Fate::Dead(_) | Fate::Failed(_) => self.failed += 1,
-            Fate::Released(_) | Fate::Delegated => self.released += 1,
+            Fate::Released(_) | Fate::Waiting(_) | Fate::Delegated => self.released += 1,
             Fate::Lost { is_dead, .. } => {
                 self.lost += 1;
                 self.failed += u64::from(*is_dead);

@@ -13,6 +13,7 @@ pub(super) fn report_fate(fate: &Fate) {
     match fate {
         Fate::Completed => info!("task completed"),
         Fate::Released(delay) => info!(?delay, "task returned to the queue"),
+        Fate::Waiting(wait) => info!("task is {wait}"),
         Fate::Delegated => info!("task handed over to another session"),
         Fate::Retried(reason, within) => warn!(reason, ?within, "task failed, and will be retried"),
         Fate::Dead(reason) | Fate::Failed(reason) => warn!(reason, "task failed"),

@@ -105,6 +105,7 @@ pub(super) fn report_fate(task: &Task, fate: &Fate, is_quiet: bool) {
         }
         _ if is_quiet => return,
         Fate::Completed => "done".to_owned(),
+        Fate::Waiting(wait) => wait.to_string(),
         Fate::Released(Duration::ZERO) => "returned to the queue".to_owned(),
         Fate::Released(delay) => format!("snoozed for {}", format(delay)),
         Fate::Delegated => "still in the merge queue".to_owned(),

@@ -1,0 +1,58 @@
+//! What the three kinds of wait have in common.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use agentcoord_core::Result;
+use agentcoord_core::time::{LeaseMs, NEVER};
+use agentcoord_core::workflow::{Awaited, SavedStep, Wait};
+
+use super::error::WorkflowError;
+use super::run::Call;
+use crate::task::Task;
+
+impl Task {
+    /// Returns what has been saved for a wait. Unless the task has been past it before, this first lets the running
+    /// steps finish, and checks that the task holds no lock.
+    pub(super) async fn prepare_wait<'a>(&'a self, call: &'a Call) -> Result<Option<&'a SavedStep>, WorkflowError> {
+        let saved = self.find_saved(call).await?;
+        if saved.is_some_and(|saved| saved.value.is_some() && saved.retried_at.is_none()) {
+            return Ok(saved);
+        }
+
+        call.let_steps_finish().await?;
+        match self.client.held_locks().find_in_lane(&self.owner().lane) {
+            Some(path) => Err(call.fail_task(format!(
+                "a task can't keep its lock on {path} while it waits; release the lock first, and take it again afterwards"
+            ))),
+            None => Ok(saved),
+        }
+    }
+
+    /// In a worker, ends the handler until the wait is over. Anywhere else, runs `block` for as long as the claim lasts.
+    pub(super) async fn wait_for<T>(
+        &self,
+        call: &Call,
+        awaited: Awaited,
+        block: impl Future<Output = Result<T>>,
+    ) -> Result<T, WorkflowError> {
+        if self.is_in_worker.load(Ordering::Relaxed) {
+            let step = call.name().to_owned();
+            return Err(call.suspend(Wait { step, awaited }).await);
+        }
+
+        tokio::select! {
+            outcome = block => Ok(outcome?),
+            () = self.lost() => Err(self.stale_claim_error().into()),
+        }
+    }
+
+    /// Returns how long it is until a time on the lease clock.
+    pub(super) async fn time_left(&self, until: LeaseMs) -> Result<Duration> {
+        if until == NEVER {
+            return Ok(Duration::MAX);
+        }
+        let (_, clock) = self.patient_client().store().await?.now().await?;
+        Ok(Duration::from_millis(until.saturating_sub(clock.now)))
+    }
+}
