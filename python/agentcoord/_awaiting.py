@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import inspect
 import itertools
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator
 from contextlib import AbstractAsyncContextManager
@@ -39,6 +40,11 @@ async def run(call: Call[T]) -> T:
         call.cancel()
         raise
     return call.take()
+
+
+async def resolve(result: object) -> object:
+    """Returns what a step's function has produced, which has to be awaited if the function is asynchronous."""
+    return await result if inspect.isawaitable(result) else result
 
 
 def lane() -> str:

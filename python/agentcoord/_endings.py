@@ -8,8 +8,8 @@ from itertools import pairwise
 
 from . import _json
 from ._calls import logger
-from ._native import Ending
-from .errors import Fatal, InvalidInput, Snooze
+from ._native import Ending, Task
+from .errors import Denied, Fatal, InvalidInput, Snooze
 
 
 def is_interruption(error: BaseException) -> bool:
@@ -30,37 +30,69 @@ def is_interruption(error: BaseException) -> bool:
     return False
 
 
-def after_return(task_id: str, result: object) -> Ending:
+def after_return(task: Task, result: object) -> Ending:
     """Completes the task, unless the result can't be stored. Another attempt wouldn't help with that."""
     try:
         return Ending.complete(_json.encode("the handler's result", result))
     except Exception as error:
-        return after_raise(task_id, Fatal(error))
+        return after_raise(task, Fatal(error))
 
 
 def after_block(error: BaseException) -> Ending:
     """Ends the task of a `with` block that raised an exception. A cancellation releases it, like an interruption."""
+    error = unwrap(error)
     is_failure = isinstance(error, Exception | SystemExit) and not is_interruption(error)
-    return from_exception(error) if is_failure else Ending.release()
+    return _from_exception(error) if is_failure else Ending.release()
 
 
-def after_raise(task_id: str, error: BaseException) -> Ending:
+def after_raise(task: Task, error: BaseException) -> Ending:
     """Logs a handler's exception, and fails or snoozes the task."""
-    if isinstance(error, Fatal):
-        logger.error("task %s failed and won't be retried: %s", task_id, error, exc_info=error.__cause__)
-    elif not isinstance(error, Snooze):
-        logger.error("the handler of task %s raised an exception", task_id, exc_info=error)
-    return from_exception(error)
+    if task.is_suspended:
+        # The worker knows about the wait, whatever has become of its exception, and ignores this ending.
+        return Ending.release()
+
+    inner = unwrap(error)
+    if _is_fatal(inner):
+        logger.error("task %s failed and won't be retried: %s", task.id, inner, exc_info=inner.__cause__)
+    elif not isinstance(inner, Snooze):
+        logger.error("the handler of task %s raised an exception", task.id, exc_info=error)
+    return _from_exception(inner)
 
 
-def from_exception(error: BaseException) -> Ending:
+def unwrap(error: BaseException) -> BaseException:
+    """Returns the exception that counts, out of those that a task group has wrapped."""
+    # Python 3.10 only has the class in a backport.
+    if not any(base.__name__ == "BaseExceptionGroup" for base in type(error).__mro__):
+        return error
+    return max(map(unwrap, getattr(error, "exceptions", ())), key=_severity, default=error)
+
+
+def _severity(error: BaseException) -> tuple[int, float]:
+    """Ranks exceptions that were raised together. A snooze mustn't hide a real failure, and the longest one wins."""
+    if is_interruption(error):
+        return 4, 0
+    if _is_fatal(error):
+        return 3, 0
+    if isinstance(error, Snooze):
+        return 1, error.delay
+    if isinstance(error, Exception | SystemExit):
+        return 2, 0
+    return 0, 0
+
+
+def _is_fatal(error: BaseException) -> bool:
+    # Another attempt would get the same verdict from `Task.approval`, whereas `request_approval` may ask again.
+    return isinstance(error, Fatal) or (isinstance(error, Denied) and error.outcome is not None)
+
+
+def _from_exception(error: BaseException) -> Ending:
     """Fails or snoozes the task."""
     if isinstance(error, Snooze):
         try:
             return Ending.snooze(float(error.delay), str(error.reason))
         except (InvalidInput, OverflowError) as invalid:
             return Ending.fail(str(invalid), retry=False)
-    if isinstance(error, Fatal):
+    if _is_fatal(error):
         return Ending.fail(str(error), retry=False)
 
     # Unlike str(), this names the type, and copes with an exception that can't be printed.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import reprlib
 from decimal import Decimal
-from typing import Any
+from typing import Any, NoReturn
 
 from .errors import InvalidInput
 
@@ -33,11 +33,16 @@ def _parse_float(digits: str) -> float:
     return number if repr(number) == digits else ExactFloat(digits)
 
 
+def _refuse(value: object) -> NoReturn:
+    advice = '; convert it with model_dump(mode="json")' if hasattr(value, "model_dump") else ""
+    raise TypeError(f"Object of type {type(value).__name__} is not JSON serializable{advice}")
+
+
 _SCALARS = {str, int, float, bool, type(None)}
 
 _decode = json.JSONDecoder(parse_float=_parse_float).decode
 # By default, Python writes NaN and Infinity, which aren't JSON, and escapes text to as much as three times its size.
-_encode = json.JSONEncoder(allow_nan=False, ensure_ascii=False).encode
+_encode = json.JSONEncoder(allow_nan=False, ensure_ascii=False, default=_refuse).encode
 
 
 def decode(text: str | None) -> Any:

@@ -105,12 +105,12 @@ class Pool(Generic[T]):
     async def _handle(self, task: _native.Task) -> _native.Ending:
         try:
             with handling(task):
-                return after_return(task.id, await self._handler(self._wrap(task)))
+                return after_return(task, await self._handler(self._wrap(task)))
         except SystemExit as error:
             # Letting this out stops the event loop, which is also right in a child that the handler has forked.
             if is_interruption(error) or os.getpid() != self._process:
                 raise
-            return after_raise(task.id, error)
+            return after_raise(task, error)
 
     def _cancel(self, token: int) -> None:
         # A second cancellation would interrupt the handler's cleanup.
@@ -132,7 +132,9 @@ class Pool(Generic[T]):
         except BaseException as error:
             # A cancellation that didn't come from here counts as a failure, or the task could come back forever.
             is_expected = was_cancelled and isinstance(error, asyncio.CancelledError)
-            ending = _native.Ending.release() if is_expected else after_raise(task.id, error)
+            ending = _native.Ending.release() if is_expected else after_raise(task, error)
+        # The exception's traceback now includes this frame. That cycle would keep the handler's locals alive.
+        del running
 
         # A handler that catches its cancellation and returns, or raises something else, still hasn't done its work.
         job.finish(_native.Ending.release() if was_cancelled else ending)

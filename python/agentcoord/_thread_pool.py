@@ -155,13 +155,13 @@ class Pool(Generic[T]):
             # This is how a thread finds out that it should stop, so it isn't worth a traceback.
             if task.is_lost and isinstance(error, LeaseLost | SessionEnded):
                 return _native.Ending.release()
-            return self._abort(error) if is_interruption(error) else after_raise(task.id, error)
+            return self._abort(error) if is_interruption(error) else after_raise(task, error)
 
         # A lambda or a decorator can hide an asynchronous handler until it's called.
         if inspect.iscoroutine(result):
             result.close()
             return self._abort(_asynchronous_handler(self._handler))
-        return after_return(task.id, result)
+        return after_return(task, result)
 
     def _call_handler(self, task: _native.Task) -> object:
         with handling(task):

@@ -17,6 +17,11 @@ _threads: WeakKeyDictionary[threading.Thread, int] = WeakKeyDictionary()
 _lane: ContextVar[str] = ContextVar("agentcoord lane", default="")
 
 
+def resolve(result: object) -> object:
+    """Returns what a step's function has produced."""
+    return result
+
+
 def lane() -> str:
     """Names the thread that asks for a lock: a deadlock is a circle of threads, not of whole sessions."""
     # A thread's ID won't do, because a lock can outlive its thread, whose ID is then reused.

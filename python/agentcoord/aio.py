@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import math
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import suppress
 from datetime import datetime
 from types import TracebackType
@@ -16,6 +16,7 @@ from . import _parse as parse
 from ._async.events import EventStream
 from ._async.semaphore import Permit, Semaphore
 from ._async.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, TaskQueue
+from ._async.workflow import WorkflowMethods
 from ._awaiting import lane, lock_around, pending, run
 from ._calls import call_site
 from ._endings import after_block
@@ -26,7 +27,7 @@ from ._session import absolute, create_temporary, delete_temporary, no_variable,
 from ._task_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, check_arguments, wait_forever
 from ._unused import WarnsIfUnused
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, Snooze, TaskFailed
-from .records import LockInfo, TaskOutcome, Worked
+from .records import LockInfo, TaskInfo, TaskOutcome, Worked
 
 __all__ = [
     "AgentRegistry",
@@ -35,6 +36,7 @@ __all__ = [
     "AuditLog",
     "Board",
     "CoordinationClient",
+    "Denied",
     "EventStream",
     "Fatal",
     "FileLock",
@@ -285,9 +287,19 @@ class CoordinationClient:
         """Cancels a task, even one that's running. Raises `Refused` if it's already completed or cancelled."""
         await run(self._session.cancel_task(parse.text("task_id", task_id), parse.optional(parse.text, "reason", reason)))
 
-    async def redrive_task(self, task_id: str) -> None:
-        """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset."""
-        await run(self._session.redrive_task(parse.text("task_id", task_id)))
+    async def redrive_task(self, task_id: str, *, from_start: bool = False) -> None:
+        """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset.
+
+        The task keeps its saved steps. If it stopped at a denied request or at failed subtasks, it asks again or
+        retries them. `from_start=True` forgets the steps, cancels what's outstanding, and also works on a waiting task.
+        """
+        await run(self._session.redrive_task(parse.text("task_id", task_id), parse.flag("from_start", from_start)))
+
+    async def watch_task(self, task_id: str) -> AsyncIterator[TaskInfo]:
+        """Yields a task's current state, and then each progress note and change until it finishes."""
+        watch = await run(_native.Tasks(self._session).watch(parse.text("task_id", task_id)))
+        while task := await run(watch.next()):
+            yield task
 
     async def wait_task(self, task_id: str, *, timeout: Timeout = math.inf) -> TaskOutcome:
         """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait."""
@@ -327,8 +339,8 @@ class CoordinationClient:
         postponed. Any other exception counts as a failed attempt, and so does `sys.exit`.
 
         `limit` is the maximum number of tasks to claim. With `until_empty=True`, the worker stops when none of its
-        tasks is running, and there's nothing left to claim or retry. `until_done=True` also waits for the tasks that
-        other workers are running, for delayed tasks, and for its own blocked tasks if they can still run.
+        tasks is running or waiting, and there's nothing left to claim or retry. `until_done=True` also waits for the
+        tasks that other workers are running, for delayed tasks, and for its own blocked tasks if they can still run.
 
         To stop the worker yourself, pass a `threading.Event` as `until` (an `asyncio.Event` in `agentcoord.aio`). When
         you set the event, the worker stops claiming tasks. Running handlers then get `grace` seconds to finish before
@@ -501,7 +513,7 @@ class Lock(WarnsIfUnused):
 
         Raises `LeaseLost` if you had already lost the lock. In that case, another agent may have changed the files.
         """
-        self._mark_used()
+        self._mark_released()
         await run(self._lock.release())
 
     async def renew(self, ttl: Duration) -> None:
@@ -528,6 +540,7 @@ class Lock(WarnsIfUnused):
         return await _lock(self._session, self._lock, paths, intent, wait, ttl, shared)
 
     async def __aenter__(self) -> Lock:
+        self._require_unreleased(", ".join(self.paths), "lock_file")
         return self
 
     async def __aexit__(
@@ -544,7 +557,7 @@ class Lock(WarnsIfUnused):
 FileLock = Lock
 
 
-class Task:
+class Task(WorkflowMethods):
     """A claimed task. Finish it with `complete`, `fail`, `snooze` or `release`.
 
     You can also use the task as a context manager, which finishes it automatically. A normal exit completes the task,
@@ -641,6 +654,10 @@ class Approval:
     def __init__(self, approval: _native.Approval) -> None:
         self._approval = approval
         self.id = approval.id
+
+    async def cancel(self) -> None:
+        """Cancels the request. Raises `Refused` if it has already been decided."""
+        await run(self._approval.cancel())
 
     async def wait(self, timeout: Timeout = math.inf) -> None:
         """Waits for a decision, and returns normally if the action is approved.

@@ -6,7 +6,7 @@ from __future__ import annotations
 import functools
 import math
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Iterator, Callable, Iterable
 from contextlib import suppress
 from datetime import datetime
 from types import TracebackType
@@ -17,6 +17,7 @@ from . import _parse as parse
 from ._sync.events import EventStream
 from ._sync.semaphore import Permit, Semaphore
 from ._sync.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, TaskQueue
+from ._sync.workflow import WorkflowMethods
 from ._waiting import lane, lock_around, run
 from ._calls import call_site
 from ._endings import after_block
@@ -27,7 +28,7 @@ from ._session import absolute, create_temporary, delete_temporary, no_variable,
 from ._thread_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, check_arguments, wait_forever
 from ._unused import WarnsIfUnused
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, Snooze, TaskFailed
-from .records import LockInfo, TaskOutcome, Worked
+from .records import LockInfo, TaskInfo, TaskOutcome, Worked
 
 __all__ = [
     "AgentRegistry",
@@ -36,6 +37,7 @@ __all__ = [
     "AuditLog",
     "Board",
     "CoordinationClient",
+    "Denied",
     "EventStream",
     "Fatal",
     "FileLock",
@@ -284,9 +286,19 @@ class CoordinationClient:
         """Cancels a task, even one that's running. Raises `Refused` if it's already completed or cancelled."""
         run(self._session.cancel_task(parse.text("task_id", task_id), parse.optional(parse.text, "reason", reason)))
 
-    def redrive_task(self, task_id: str) -> None:
-        """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset."""
-        run(self._session.redrive_task(parse.text("task_id", task_id)))
+    def redrive_task(self, task_id: str, *, from_start: bool = False) -> None:
+        """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset.
+
+        The task keeps its saved steps. If it stopped at a denied request or at failed subtasks, it asks again or
+        retries them. `from_start=True` forgets the steps, cancels what's outstanding, and also works on a waiting task.
+        """
+        run(self._session.redrive_task(parse.text("task_id", task_id), parse.flag("from_start", from_start)))
+
+    def watch_task(self, task_id: str) -> Iterator[TaskInfo]:
+        """Yields a task's current state, and then each progress note and change until it finishes."""
+        watch = run(_native.Tasks(self._session).watch(parse.text("task_id", task_id)))
+        while task := run(watch.next()):
+            yield task
 
     def wait_task(self, task_id: str, *, timeout: Timeout = math.inf) -> TaskOutcome:
         """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait."""
@@ -326,8 +338,8 @@ class CoordinationClient:
         postponed. Any other exception counts as a failed attempt, and so does `sys.exit`.
 
         `limit` is the maximum number of tasks to claim. With `until_empty=True`, the worker stops when none of its
-        tasks is running, and there's nothing left to claim or retry. `until_done=True` also waits for the tasks that
-        other workers are running, for delayed tasks, and for its own blocked tasks if they can still run.
+        tasks is running or waiting, and there's nothing left to claim or retry. `until_done=True` also waits for the
+        tasks that other workers are running, for delayed tasks, and for its own blocked tasks if they can still run.
 
         To stop the worker yourself, pass a `threading.Event` as `until` (an `asyncio.Event` in `agentcoord.aio`). When
         you set the event, the worker stops claiming tasks. Running handlers then get `grace` seconds to finish before
@@ -498,7 +510,7 @@ class Lock(WarnsIfUnused):
 
         Raises `LeaseLost` if you had already lost the lock. In that case, another agent may have changed the files.
         """
-        self._mark_used()
+        self._mark_released()
         run(self._lock.release())
 
     def renew(self, ttl: Duration) -> None:
@@ -524,6 +536,7 @@ class Lock(WarnsIfUnused):
         return _lock(self._session, self._lock, paths, intent, wait, ttl, shared)
 
     def __enter__(self) -> Lock:
+        self._require_unreleased(", ".join(self.paths), "lock_file")
         return self
 
     def __exit__(
@@ -540,7 +553,7 @@ class Lock(WarnsIfUnused):
 FileLock = Lock
 
 
-class Task:
+class Task(WorkflowMethods):
     """A claimed task. Finish it with `complete`, `fail`, `snooze` or `release`.
 
     You can also use the task as a context manager, which finishes it automatically. A normal exit completes the task,
@@ -636,6 +649,10 @@ class Approval:
     def __init__(self, approval: _native.Approval) -> None:
         self._approval = approval
         self.id = approval.id
+
+    def cancel(self) -> None:
+        """Cancels the request. Raises `Refused` if it has already been decided."""
+        run(self._approval.cancel())
 
     def wait(self, timeout: Timeout = math.inf) -> None:
         """Waits for a decision, and returns normally if the action is approved.

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 import math
 from datetime import datetime, timedelta
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from .records import ApprovalOutcome
 
 
 class AgentCoordError(Exception):
@@ -57,6 +61,8 @@ class Denied(AgentCoordError):
     """The person who cast the deciding vote."""
     note: str | None
     """The reason they gave."""
+    outcome: ApprovalOutcome | None = None
+    """The request and all its votes, if it came from `Task.approval`."""
 
 
 class InvalidInput(AgentCoordError, ValueError):
@@ -111,7 +117,14 @@ class TaskFailed(AgentCoordError):
     """Explains why the task didn't complete."""
 
 
-# The two below are instructions to a worker rather than errors, so `except AgentCoordError` doesn't catch them.
+# The three below are instructions to a worker rather than errors, so `except AgentCoordError` doesn't catch them.
+
+
+class Suspended(BaseException):
+    """A wait raises this to end its handler, which runs again when the wait is over.
+
+    `except Exception` doesn't catch it. If something else does, the task still waits once the handler has returned.
+    """
 
 
 class Fatal(Exception):

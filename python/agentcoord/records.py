@@ -14,6 +14,7 @@ TaskStatus = Literal[
 ]
 ThreadStatus = Literal["active", "waiting", "resolved"]
 ApprovalStatus = Literal["pending", "approved", "rejected", "expired", "cancelled"]
+StepKind = Literal["step", "approval", "subtasks", "sleep"]
 
 
 @dataclass(frozen=True)
@@ -70,9 +71,35 @@ class Worked:
     failed: int
     """Tasks that failed and won't be retried."""
     released: int
-    """Tasks that were released or snoozed."""
+    """Tasks that were released, snoozed or left waiting."""
     lost: int
     """Tasks that the worker lost before it could record a result, for example because they were cancelled."""
+
+
+@dataclass(frozen=True)
+class Wait:
+    """What a task is waiting for."""
+
+    step: str
+    """The name that the handler gave the wait."""
+    kind: Literal["approval", "subtasks", "sleep"]
+    approval_id: str | None
+
+
+@dataclass(frozen=True)
+class SavedStep:
+    """A step or a wait that a task has saved."""
+
+    name: str
+    kind: StepKind
+    is_finished: bool
+    """False for a wait that the handler hasn't continued from."""
+    saved_at: datetime
+    """When it finished or, if it hasn't, when it began."""
+    result: Any
+    """What the step's function returned. A wait has no result."""
+    approval_id: str | None
+    subtask_ids: list[str]
 
 
 @dataclass(frozen=True)
@@ -100,10 +127,14 @@ class TaskInfo:
     lease_until: datetime | None
     finished_at: datetime | None
     note: str | None
-    """The latest progress note, or the reason for a snooze."""
+    """The latest progress note or saved step's name, or the reason for a snooze or a wait."""
     percent: int | None
     error: str | None
     """Why the latest attempt failed, or why the task was cancelled."""
+    waiting_for: Wait | None = field(default=None, kw_only=True)
+    """Set while the task is waiting. Its status is then `scheduled`."""
+    parent_id: str | None = field(default=None, kw_only=True)
+    """The task that this is a subtask of."""
 
 
 @dataclass(frozen=True)
@@ -212,6 +243,19 @@ class Vote:
 
 
 @dataclass(frozen=True)
+class ApprovalOutcome:
+    """How people decided a task's request."""
+
+    id: str
+    status: ApprovalStatus
+    by: str | None
+    """The person who cast the deciding vote."""
+    note: str | None
+    """The note on that vote."""
+    votes: list[Vote]
+
+
+@dataclass(frozen=True)
 class ApprovalInfo:
     """A summary of an approval request."""
 
@@ -224,6 +268,8 @@ class ApprovalInfo:
     expires_at: datetime
     quorum: int
     votes: list[Vote]
+    task_id: str | None = field(default=None, kw_only=True)
+    """The task that asked, if the request came from `Task.approval`."""
 
 
 @dataclass(frozen=True)

@@ -16,7 +16,7 @@ INTRODUCTION = """\
 # Python reference
 
 Everything here can be imported from `agentcoord`. For asyncio, use the classes in `agentcoord.aio`, and await every
-method except `locks`, `semaphore` and `EventStream.close`. `FileLock` is another name for `Lock`. The
+method except `locks`, `semaphore`, `watch_task` and `EventStream.close`. `FileLock` is another name for `Lock`. The
 [guide](../guides/python.md) has examples.
 
 A `Duration` is a number of seconds or a `timedelta`. A `timeout`, `wait` or `grace` can also be `None`, which means no
@@ -82,6 +82,8 @@ def members(cls):
 
 def describe(cls):
     found = members(cls)
+    if cls.name == "Task":
+        found += members(ast.parse((PACKAGE / "_sync/workflow.py").read_text()).body[-1])
     paragraphs = [f"### {cls.name}", one_line(ast.get_docstring(cls))]
 
     inherited = [f"everything in `{base.id}`" for base in cls.bases if base.id.endswith("Info")]

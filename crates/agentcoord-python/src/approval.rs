@@ -36,6 +36,11 @@ pub(crate) fn read_approvers(
     Ok(Some(approvers))
 }
 
+/// Cancels one of the agent's own requests.
+pub(crate) fn cancel(writer: Writer, id: String) -> Call {
+    writer.call(move |client| async move { Ok(client.approval(id).cancel().await?) })
+}
+
 /// A requested approval. It outlives the session.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Approval {
@@ -57,6 +62,10 @@ impl Approval {
 
 #[pymethods]
 impl Approval {
+    fn cancel(&self, py: Python<'_>) -> PyResult<Call> {
+        Ok(cancel(Writer::new(py, self.open.get(py)?)?, self.id.clone()))
+    }
+
     /// Waits for the decision, and returns its status, the person who cast the deciding vote, and their note.
     fn decision(&self, py: Python<'_>, wait: f64, cancels_handlers: bool) -> PyResult<Call> {
         let approval = Arc::clone(self.approval.get(py)?);

@@ -3,7 +3,7 @@
 use std::error::Error as _;
 
 use agentcoord::core::lock::Lock;
-use agentcoord::{CoordinationClient, Error, Noun, lock_path};
+use agentcoord::{CoordinationClient, Error, Noun, WorkflowError, lock_path};
 use pyo3::prelude::*;
 use pyo3::types::IntoPyDict;
 
@@ -13,7 +13,8 @@ use crate::interpreter::{instantiate, without_collector};
 /// An error, along with the conflicting lock if there is one.
 #[derive(Debug)]
 pub(crate) struct CallError {
-    error: Error,
+    /// Any error of the library. Most are wrapped in [`WorkflowError::Backend`].
+    error: WorkflowError,
     holder: Option<Lock>,
     /// Whether the caller's own session holds that lock.
     is_own: bool,
@@ -23,6 +24,12 @@ pub(crate) struct CallError {
 
 impl From<Error> for CallError {
     fn from(error: Error) -> Self {
+        WorkflowError::Backend(error).into()
+    }
+}
+
+impl From<WorkflowError> for CallError {
+    fn from(error: WorkflowError) -> Self {
         Self {
             error,
             holder: None,
@@ -62,7 +69,7 @@ impl CallError {
 
     /// Returns whether this error means that `client`'s session has ended. If so, the client takes note of that.
     pub(crate) fn is_end_of(&self, client: &CoordinationClient) -> bool {
-        self.lost_hold.is_none() && client.notice_end(&self.error)
+        self.lost_hold.is_none() && matches!(&self.error, WorkflowError::Backend(error) if client.notice_end(error))
     }
 
     pub(crate) fn raise(self, py: Python<'_>) -> PyErr {
@@ -79,6 +86,13 @@ impl CallError {
             );
             return exception(py, "SessionEnded", &text, &[]);
         }
+
+        let error = match error {
+            WorkflowError::Backend(error) => error,
+            WorkflowError::Suspended => return exception(py, "Suspended", &error.to_string(), &[]),
+            // Python runs a step's function and raises a denial itself, so this is a misuse.
+            _ => return exception(py, "Fatal", &error.to_string(), &[]),
+        };
 
         let text = sentence(&error);
         match &error {

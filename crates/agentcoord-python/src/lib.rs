@@ -28,6 +28,7 @@ mod settings;
 mod task;
 mod views;
 mod worker;
+mod workflow;
 mod writer;
 
 use pyo3::prelude::*;
@@ -58,10 +59,17 @@ mod _native {
     use super::task::Task;
     #[pymodule_export]
     use super::views::{
-        agents::Agents, approvals::Approvals, audit::Audit, board::Board, locks::list_locks, tasks::Tasks,
+        agents::Agents,
+        approvals::Approvals,
+        audit::Audit,
+        board::Board,
+        locks::list_locks,
+        tasks::{TaskWatch, Tasks},
     };
     #[pymodule_export]
     use super::worker::{Job, NativeWorker};
+    #[pymodule_export]
+    use super::workflow::Step;
 
     #[pymodule_init]
     fn init(module: &Bound<'_, PyModule>) -> PyResult<()> {

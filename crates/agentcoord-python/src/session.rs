@@ -145,7 +145,7 @@ impl Session {
         Writer::new(py, self.usable(py)?)
     }
 
-    fn resolve(&self, paths: &mut [String]) {
+    pub(crate) fn resolve(&self, paths: &mut [String]) {
         if let Some(directory) = &self.current_directory {
             directory.resolve(paths);
         }
@@ -279,9 +279,16 @@ impl Session {
         Ok(writer.call(move |client| async move { Ok(client.cancel_task(&id, reason).await?) }))
     }
 
-    fn redrive_task(&self, py: Python<'_>, id: String) -> PyResult<Call> {
+    fn redrive_task(&self, py: Python<'_>, id: String, from_start: bool) -> PyResult<Call> {
         let writer = self.writer(py)?;
-        Ok(writer.call(move |client| async move { Ok(client.redrive_task(&id).await.map(drop)?) }))
+        Ok(writer.call(move |client| async move {
+            if from_start {
+                client.restart_task(&id).await?;
+            } else {
+                client.redrive_task(&id).await?;
+            }
+            Ok(())
+        }))
     }
 
     #[pyo3(signature = (ids, *, timeout, any))]

@@ -283,6 +283,12 @@ impl Task {
         Ok(self.claim.get(py)?.has_ended())
     }
 
+    /// Whether a wait has ended the handler's run.
+    #[getter]
+    fn is_suspended(&self, py: Python<'_>) -> bool {
+        self.claim.get(py).is_ok_and(|claim| claim.task.is_suspended())
+    }
+
     /// Records how the attempt ended. A result is stored unchanged.
     fn end(&self, py: Python<'_>, ending: Ending) -> PyResult<Call> {
         let claim = Arc::clone(self.claim.get(py)?);

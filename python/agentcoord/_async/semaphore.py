@@ -25,11 +25,12 @@ class Permit(WarnsIfUnused):
     def __init__(self, session: _native.Session, permit: _native.Permit, name: str) -> None:
         super().__init__(session, f"the permit for {name}")
         self._permit = permit
+        self._name = name
         self.slot = permit.slot
 
     async def release(self) -> None:
         """Releases the permit. Raises `LeaseLost` if it had already been revoked."""
-        self._mark_used()
+        self._mark_released()
         await run(self._permit.release())
 
     async def is_held(self) -> bool:
@@ -38,6 +39,7 @@ class Permit(WarnsIfUnused):
         return await run(self._permit.is_held())
 
     async def __aenter__(self) -> Permit:
+        self._require_unreleased(self._name, "acquire")
         return self
 
     async def __aexit__(

@@ -26,11 +26,12 @@ class Permit(WarnsIfUnused):
     def __init__(self, session: _native.Session, permit: _native.Permit, name: str) -> None:
         super().__init__(session, f"the permit for {name}")
         self._permit = permit
+        self._name = name
         self.slot = permit.slot
 
     def release(self) -> None:
         """Releases the permit. Raises `LeaseLost` if it had already been revoked."""
-        self._mark_used()
+        self._mark_released()
         run(self._permit.release())
 
     def is_held(self) -> bool:
@@ -39,6 +40,7 @@ class Permit(WarnsIfUnused):
         return run(self._permit.is_held())
 
     def __enter__(self) -> Permit:
+        self._require_unreleased(self._name, "acquire")
         return self
 
     def __exit__(

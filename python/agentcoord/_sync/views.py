@@ -1,11 +1,12 @@
 # Generated from _async/views.py by `cargo xtask docs`. Don't edit it.
-"""Read-only views of a workspace's components. Each call returns a snapshot."""
+"""Views of a workspace's components. Each read returns a snapshot."""
 
 from __future__ import annotations
 
 import builtins
 from collections.abc import Iterable
 from dataclasses import replace
+from typing import Literal
 
 from .. import _native
 from .. import _parse as parse
@@ -20,6 +21,7 @@ from ..records import (
     AuditEntry,
     AuditReport,
     HungAgent,
+    SavedStep,
     TaskDetail,
     TaskInfo,
     TaskStatus,
@@ -86,6 +88,11 @@ class TaskQueue:
         task = run(self._tasks.get(parse.text("task_id", task_id)))
         return replace(task, payload=decode(task.payload), result=decode(task.result))
 
+    def steps(self, task_id: str) -> builtins.list[SavedStep]:
+        """Returns a task's saved steps and waits, in the order they were saved."""
+        steps = run(self._tasks.steps(parse.text("task_id", task_id)))
+        return [replace(step, result=decode(step.result)) for step in steps]
+
 
 class Board:
     """The workspace's message board, available as `CoordinationClient.board`."""
@@ -124,7 +131,8 @@ class Board:
 class ApprovalWorkflow:
     """The workspace's approvals, available as `CoordinationClient.approvals`.
 
-    This view doesn't verify the signatures on votes. To find out whether you may go ahead, use `Approval.wait`.
+    Reading doesn't verify the signatures on votes. To find out whether you may go ahead, use `Task.approval` or
+    `Approval.wait`.
     """
 
     def __init__(self, session: _native.Session) -> None:
@@ -138,6 +146,43 @@ class ApprovalWorkflow:
         """Returns an approval with its payload and diff, or raises `NotFound`."""
         approval = run(self._approvals.get(parse.text("approval_id", approval_id)))
         return replace(approval, payload=decode(approval.payload))
+
+    def vote(
+        self,
+        approval_id: str,
+        verdict: Literal["approve", "reject"],
+        *,
+        by: str,
+        note: str | None = None,
+        signature: str | None = None,
+    ) -> ApprovalStatus:
+        """Records a person's vote, writes it to the audit log, and returns the approval's new status.
+
+        `by` is the person's name, which your application has to authenticate. A rejection needs a `note`. If approvers
+        are configured, `signature` must be that person's SSH signature of `statement`. Raises `Refused` if the vote
+        doesn't count, for example because the person has already voted or the request has been decided.
+        """
+        call = self._approvals.vote(
+            parse.text("approval_id", approval_id),
+            parse.text("verdict", verdict),
+            by=parse.text("by", by),
+            note=parse.optional(parse.text, "note", note),
+            signature=parse.optional(parse.text, "signature", signature),
+        )
+        return run(call)
+
+    def statement(self, approval_id: str, verdict: Literal["approve", "reject"]) -> str:
+        """Returns the text that a person signs to vote, with `ssh-keygen -Y sign -n agentcoord-approval`."""
+        call = self._approvals.statement(parse.text("approval_id", approval_id), parse.text("verdict", verdict))
+        return run(call)
+
+    def cancel(self, approval_id: str) -> None:
+        """Cancels a pending request that an agent with this session's name has made.
+
+        Raises `LeaseLost` if it's another agent's, or `Refused` if it has been decided. To withdraw a task's request,
+        cancel the task.
+        """
+        run(self._approvals.cancel(parse.text("approval_id", approval_id)))
 
 
 class AuditLog:

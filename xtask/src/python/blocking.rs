@@ -9,21 +9,26 @@ use crate::command;
 const PACKAGE: &str = "python/agentcoord";
 
 /// Each asyncio module and its blocking counterpart.
-const MODULES: [(&str, &str); 5] = [
+const MODULES: [(&str, &str); 6] = [
     ("aio.py", "blocking.py"),
     ("_async/__init__.py", "_sync/__init__.py"),
     ("_async/events.py", "_sync/events.py"),
     ("_async/semaphore.py", "_sync/semaphore.py"),
     ("_async/views.py", "_sync/views.py"),
+    ("_async/workflow.py", "_sync/workflow.py"),
 ];
 
 /// The replacements, in the order they're applied.
-const DIFFERENCES: [(&str, &str); 18] = [
+const DIFFERENCES: [(&str, &str); 22] = [
     ("._awaiting import", "._waiting import"),
     ("._async.", "._sync."),
     ("._task_pool import", "._thread_pool import"),
     (", pending, run", ", run"),
     ("    @pending\n", ""),
+    ("import Awaitable, ", "import "),
+    (", overload", ""),
+    ("Awaitable[T] | T", "T"),
+    ("AsyncIterator", "Iterator"),
     ("async def ", "def "),
     ("async with", "with"),
     ("async for", "for"),
@@ -42,6 +47,12 @@ const DIFFERENCES: [(&str, &str); 18] = [
     ("same methods for ordinary code.", "same methods for asyncio."),
 ];
 
+/// Removes the overloads of methods, which only tell asynchronous callbacks from ordinary ones.
+fn remove_overloads(source: &str) -> String {
+    let paragraphs = source.split_inclusive("\n\n");
+    paragraphs.filter(|text| !text.starts_with("    @overload")).collect()
+}
+
 /// Returns the path and the text of each blocking module.
 pub(crate) fn generate() -> Result<Vec<(String, String)>> {
     let mut files = Vec::new();
@@ -49,7 +60,7 @@ pub(crate) fn generate() -> Result<Vec<(String, String)>> {
         let path = command::root().join(PACKAGE).join(source);
         let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
         let header = format!("# Generated from {source} by `cargo xtask docs`. Don't edit it.\n");
-        files.push((format!("{PACKAGE}/{target}"), header + &text));
+        files.push((format!("{PACKAGE}/{target}"), header + &remove_overloads(&text)));
     }
 
     for (asynchronous, blocking) in DIFFERENCES {

@@ -1,18 +1,21 @@
-//! A read-only view of approvals.
+//! Reads approvals, and records votes.
 
-use agentcoord::Error;
+use agentcoord::approver::statement;
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote};
 use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::workflow::Origin;
+use agentcoord::{Ballot, CoordinationClient, Error};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
+use crate::approval::cancel;
 use crate::call::Call;
 use crate::convert::moment;
 use crate::interpreter::to_object;
 use crate::record::{Object, fields, list_of, record};
 use crate::session::Session;
 
-/// Reads approvals.
+/// The workspace's approvals.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Approvals {
     session: Py<Session>,
@@ -44,6 +47,58 @@ impl Approvals {
         };
         Ok(Call::with_conversion(work, detail_record))
     }
+
+    /// Returns the approval's status after the vote.
+    #[pyo3(signature = (id, verdict, *, by, note, signature))]
+    fn vote(
+        &self,
+        py: Python<'_>,
+        id: String,
+        verdict: String,
+        by: String,
+        note: Option<String>,
+        signature: Option<String>,
+    ) -> PyResult<Call> {
+        let client = self.session.get().client(py)?;
+        Ok(Call::new(async move {
+            let ballot = Ballot {
+                verdict: parse_verdict(&verdict)?,
+                note,
+                signature,
+            };
+            let approval = find_approval(&client, &id).await?;
+            Ok(client.connection().vote(&by, &approval, ballot).await?.status.word())
+        }))
+    }
+
+    fn statement(&self, py: Python<'_>, id: String, verdict: String) -> PyResult<Call> {
+        let client = self.session.get().client(py)?;
+        Ok(Call::new(async move {
+            let approval = find_approval(&client, &id).await?;
+            Ok(statement(
+                client.connection().namespace(),
+                &approval,
+                parse_verdict(&verdict)?,
+            ))
+        }))
+    }
+
+    fn cancel(&self, py: Python<'_>, id: String) -> PyResult<Call> {
+        Ok(cancel(self.session.get().writer(py)?, id))
+    }
+}
+
+async fn find_approval(client: &CoordinationClient, id: &str) -> agentcoord::Result<Approval> {
+    let id = IdPrefix::parse("approval", id)?;
+    client.store().await?.approvals().find(&id).await
+}
+
+fn parse_verdict(word: &str) -> agentcoord::Result<Verdict> {
+    match word {
+        "approve" => Ok(Verdict::Approve),
+        "reject" => Ok(Verdict::Reject),
+        _ => Err(Error::invalid("verdict", word, "approve or reject")),
+    }
 }
 
 fn parse_status(word: &str) -> agentcoord::Result<ApprovalStatus> {
@@ -67,6 +122,7 @@ fn approval_fields(py: Python<'_>, Approval { key, record: approval }: Approval)
         requested_by = approval.requested_by,
         requested_at = moment(approval.requested_at),
         expires_at = moment(approval.expires_at),
+        task_id = Origin::from_key(approval.key.as_deref()).map(|origin| origin.task),
         quorum = approval.quorum,
         votes = list_of(py, approval.votes, vote_record)?,
     ))
@@ -82,7 +138,7 @@ fn detail_record(py: Python<'_>, detail: ApprovalDetail) -> PyResult<Object> {
     record("ApprovalDetail", &fields)
 }
 
-fn vote_record(py: Python<'_>, vote: Vote) -> PyResult<Object> {
+pub(crate) fn vote_record(py: Python<'_>, vote: Vote) -> PyResult<Object> {
     let verdict = match vote.verdict {
         Verdict::Approve => "approve",
         Verdict::Reject => "reject",

@@ -1,16 +1,22 @@
 //! A read-only view of the task queue.
 
+use std::sync::Arc;
+
+use agentcoord::ReopeningClient;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::record::FailedAttemptRecord;
 use agentcoord::core::task::{Task, TaskDetail, TaskFilter, TaskStatus};
+use agentcoord::core::workflow::{Awaited, Origin, SavedStep, StepKind, Wait};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
+use tokio::sync::Mutex;
 
 use super::paging::collect_pages;
 use crate::call::Call;
 use crate::convert::moment;
 use crate::interpreter::{from_list, to_object};
 use crate::record::{Object, fields, list_of, record};
+use crate::runtime::Owned;
 use crate::session::Session;
 
 /// Reads tasks.
@@ -70,11 +76,67 @@ impl Tasks {
         };
         Ok(Call::with_conversion(work, detail_record))
     }
+
+    fn steps(&self, py: Python<'_>, id: String) -> PyResult<Call> {
+        let client = self.session.get().client(py)?;
+        let work = async move {
+            let store = client.store().await?;
+            let task = store.tasks().find(&IdPrefix::parse("id", &id)?).await?;
+            Ok(store.saved_steps(&task.id).await?)
+        };
+        Ok(Call::with_conversion(work, |py, steps| list_of(py, steps, step_record)))
+    }
+
+    fn watch(&self, py: Python<'_>, id: String) -> PyResult<Call> {
+        let sessions = self.session.get().usable(py)?.sessions.clone();
+        Ok(Call::new(async move {
+            let watch = sessions.current().watch_task(&id).await?;
+            Ok(TaskWatch {
+                stream: Owned::new((sessions, Arc::new(Mutex::new(watch)))),
+            })
+        }))
+    }
+}
+
+/// A stream of one task's states.
+#[pyclass(frozen, module = "agentcoord._native")]
+pub(crate) struct TaskWatch {
+    stream: Owned<(ReopeningClient, Arc<Mutex<agentcoord::TaskWatch>>)>,
+}
+
+#[pymethods]
+impl TaskWatch {
+    /// Waits for the next state. Returns `None` after the one in which the task finished.
+    fn next(&self, py: Python<'_>) -> PyResult<Call> {
+        let (sessions, watch) = self.stream.get(py)?.clone();
+        let work = async move {
+            let mut watch = watch.lock().await;
+            tokio::select! {
+                biased;
+                task = watch.next() => Ok(task?),
+                // The watch itself only notices if the session that it started in is closed.
+                () = sessions.closed() => Err(sessions.current().stale_session_error().into()),
+            }
+        };
+        Ok(Call::with_conversion(work, |py, task| match task {
+            Some(task) => task_record(py, task),
+            None => Ok(py.None()),
+        }))
+    }
 }
 
 fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
     let stored = task.record;
-    let start = task.next_attempt_at.or(stored.not_before);
+    let wait = stored.wait();
+    let start = match &wait {
+        // The time is only when the wait will be rechecked.
+        Some(wait) if wait.awaited != Awaited::Time => None,
+        _ => task.next_attempt_at.or(stored.not_before),
+    };
+    let (key, parent_id) = match Origin::from_key(stored.key.as_deref()) {
+        Some(origin) => (None, Some(origin.task)),
+        None => (stored.key.as_deref(), None),
+    };
 
     Ok(fields!(
         py,
@@ -90,7 +152,9 @@ fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
             .flatten()
             .map(ToString::to_string)
             .collect::<Vec<_>>(),
-        key = stored.key,
+        key = key,
+        parent_id = parent_id,
+        waiting_for = wait.map(|wait| wait_record(py, &wait)).transpose()?,
         attempt = stored.attempt,
         max_attempts = stored.max_attempts,
         created_by = stored.created_by,
@@ -120,6 +184,38 @@ fn detail_record(py: Python<'_>, detail: TaskDetail) -> PyResult<Object> {
     );
     fields.update(task_fields(py, detail.task)?.as_mapping())?;
     record("TaskDetail", &fields)
+}
+
+fn wait_record(py: Python<'_>, wait: &Wait) -> PyResult<Object> {
+    let approval = match &wait.awaited {
+        Awaited::Approval(id) => Some(id),
+        Awaited::Subtasks(_) | Awaited::Time => None,
+    };
+    record(
+        "Wait",
+        &fields!(py, step = &wait.step, kind = wait.kind().word(), approval_id = approval),
+    )
+}
+
+fn step_record(py: Python<'_>, step: SavedStep) -> PyResult<Object> {
+    let is_finished = step.value.is_some();
+    let (result, approval, subtasks) = match step.kind {
+        StepKind::Step => (step.value, None, Vec::new()),
+        StepKind::Approval => (None, step.targets.into_iter().next(), Vec::new()),
+        StepKind::Subtasks | StepKind::Sleep => (None, None, step.targets),
+    };
+
+    let fields = fields!(
+        py,
+        name = step.name,
+        kind = step.kind.word(),
+        is_finished = is_finished,
+        saved_at = moment(step.saved_at),
+        result = result,
+        approval_id = approval,
+        subtask_ids = subtasks,
+    );
+    record("SavedStep", &fields)
 }
 
 fn attempt_record(py: Python<'_>, attempt: FailedAttemptRecord) -> PyResult<Object> {

@@ -1,0 +1,148 @@
+//! A task's steps and waits. Python opens a call, runs its parts, and closes it.
+
+use std::sync::{Arc, Mutex};
+
+use agentcoord::core::approval::RequestApproval;
+use agentcoord::core::limits;
+use agentcoord::core::time::millis;
+use agentcoord::{ApprovalOutcome, StepKind, WorkflowCall};
+use pyo3::IntoPyObjectExt;
+use pyo3::exceptions::{PyRuntimeError, PyValueError};
+use pyo3::prelude::*;
+use pyo3::types::PyString;
+
+use crate::call::Call;
+use crate::convert::{in_range, seconds, time_limit};
+use crate::error::CallError;
+use crate::interpreter::{from_list, to_object};
+use crate::new_task::{TaskOptions, to_new_tasks};
+use crate::outcome;
+use crate::record::{Object, fields, list_of, record};
+use crate::runtime::{Owned, lock};
+use crate::session::Session;
+use crate::task::Task;
+use crate::views::approvals::vote_record;
+
+type Parts = (Arc<agentcoord::Task>, Arc<WorkflowCall>);
+
+/// A step or a wait that's in progress.
+#[pyclass(frozen, module = "agentcoord._native")]
+pub(crate) struct Step {
+    /// `None` once it has been closed.
+    parts: Owned<Mutex<Option<Parts>>>,
+}
+
+impl Step {
+    fn parts(&self, py: Python<'_>) -> PyResult<Parts> {
+        let parts = lock(self.parts.get(py)?).clone();
+        parts.ok_or_else(|| PyRuntimeError::new_err("this step has been closed"))
+    }
+}
+
+#[pymethods]
+impl Step {
+    #[new]
+    fn open(py: Python<'_>, task: &Task, kind: &str, name: &str, enclosing: Option<&str>) -> PyResult<Py<Self>> {
+        let kind = StepKind::ALL.into_iter().find(|known| known.word() == kind);
+        let kind = kind.ok_or_else(|| PyValueError::new_err("unknown kind of step"))?;
+
+        let task = task.claimed(py)?;
+        let call = task
+            .open_call(kind, name, enclosing)
+            .map_err(|error| CallError::from(error).raise(py))?;
+        let parts = Owned::new(Mutex::new(Some((task, Arc::new(call)))));
+        to_object(py, Self { parts })
+    }
+
+    /// Ends the call, once any save that it has started is done. This does nothing in a child that was forked inside it.
+    fn close(&self, py: Python<'_>) {
+        if let Ok(parts) = self.parts.get(py) {
+            lock(parts).take();
+        }
+    }
+
+    /// Makes the task fail without a retry, and raises `Fatal`.
+    fn fail_task(&self, py: Python<'_>, reason: &Bound<'_, PyString>) -> PyResult<()> {
+        let (_, call) = self.parts(py)?;
+        Err(CallError::from(call.fail_task(reason.to_string_lossy())).raise(py))
+    }
+
+    /// Returns the saved result, or `None` if the function has to be called.
+    fn replay(&self, py: Python<'_>) -> PyResult<Call> {
+        let (task, call) = self.parts(py)?;
+        Ok(Call::new(async move { Ok(task.replay_step(&call).await?) }))
+    }
+
+    fn save(&self, py: Python<'_>, result: String) -> PyResult<Call> {
+        let (task, call) = self.parts(py)?;
+        Ok(Call::new(async move { Ok(task.save_step(&call, result).await?) }).shielded())
+    }
+
+    fn sleep(&self, py: Python<'_>, duration: f64) -> PyResult<Call> {
+        let (task, call) = self.parts(py)?;
+        Ok(Call::new(async move {
+            let duration = seconds("duration", duration).map_err(|error| call.fail_task(error))?;
+            Ok(task.run_sleep(&call, duration).await?)
+        }))
+    }
+
+    fn subtasks(
+        &self,
+        py: Python<'_>,
+        session: &Session,
+        #[pyo3(from_py_with = from_list)] mut tasks: Vec<TaskOptions>,
+        timeout: f64,
+    ) -> PyResult<Call> {
+        let (task, call) = self.parts(py)?;
+        for task in &mut tasks {
+            session.resolve(&mut task.touches);
+        }
+
+        let work = async move {
+            let tasks = to_new_tasks(tasks).map_err(|error| call.fail_task(error))?;
+            let timeout = time_limit("timeout", timeout).map_err(|error| call.fail_task(error))?;
+            Ok(task.run_subtasks(&call, tasks, timeout).await?)
+        };
+        Ok(Call::with_conversion(work, outcome::to_records))
+    }
+
+    /// Returns the outcome, whatever it is, and a sentence that describes it.
+    #[pyo3(signature = (description, *, payload, diff, quorum, expires_in))]
+    fn approval(
+        &self,
+        py: Python<'_>,
+        description: String,
+        payload: Option<String>,
+        diff: Option<String>,
+        quorum: i64,
+        expires_in: Option<f64>,
+    ) -> PyResult<Call> {
+        let (task, call) = self.parts(py)?;
+        let work = async move {
+            let fatal = |error| call.fail_task(error);
+            let mut request = RequestApproval {
+                payload,
+                diff,
+                quorum: in_range("quorum", quorum, 1..=limits::VOTERS as u32).map_err(fatal)?,
+                ..RequestApproval::new(call.name(), description)
+            };
+            if let Some(expiry) = expires_in {
+                request.expires_in = millis(seconds("expires_in", expiry).map_err(fatal)?);
+            }
+            Ok(task.run_approval(&call, request).await?)
+        };
+        Ok(Call::with_conversion(work, outcome_record))
+    }
+}
+
+fn outcome_record(py: Python<'_>, outcome: ApprovalOutcome) -> PyResult<Object> {
+    let fields = fields!(
+        py,
+        id = &outcome.id,
+        status = outcome.status.word(),
+        by = outcome.deciding_vote().map(|vote| &vote.by),
+        note = outcome.note(),
+        votes = list_of(py, outcome.votes.clone(), vote_record)?,
+    );
+    (record("ApprovalOutcome", &fields)?, outcome.to_string()).into_py_any(py)
+}

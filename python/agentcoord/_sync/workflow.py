@@ -1,0 +1,99 @@
+# Generated from _async/workflow.py by `cargo xtask docs`. Don't edit it.
+"""Saving a task's steps, and waiting without holding a worker."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import ParamSpec, TypeVar, cast
+
+from .. import _json, _native
+from .. import _parse as parse
+from .._waiting import resolve, run
+from .._new_task import NewTask, encode
+from .._parse import Duration, Timeout
+from .._steps import encode_result, open_step, open_wait
+from ..errors import Denied
+from ..records import ApprovalOutcome, TaskOutcome
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+class WorkflowMethods:
+    """The methods of `Task` whose results outlive a run of its handler."""
+
+    _session: _native.Session
+    _task: _native.Task
+
+    def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+        """Calls `function` and saves its result, unless the task has already saved a step with this name.
+
+        After a wait, a retry or a crash, the handler starts from the top, and saved steps return at once. You always
+        get the result as decoded from JSON, so a tuple comes back as a list. Exceptions aren't saved.
+
+        Raises `Fatal` if this run has already used the name, or if the result isn't JSON or exceeds 1 MiB. Raises
+        `LeaseLost` instead of calling `function` if you no longer hold the claim.
+        """
+        with open_step(self._task, name) as step:
+            result = run(step.replay())
+            if result is None:
+                if not callable(function):
+                    step.fail_task("pass the function and then its arguments, instead of calling it")
+                result = encode_result(step, resolve(function(*args, **kwargs)))
+                run(step.save(result))
+        return cast(T, _json.decode(result))
+
+    def approval(
+        self,
+        name: str,
+        description: str,
+        *,
+        payload: object = None,
+        diff: str | None = None,
+        quorum: int = 1,
+        expires_in: Duration | None = None,
+    ) -> ApprovalOutcome:
+        """Asks people once to approve an action, and waits for their decision, in the way that `sleep` describes.
+
+        `name` is also the kind of action, and the options are the same as for `request_approval`. Make `payload` and
+        `diff` in a step, because the task fails if they differ on a later run.
+
+        Raises `Denied` unless the action is approved. If you don't catch that, the task fails without a retry.
+        """
+        with open_wait(self._task, "approval", name) as step:
+            call = step.approval(
+                parse.text("description", description),
+                payload=_json.encode("payload", payload),
+                diff=parse.optional(parse.text, "diff", diff),
+                quorum=parse.integer("quorum", quorum),
+                expires_in=parse.optional(parse.seconds, "expires_in", expires_in),
+            )
+            outcome, summary = run(call)
+
+        if outcome.status != "approved":
+            raise Denied(summary, status=outcome.status, by=outcome.by, note=outcome.note, outcome=outcome)
+        return outcome
+
+    def subtasks(
+        self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None
+    ) -> list[TaskOutcome]:
+        """Creates subtasks once, and waits until each has finished or can never run, in the way that `sleep` describes.
+
+        Returns their outcomes in the same order, including any failures. After `timeout`, the remaining subtasks carry
+        on, and are returned as `unfinished`. Cancelling this task cancels its subtasks too.
+        """
+        tasks = list(parse.several(new_tasks))
+        with open_wait(self._task, "subtasks", name) as step:
+            call = step.subtasks(self._session, [encode(task) for task in tasks], parse.timeout("timeout", timeout))
+            return run(call)
+
+    def sleep(self, name: str, duration: Duration) -> None:
+        """Waits until `duration` has passed since the task first made this call.
+
+        In a worker, a wait raises `Suspended` to end the handler, which frees its slot without using an attempt. The
+        handler runs again when the wait is over. With a task from `claim_task`, a wait simply blocks.
+
+        Raises `Fatal` if the wait is inside a step, beside another wait, or under one of the task's locks.
+        """
+        with open_wait(self._task, "sleep", name) as step:
+            run(step.sleep(parse.time_left("duration", duration)))
