@@ -80,7 +80,7 @@ async fn summarize(task: Arc<Task>, model: Semaphore) -> Result<String, Failure>
     let _permit = model.acquire().await?;
     call_model(&section)
         .await
-        // A rate limit isn't the task's fault, so it shouldn't use up an attempt.
+        // This uses no attempt. The handler will start again, so any earlier paid call would have to be a `task.step`.
         .map_err(|limit| Failure::snooze(limit.retry_after, "the model returned 429"))
 }
 

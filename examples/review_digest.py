@@ -44,7 +44,7 @@ async def rate(coord: aio.CoordinationClient, task: aio.Task) -> dict[str, str]:
         async with coord.semaphore("model", MODEL_CAPACITY):
             rating = await ask_model(task.payload["text"])
     except RateLimited as limited:
-        # The task isn't at fault, so this doesn't use up one of its attempts.
+        # This uses no attempt. The handler will start again, so any earlier paid call would have to be a `task.step`.
         raise Snooze(limited.retry_after, "the model responded with 429") from limited
 
     return {"product": task.payload["product"], "rating": rating}

@@ -1,4 +1,4 @@
-"""A service that publishes pages, and asks a person first if a task is tagged `review`.
+"""A service that writes and publishes pages. If a task is tagged `review`, a person approves the draft first.
 
 Set AGENTCOORD_REDIS_URL, and run as many copies as you like. See docs/guides/deploying.md.
 """
@@ -7,27 +7,32 @@ import logging
 import time
 from datetime import timedelta
 
-from agentcoord import CoordinationClient, Denied, Fatal, Task
+from agentcoord import CoordinationClient, Task
 
 logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
 
 
+def write_draft(page: str) -> str:
+    logging.info("drafting %s", page)
+    time.sleep(1)  # Call your model here.
+    return f"All about {page}, as of {time.ctime()}"
+
+
+def upload(page: str, draft: str) -> str:
+    # A crash can repeat this step, so overwrite the page instead of adding one.
+    return f"published {page}: {draft}"
+
+
 def publish(task: Task) -> str:
-    page = task.title
-    logging.info("started %s", page)
+    # The draft is saved, so a deploy neither pays for another one nor publishes one that nobody has seen.
+    draft = task.step("draft", write_draft, task.title)
 
     if "review" in task.tags:
-        try:
-            # With a key, a task that runs again after a deploy finds its request instead of asking twice.
-            coord.request_approval("publish", f"Publish {page}", key=task.id, expires_in=timedelta(days=3)).wait()
-        except Denied as denied:
-            # An earlier attempt may have used the approval, and then been interrupted.
-            if denied.status != "used":
-                raise Fatal(str(denied)) from denied
+        # This frees the slot. The handler runs again once someone has decided.
+        task.approval("publish", f"Publish {task.title}", payload=draft, expires_in=timedelta(days=3))
 
-    with task.lock_file(f"pages/{page}", wait=None):
-        time.sleep(1)  # Call your model here.
-    return f"published {page}"
+    with task.lock_file(f"pages/{task.title}", wait=None):
+        return task.step("upload", upload, task.title, draft)
 
 
 with CoordinationClient.session("publisher") as coord:

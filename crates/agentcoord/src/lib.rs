@@ -209,3 +209,8 @@ pub mod purge {
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/guides/rust.md")]
 struct Guide;
+
+/// Compiles the code in the guide to workflows.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/guides/workflows.md")]
+struct WorkflowGuide;

@@ -127,9 +127,9 @@ def test_service_survives_deploys_a_failover_and_a_partition(production):
 
     def has_only_one_task_left(tasks):
         statuses = [task["status"] for task in tasks.values() if task["status"] != "completed"]
-        return statuses in (["claimed"], ["in_progress"])
+        return statuses == ["scheduled"]
 
-    # This task is interrupted by everything that follows, because its handler is waiting for a person.
+    # This task waits for a person through everything that follows.
     production.add_tasks("pricing", 1, "--tag", "review")
     until(production.list_approvals)
 
@@ -157,7 +157,6 @@ def test_service_survives_deploys_a_failover_and_a_partition(production):
     production.heal()
     while_healthy(has_only_one_task_left)
 
-    # Both workers still have all four slots.
     production.add_tasks("terms", 7, "--tag", "review")
     while_healthy(lambda _: len({request["description"] for request in production.list_approvals()}) == 8)
 

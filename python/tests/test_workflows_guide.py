@@ -1,0 +1,142 @@
+"""The programs and recipes in the guide to workflows, and the example service."""
+
+import json
+import re
+import subprocess
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from datetime import datetime, timedelta, timezone
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+
+import pytest
+from agentcoord import CoordinationClient, NewTask, Task
+from clients import PATIENCE
+
+ROOT = Path(__file__).parents[2]
+BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/workflows.md").read_text(), re.DOTALL)
+
+
+def load(function, **variables):
+    """Returns one of the guide's functions."""
+    [block] = [block for block in BLOCKS if f"def {function}(" in block]
+    variables |= {"CoordinationClient": CoordinationClient, "Task": Task}
+    exec(block, variables)
+    return variables[function]
+
+
+@contextmanager
+def running(*arguments):
+    with subprocess.Popen([sys.executable, *arguments], stdout=subprocess.PIPE, text=True) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def test_the_first_program_survives_a_kill(coord, agentcoord):
+    with coord.events() as events, running("-c", BLOCKS[0]):
+        while events.next(PATIENCE).verb != "workflow/ask":
+            pass
+
+    [request] = coord.approvals.list()
+    with running("-c", BLOCKS[0]) as program:
+        agentcoord("approve", request.id, "--by", "ada")
+        assert program.communicate(timeout=PATIENCE)[0] == f"Sent: {coord.approvals.get(request.id).payload}\n"
+    assert len(coord.approvals.list()) == 1
+
+
+def test_open_reviews_do_not_stop_the_example_service(coord):
+    reviews = coord.create_tasks(NewTask(f"page-{number}", tags="review") for number in range(4))
+    with running(ROOT / "examples/service/worker.py"):
+        assert coord.wait_task(coord.create_task("ordinary"), timeout=PATIENCE).is_completed
+        load("review", input=lambda _: "")(coord, reviews[0], "ada")
+
+    [request] = coord.approvals.list(status="approved")
+    assert coord.wait_task(reviews[0]).result().endswith(coord.approvals.get(request.id).payload)
+
+
+class Provider(BaseHTTPRequestHandler):
+    """Asks for two refunds, refuses one request, and then repeats what the tools have returned."""
+
+    def do_POST(self):
+        messages = json.loads(self.rfile.read(int(self.headers["content-length"])))["messages"]
+        status = 429 if self.server.statuses == [200] else 200
+        self.server.statuses.append(status)
+
+        if len(messages) == 1:
+            content = [{"type": "tool_use", "id": f"toolu_{n}", "name": "refund", "input": {"order": n}} for n in "AB"]
+        else:
+            content = [{"type": "text", "text": "; ".join(result["content"] for result in messages[-1]["content"])}]
+
+        self.send_response(status)
+        for header in [("content-type", "application/json"), ("retry-after", "0.1"), ("x-should-retry", "false")]:
+            self.send_header(*header)
+        self.end_headers()
+        self.wfile.write(json.dumps({"type": "message", "role": "assistant", "content": content}).encode())
+
+
+@pytest.fixture
+def provider(monkeypatch):
+    with HTTPServer(("127.0.0.1", 0), Provider) as server:
+        server.statuses = []
+        monkeypatch.setenv("ANTHROPIC_BASE_URL", f"http://127.0.0.1:{server.server_port}")
+        monkeypatch.setenv("ANTHROPIC_API_KEY", "test")
+        monkeypatch.setenv("NO_PROXY", "127.0.0.1")
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield server
+        server.shutdown()
+
+
+def test_the_tool_loop_pays_for_each_turn_once(coord, provider):
+    answers = iter(["", "it was delivered"])
+    task_id = coord.create_task("Help", payload="Refund my orders")
+
+    with ThreadPoolExecutor() as pool:
+        pool.submit(coord.work, load("support_agent"), until_empty=True)
+        load("review", input=lambda _: next(answers))(coord, task_id, "ada")
+
+    assert coord.wait_task(task_id).result() == "Refunded A; Not allowed: it was delivered"
+    assert provider.statuses == [200, 429, 200]
+
+
+def test_callers_share_one_quota(coord):
+    wait_for_quota = load("wait_for_quota")
+    with CoordinationClient.session("heron") as other, ThreadPoolExecutor(6) as pool:
+        started = time.monotonic()
+        list(pool.map(wait_for_quota, [coord, other] * 3, [600] * 6))
+        assert time.monotonic() - started >= 0.6
+
+
+def test_a_large_tenant_leaves_slots_for_a_small_one(coord):
+    take_share = load("take_share")
+    is_served = threading.Event()
+
+    def handle(task):
+        with take_share(coord, task.title, slots=2):
+            if task.title == "small":
+                is_served.set()
+            assert is_served.wait(PATIENCE)
+
+    *_, small = coord.create_tasks(["large"] * 6 + ["small"])
+    assert coord.work(handle, concurrency=3, until=is_served).retried == 0
+    assert coord.wait_task(small, timeout=0).is_completed
+
+
+@pytest.mark.parametrize(("hour", "days"), [(1, 0), (2, 1), (23, 1)])
+def test_each_night_gets_one_task(coord, hour, days):
+    midnight = datetime(2100, 1, 1, tzinfo=timezone.utc)
+
+    class Clock(datetime):
+        @classmethod
+        def now(cls, _zone):
+            return midnight + timedelta(hours=hour)
+
+    schedule_nightly = load("schedule_nightly")
+    schedule_nightly.__globals__["datetime"] = Clock
+
+    assert schedule_nightly(coord) == schedule_nightly(coord)
+    assert [task.scheduled_for for task in coord.tasks.list()] == [midnight + timedelta(days=days, hours=2)]
