@@ -75,6 +75,8 @@ local function change_dependency(edge, to)
     count_dependency(record, to, 1)
     if to == 'lost' then
         workflow.cue_origin(record)
+    elseif from == 'lost' and workflow.origin_task(record) then
+        workflow.cue(workflow.rewind, workflow.origin_task(record))
     end
 
     if record.status == 'blocked' and not record.waits_for then

@@ -196,6 +196,14 @@ function workflow.recheck(key)
     return parking ~= nil
 end
 
+-- Makes a waiting task look at all of its subtasks again, because one of them may run after all.
+function workflow.rewind(key)
+    local wait = get('key', 'wait/' .. key)
+    if wait then
+        put('key', 'wait/' .. key, {key = wait.key, digest = '0', expires = wait.expires})
+    end
+end
+
 -- Cancellation
 
 -- Cancels the request of an approval step, if it's pending.
@@ -233,7 +241,7 @@ function workflow.cancel_outstanding(key, id, fate)
         workflow.cancel_request(step_key)
     end
 
-    local list_key = 'cancel/' .. key
+    local list_key = 'cancel/' .. key .. '/' .. fate
     local lists = {workflow.targets(list_key)}
     for _, step_key in ipairs(workflow.list_steps(workflow.SAVED_STEPS, id, 'subtasks')) do
         lists[#lists + 1] = workflow.targets(step_key)
@@ -259,15 +267,13 @@ end
 function workflow.record_retry(key)
     local record = get('task', key)
     local parent = workflow.origin_task(record)
-    local wait = parent and get('key', 'wait/' .. parent)
-    if wait then
-        -- The parent has to look at all of its subtasks again.
-        put('key', 'wait/' .. parent, {key = wait.key, digest = '0', expires = wait.expires})
+    if parent then
+        workflow.rewind(parent)
     end
 
     local id = record.id
     if workflow.list_steps(1, id)[1] then
-        workflow.delete_if_stored('cancel/' .. key)
+        workflow.delete_if_stored('cancel/' .. key .. '/cancelled')
         workflow.put_step(id, workflow.step_key(id, 'retry', ''), {targets = '', ends = 0, total = 0, blob = ''})
     end
 end

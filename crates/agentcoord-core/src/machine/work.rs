@@ -19,6 +19,8 @@ pub(crate) struct FreedPath {
 pub(crate) enum Cue {
     /// One of its approvals has been decided, or one of its subtasks has finished or can never run.
     TargetEnded,
+    /// One of its subtasks may run after all, because a lost dependency has been retried.
+    TargetRevived,
     /// It has been cancelled, or completed by hand.
     Abandoned,
     /// It has been retried by hand.

@@ -9,9 +9,11 @@ use crate::engine::LEADER;
 use crate::error::Noun;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
+use crate::machine::work::Cue;
 use crate::record::{DependencyRecord, TaskRecord};
 use crate::table::index;
 use crate::task::{DependencyState, TaskStatus};
+use crate::workflow::Origin;
 
 /// Links a new task to the tasks that it depends on.
 pub(super) fn link_dependencies(
@@ -98,6 +100,10 @@ fn change_dependency(step: &mut Step<'_>, edge: &str, to: DependencyState) -> St
     count_dependency(&mut task, to, 1);
     if to == DependencyState::Lost {
         step.work.cue_origin(task.key.as_deref());
+    } else if from == DependencyState::Lost
+        && let Some(origin) = Origin::from_key(task.key.as_deref())
+    {
+        step.work.cue(Cue::TargetRevived, origin.task);
     }
 
     // A dependent that was cancelled in the meantime stays cancelled.

@@ -12,7 +12,7 @@ use crate::machine::{approval, task};
 use crate::record::{ApprovalRecord, KeyRecord, TaskRecord};
 use crate::workflow::{StepKind, steps_of_kind};
 
-/// What the key of such a list starts with. The parent's short ID follows.
+/// What the key of such a list starts with. The parent's short ID and its fate follow.
 pub(in crate::machine) const CANCELLATION_PREFIX: &str = "cancel/";
 
 /// Cancels what a task has started. `fate` says what happened to the task.
@@ -21,7 +21,7 @@ pub(super) fn cancel_outstanding(step: &mut Step<'_>, key: &str, id: &Id, fate: 
         cancel_request(step, entry.key())?;
     }
 
-    let list_key = format!("{CANCELLATION_PREFIX}{key}");
+    let list_key = format!("{CANCELLATION_PREFIX}{key}/{fate}");
     let mut subtasks = step
         .get::<KeyRecord>(&list_key)?
         .map(|list| list.key)
@@ -54,8 +54,9 @@ pub(in crate::machine) fn continue_cancelling(step: &mut Step<'_>, list_key: &st
     }
 }
 
+/// Spares the remaining subtasks of a cancelled task. Any from before a restart are still cancelled.
 pub(super) fn stop_cancelling(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    step.delete_if_stored::<KeyRecord>(&format!("{CANCELLATION_PREFIX}{key}"))
+    step.delete_if_stored::<KeyRecord>(&format!("{CANCELLATION_PREFIX}{key}/cancelled"))
         .map(drop)
 }
 

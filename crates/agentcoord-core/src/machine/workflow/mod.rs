@@ -126,6 +126,7 @@ pub(super) fn follow_cues(step: &mut Step<'_>) -> StepResult<()> {
 
         match cue {
             Cue::TargetEnded => recheck(step, &key).map(drop)?,
+            Cue::TargetRevived => waits::rewind(step, &key)?,
             Cue::Abandoned => abandon(step, &key, task)?,
             Cue::Retried => record_retry(step, &key, &task)?,
         }

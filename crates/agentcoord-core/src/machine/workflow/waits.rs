@@ -97,7 +97,7 @@ pub(in crate::machine) fn recheck(step: &mut Step<'_>, key: &str) -> StepResult<
     Ok(true)
 }
 
-/// Makes a waiting task look at all of its subtasks again, because one of them has been retried.
+/// Makes a waiting task look at all of its subtasks again, because one of them may run after all.
 pub(super) fn rewind(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     match step.get::<KeyRecord>(&wait_key(key))? {
         Some(record) => Parking {
