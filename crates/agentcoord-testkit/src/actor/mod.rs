@@ -4,6 +4,7 @@ mod client;
 mod outcomes;
 mod requests;
 mod scene;
+mod workflows;
 
 pub use self::client::TestClient;
 pub use self::outcomes::{
@@ -11,3 +12,4 @@ pub use self::outcomes::{
 };
 pub use self::requests::{consume_request, id_prefix, lane, lock_path, lock_request, registration, strings, vote};
 pub use self::scene::Scene;
+pub(crate) use self::workflows::numbered_tasks;

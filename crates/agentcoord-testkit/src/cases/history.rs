@@ -15,13 +15,13 @@ use crate::actor::{Scene, TestClient, assert_refused, id_prefix};
 use crate::assert_err;
 
 /// Removes all finished records.
-const PRUNE_ALL: PruneHistory = PruneHistory {
+pub(super) const PRUNE_ALL: PruneHistory = PruneHistory {
     older_than: 0,
     keep: u64::MAX >> 20,
 };
 
 /// Prunes until there's nothing left to remove.
-async fn prune(client: &TestClient, body: PruneHistory) -> Pruned {
+pub(super) async fn prune(client: &TestClient, body: PruneHistory) -> Pruned {
     let mut pruned = Pruned::default();
     for _ in 0..1_000 {
         pruned.add(&client.run(body).await.expect("accepted"));

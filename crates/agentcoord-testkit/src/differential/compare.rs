@@ -52,8 +52,8 @@ impl Comparison {
         self.keys.insert((Table::Ring, slot));
     }
 
-    /// Compares what the last operation changed: the shared state and the events.
-    pub(super) async fn compare_step(&mut self) -> Result<(), String> {
+    /// Compares what the last operation changed: the shared state and the events, which it passes to `observe`.
+    pub(super) async fn compare_step(&mut self, mut observe: impl FnMut(&Event)) -> Result<(), String> {
         let (expected, _) = check_read(self.oracle.state().await)?;
         let (actual, _) = check_read(self.engine.state().await)?;
         check_equal("the shared state", &expected, &actual)?;
@@ -62,6 +62,7 @@ impl Comparison {
             let expected = check_read(self.oracle.events(self.csn, PAGE_SIZE).await)?;
             let actual = check_read(self.engine.events(self.csn, PAGE_SIZE).await)?;
             for event in &expected {
+                observe(event);
                 self.csn = self.csn.max(event.csn);
                 self.keys
                     .extend(event.images.iter().map(|image| (image.table, image.key.clone())));

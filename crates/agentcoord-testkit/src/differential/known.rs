@@ -10,7 +10,9 @@ use agentcoord_core::lock::{Acquire, Grant, Released, Revoked};
 use agentcoord_core::op::{Actor, Answer, Call, Verb};
 use agentcoord_core::request::Voided;
 use agentcoord_core::task::{Claim, ClaimRef, Created, TaskChanged, Turned, Withdrawn};
+use agentcoord_core::workflow::{AskApproval, StepSaved};
 
+use super::workflows::Workflows;
 use crate::random::Random;
 
 /// How many of the newest records are remembered. Older ones are mostly gone.
@@ -96,6 +98,7 @@ pub(super) struct Known {
     /// Full task IDs, used for results and for IDs longer than the key.
     pub(super) task_ids: Recent<Id>,
     pub(super) claims: Recent<Claimed>,
+    pub(super) workflows: Workflows,
     pub(super) threads: Recent<String>,
     pub(super) approvals: Recent<(String, Actor)>,
     pub(super) digests: Recent<String>,
@@ -203,7 +206,7 @@ impl Observe for Posted {
 
 impl Observe for ApprovalRef {
     fn observe(self, call: &Call, known: &mut Known) {
-        if call.verb == RequestApproval::NAME {
+        if call.verb == RequestApproval::NAME || call.verb == AskApproval::NAME {
             known.approvals.push((self.key, call.actor.clone()));
             known.approvals.keep_newest(10);
         }
@@ -240,5 +243,6 @@ ignore_replies!(
     Inherited,
     OutcomeRecorded,
     Pruned,
+    StepSaved,
     Voided
 );

@@ -10,6 +10,7 @@ mod history;
 mod known;
 mod operations;
 mod tasks;
+mod workflows;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -39,6 +40,8 @@ pub const OPERATIONS_VAR: &str = "AGENTCOORD_DIFFERENTIAL_OPERATIONS";
 pub const SEED_VAR: &str = "AGENTCOORD_DIFFERENTIAL_SEED";
 /// The maximum number of operations in a sequence, since full comparisons get slower as records accumulate.
 pub const MAX_SEQUENCE_LENGTH: usize = 20_000;
+/// The number of operations at the quick size.
+pub const QUICK_SEQUENCE_LENGTH: usize = 2_200;
 
 /// Returns the sequences to run against a backend, as pairs of seed and operation count. By default there's one, which
 /// starts from `seed` and whose length depends on the test [`size`]. [`OPERATIONS_VAR`] and [`SEED_VAR`] override this.
@@ -57,7 +60,7 @@ pub fn sequences(seed: u64) -> Vec<(u64, usize)> {
 
     let operations = match read_number(OPERATIONS_VAR) {
         Some(count) => usize::try_from(count).unwrap_or(usize::MAX),
-        None => size::pick(1_500, MAX_SEQUENCE_LENGTH),
+        None => size::pick(QUICK_SEQUENCE_LENGTH, MAX_SEQUENCE_LENGTH),
     };
     let first = read_number(SEED_VAR).unwrap_or(seed);
 
@@ -77,6 +80,10 @@ pub struct Report {
     pub done: usize,
     /// The number of these responses for each verb.
     pub verbs: BTreeMap<&'static str, usize>,
+    /// How many tasks' waits each verb has ended.
+    pub ended_waits: BTreeMap<String, usize>,
+    /// How many saved steps were pruned.
+    pub pruned_steps: usize,
     /// The last commit sequence number.
     pub csn: u64,
     /// The number of records at the end.
@@ -159,7 +166,9 @@ where
                 match send_to_both(&comparison, *encoded, &mut generator).await {
                     Ok(is_accepted) => {
                         *verbs.entry(verb).or_default() += usize::from(is_accepted);
-                        comparison.compare_step().await
+                        comparison
+                            .compare_step(|event| generator.known.workflows.observe(event))
+                            .await
                     }
                     Err(what) => Err(what),
                 }
@@ -185,6 +194,8 @@ where
         operations,
         done: verbs.values().sum(),
         verbs,
+        ended_waits: generator.known.workflows.ended_waits,
+        pruned_steps: generator.known.workflows.pruned_steps,
         csn,
         records,
     })

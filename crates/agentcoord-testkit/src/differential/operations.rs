@@ -319,6 +319,9 @@ impl Generator {
         if self.known.sessions.len() < 5 && self.random.one_in(2) {
             return self.register();
         }
+        if self.random.one_in(3) {
+            return self.workflow_request();
+        }
 
         match self.random.below(100) {
             0..6 => self.register(),
@@ -426,7 +429,7 @@ impl Generator {
         }
     }
 
-    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+    pub(super) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
         choices[self.random.below(choices.len())]
     }
 }

@@ -57,7 +57,7 @@ fn documented_cases(module: &str) -> BTreeSet<String> {
 #[test]
 fn every_documented_behavior_has_a_case() {
     let mut documented = BTreeSet::new();
-    for module in ["lock", "agent", "task", "board", "approval", "audit"] {
+    for module in ["lock", "agent", "task", "board", "approval", "audit", "workflow"] {
         let count_before = documented.len();
         documented.extend(documented_cases(module));
         assert!(documented.len() > count_before, "{module} documents no behavior");

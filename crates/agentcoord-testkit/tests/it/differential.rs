@@ -33,3 +33,30 @@ fn same_seed_gives_the_same_run() {
     };
     assert_eq!(run(), run());
 }
+
+#[test]
+fn workflows_get_far_enough_to_meet_votes_cancellations_retries_and_pruning() {
+    let clock = Arc::new(ManualClock::default());
+    let run = differential::run(
+        memory_engine(&clock),
+        clock,
+        async || {},
+        1,
+        differential::QUICK_SEQUENCE_LENGTH,
+    );
+    let report = block_on(run).expect("identical backends");
+
+    for verb in ["save", "ask", "spawn", "park", "restart"] {
+        assert!(
+            report.verbs[format!("workflow/{verb}").as_str()] >= 10,
+            "{verb}: {report:?}"
+        );
+    }
+    for verb in ["approval/vote", "task/complete", "task/cancel", "workflow/restart"] {
+        assert!(report.ended_waits.contains_key(verb), "{verb}: {report:?}");
+    }
+    assert!(
+        report.verbs["task/redrive"] >= 10 && report.pruned_steps >= 10,
+        "{report:?}"
+    );
+}

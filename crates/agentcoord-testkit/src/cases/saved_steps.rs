@@ -1,0 +1,249 @@
+//! Saved steps and a task's requests: who may save them, and how long they last.
+
+use agentcoord_core::approval::ApprovalStatus;
+use agentcoord_core::op::Verb;
+use agentcoord_core::task::TaskStatus;
+use agentcoord_core::workflow::{Awaited, Origin, StepKind};
+use agentcoord_core::{Error, limits};
+
+use super::history::{PRUNE_ALL, prune};
+use crate::actor::{Scene, assert_invalid, assert_refused, consume_request, id_prefix, numbered_tasks};
+use crate::assert_err;
+
+/// Checks that neither another agent nor an earlier claim can save, ask, spawn or park.
+pub async fn only_the_claimer_saves_a_step(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let earlier = ada.start_workflow().await;
+    ada.release_task(&earlier.claim).await.expect("claimed");
+    let current = ada.start_run(earlier.key()).await;
+
+    for (client, run) in [(&ada, &earlier), (&bob, &current)] {
+        let save = run.save_request(StepKind::Step, "plan").with_value("1".to_owned());
+        assert_err!(client.run(save.clone()).await, Error::Stale { .. });
+        assert!(!scene.has_blob(&save.blobs()[0].name).await);
+
+        let spawn = run.spawn_request("parts", None, numbered_tasks(1));
+        assert_err!(client.run(spawn).await, Error::Stale { .. });
+        assert_err!(client.run(run.ask_request("publish")).await, Error::Stale { .. });
+        assert_err!(
+            client.run(run.park_request("nap", Awaited::Time)).await,
+            Error::Stale { .. }
+        );
+    }
+    assert_eq!(current.steps().await, []);
+}
+
+/// Checks that the next worker finds the steps in order, days later, and can't replace them.
+pub async fn saved_steps_outlive_their_claim(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let first = ada.start_workflow().await;
+    first.save("plan", "1").await;
+    let resent = ada.op(first.save_request(StepKind::Step, "draft/ü").with_value("2".to_owned()));
+    for _ in 0..2 {
+        ada.send(&resent)
+            .await
+            .expect("a resent request gets its original reply");
+    }
+    ada.start_workflow().await.save("plan", "3").await;
+
+    scene.advance(3 * limits::KEY_TTL).await;
+    scene.expire_sessions().await;
+    let bob = scene.agent("bob").await;
+    let second = bob.start_run(first.key()).await;
+    let again = second.save_request(StepKind::Step, "plan");
+    assert_refused(bob.run(again.clone().with_value("4".to_owned())).await, "key_reused");
+    assert_invalid(
+        bob.run(again.with_value("4".repeat(limits::BLOB_BYTES + 1))).await,
+        "result",
+    );
+
+    let steps = second.steps().await;
+    let values: Vec<_> = steps
+        .iter()
+        .map(|step| (step.name.as_str(), step.value.as_deref()))
+        .collect();
+    assert_eq!(values, [("plan", Some("1")), ("draft/ü", Some("2"))]);
+}
+
+/// Checks that a task survives any number of crashes while it makes progress. Starting a wait isn't progress.
+pub async fn saving_a_step_resets_the_crash_count(scene: Scene) {
+    let key = scene.human("eve").await.create_titled("a workflow").await;
+    for round in 0..=limits::MAX_CRASHES {
+        let worker = scene.agent("worker").await;
+        worker.start_run(&key).await.save(&format!("step {round}"), "1").await;
+        scene.expire_sessions().await;
+        assert_eq!(scene.task(&key).await.crashes, 1);
+    }
+
+    for _ in 1..limits::MAX_CRASHES {
+        let worker = scene.agent("worker").await;
+        worker
+            .start_run(&key)
+            .await
+            .start_wait(StepKind::Subtasks, "parts", None)
+            .await;
+        scene.expire_sessions().await;
+    }
+    assert_eq!(scene.status(&key).await, TaskStatus::Dead);
+}
+
+/// Checks that a request outlives the worker that made it, and that another worker can use its verdict.
+pub async fn a_tasks_request_belongs_to_the_task(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let run = ada.start_workflow().await;
+    let approval = run.ask("publish").await;
+    assert_ne!(ada.start_workflow().await.ask("publish").await, approval);
+    ada.deregister().await;
+    scene.human("eve").await.approve(&approval).await.expect("pending");
+
+    assert_eq!(run.steps().await[0].targets, [approval.as_str()]);
+    assert_refused(bob.run(consume_request(&approval, None)).await, "not_requester");
+
+    let origin = Origin {
+        task: run.key(),
+        step: "publish",
+    };
+    for is_first in [true, false] {
+        let request = consume_request(&approval, Some(&origin.to_key()));
+        let verdict = bob.run(request).await.expect("the task's own request");
+        assert_eq!((verdict.status, verdict.consumed), (ApprovalStatus::Approved, is_first));
+    }
+}
+
+/// Checks that a step never has two pending requests, and that asking again forgets the earlier outcome.
+pub async fn asking_again_cancels_the_earlier_request(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let run = ada.start_workflow().await;
+    let first = run.ask("publish").await;
+    let second = run.ask("publish").await;
+    assert_eq!(scene.approval_status(&first).await, ApprovalStatus::Cancelled);
+
+    scene.human("eve").await.reject(&second).await.expect("pending");
+    let outcome = run
+        .save_request(StepKind::Approval, "publish")
+        .with_value("\"rejected\"".to_owned());
+    ada.run(outcome.clone()).await.expect("claimed");
+    let third = run.ask("publish").await;
+
+    assert_eq!(scene.approval_status(&second).await, ApprovalStatus::Rejected);
+    let steps = run.steps().await;
+    assert_eq!((steps.len(), &steps[0].value), (1, &None));
+    assert_eq!(steps[0].targets, [third]);
+    assert!(!scene.has_blob(&outcome.blobs()[0].name).await);
+}
+
+/// Checks a restart with more steps and subtasks than one transaction usually changes.
+pub async fn restart_cancels_what_is_outstanding_and_forgets_the_steps(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let eve = scene.human("eve").await;
+    let run = ada.start_workflow().await;
+    let blob = run.save("plan", "1").await;
+    for number in 3..crate::size::pick(limits::WORK_PER_STEP + 6, limits::SAVED_STEPS) {
+        run.save(&format!("step {number}"), "1").await;
+    }
+    let old = run.spawn("parts", numbered_tasks(9 * limits::WORK_PER_STEP)).await;
+    assert_err!(eve.restart(run.key()).await, Error::WrongState { .. });
+    let approval = run.wait_for_approval("publish").await;
+
+    assert_eq!(
+        eve.restart(run.key()).await.expect("waiting").status,
+        TaskStatus::Pending
+    );
+    assert_eq!(run.steps().await, []);
+    assert!(!scene.has_blob(&blob).await);
+    assert_eq!(scene.approval_status(&approval).await, ApprovalStatus::Cancelled);
+
+    // The old subtasks are still being cancelled. A retry mustn't stop that, and it mustn't affect the new subtask.
+    let second = ada.start_run(run.key()).await;
+    second.save("plan", "2").await;
+    second.fail().await;
+    eve.redrive(run.key()).await.expect("failed");
+    let new = ada
+        .start_run(run.key())
+        .await
+        .wait_for_subtasks("parts", numbered_tasks(1))
+        .await;
+    scene.settle().await;
+    assert_eq!(scene.count_with_status(&old, TaskStatus::Cancelled).await, old.len());
+    assert_eq!(scene.status(&new[0]).await, TaskStatus::Pending);
+    assert_eq!(scene.status(run.key()).await, TaskStatus::Scheduled);
+}
+
+/// Checks that a retry only marks the step where the task had stopped, and only until that step is repeated.
+pub async fn an_ordinary_retry_keeps_the_steps(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let run = ada.start_workflow().await;
+    run.save("plan", "1").await;
+    let approval = run.ask("publish").await;
+    scene.human("eve").await.reject(&approval).await.expect("pending");
+    let outcome = run.save_request(StepKind::Approval, "publish");
+    ada.run(outcome.with_value("\"rejected\"".to_owned()))
+        .await
+        .expect("claimed");
+    run.fail().await;
+    let before = run.steps().await;
+
+    ada.redrive(run.key()).await.expect("failed");
+    let after = run.steps().await;
+    assert_eq!((after.len(), &after[0]), (2, &before[0]));
+    assert!(after[1].retried_at.is_some());
+
+    ada.start_run(run.key()).await.ask("publish").await;
+    assert!(run.steps().await.iter().all(|step| step.retried_at.is_none()));
+}
+
+/// Checks that subtasks and requests stay while their task is unfinished or retriable, and are pruned along with it.
+pub async fn pruning_keeps_what_a_task_can_still_replay(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let eve = scene.human("eve").await;
+    let run = ada.start_workflow().await;
+    let blob = run.save("plan", "1").await;
+    let parts = run.spawn("parts", numbered_tasks(2)).await;
+    ada.start_run(&parts[0]).await.complete().await;
+    ada.start_run(&parts[1]).await.fail().await;
+    let approval = run.ask("publish").await;
+    eve.approve(&approval).await.expect("pending");
+
+    let pruned = prune(&eve, PRUNE_ALL).await;
+    assert_eq!((pruned.tasks, pruned.approvals), (0, 0));
+
+    scene.advance(2_000).await;
+    run.fail().await;
+    let mut all_but_the_parent = PRUNE_ALL;
+    all_but_the_parent.older_than = 1_000;
+    let pruned = prune(&eve, all_but_the_parent).await;
+    assert_eq!((pruned.tasks, pruned.approvals), (0, 0));
+    assert_eq!(run.steps().await.len(), 3);
+    let shown = scene.store().approvals().show(&id_prefix(&approval)).await;
+    assert!(shown.expect("kept").payload.is_some());
+
+    let pruned = prune(&eve, PRUNE_ALL).await;
+    assert_eq!((pruned.tasks, pruned.approvals), (3, 1));
+    assert_eq!(run.steps().await, []);
+    assert!(!scene.has_blob(&blob).await);
+}
+
+/// Checks that pruning reaches younger records, even behind more kept approvals than one step can read.
+pub async fn pruning_gets_past_any_number_of_kept_approvals(scene: Scene) {
+    let kept = limits::PRUNE_READS as u64 + 10;
+    let ada = scene.agent("ada").await;
+    let eve = scene.human("eve").await;
+    let unfinished = ada.start_workflow().await;
+    // Each request cancels the one before it.
+    for _ in 0..=kept {
+        unfinished.ask("publish").await;
+    }
+
+    scene.advance(10).await;
+    let finished = ada.start_workflow().await;
+    eve.approve(&finished.ask("publish").await).await.expect("pending");
+    finished.complete().await;
+    let pruned = prune(&eve, PRUNE_ALL).await;
+    assert_eq!((pruned.tasks, pruned.approvals), (1, 1));
+
+    eve.cancel(unfinished.key(), None).await.expect("claimed");
+    let pruned = prune(&eve, PRUNE_ALL).await;
+    assert_eq!((pruned.tasks, pruned.approvals), (1, kept + 1));
+}

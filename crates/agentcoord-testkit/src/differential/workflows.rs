@@ -1,0 +1,350 @@
+//! Random operations on workflows.
+//!
+//! It takes several requests under one claim to reach a wait, and guesses would rarely get that far. So these
+//! operations follow the records in the oracle's events.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use agentcoord_core::approval::{ApprovalStatus, RequestApproval, Verdict};
+use agentcoord_core::ids::{Id, Token};
+use agentcoord_core::op::{Actor, Verb, decode};
+use agentcoord_core::record::{ApprovalRecord, Event, Image, KeyRecord, TaskRecord};
+use agentcoord_core::table::Table;
+use agentcoord_core::task::{
+    CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, RedriveTask, SettleTask, TaskStatus, WakeTask,
+};
+use agentcoord_core::workflow::{
+    AskApproval, Awaited, Origin, ParkTask, RestartTask, SaveStep, SpawnSubtasks, StepKind, Wait,
+};
+
+use super::operations::{Generator, Request};
+use crate::actor::vote;
+
+/// The tag of workflows and their subtasks.
+const TAG: &str = "workflow";
+const STEP_NAMES: [&str; 3] = ["plan", "plan/2", "prüfen, 100%"];
+/// How many of the newest tasks to choose from. Spreading the requests over more would finish few fan-outs.
+const MAX_CANDIDATES: usize = 3;
+
+/// A wait that a task has saved, but hasn't parked in yet.
+#[derive(Clone, Debug)]
+struct StartedWait {
+    kind: StepKind,
+    name: String,
+    targets: Vec<String>,
+}
+
+/// The current state of the workflows.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Workflows {
+    tasks: BTreeMap<String, TaskRecord>,
+    /// By the task's full ID.
+    started_waits: BTreeMap<String, StartedWait>,
+    pending_requests: BTreeSet<String>,
+    /// How many waits each verb has ended.
+    pub(super) ended_waits: BTreeMap<String, usize>,
+    pub(super) pruned_steps: usize,
+}
+
+impl Workflows {
+    pub(super) fn observe(&mut self, event: &Event) {
+        for image in &event.images {
+            match image.table {
+                Table::Task => self.observe_task(&event.verb, image),
+                Table::Key => self.observe_step(&event.verb, image),
+                Table::Approval if !image.record.is_empty() => self.observe_request(image),
+                _ => {}
+            }
+        }
+    }
+
+    fn observe_task(&mut self, verb: &str, image: &Image) {
+        let earlier = self.tasks.remove(&image.key);
+        if image.record.is_empty() {
+            return;
+        }
+
+        let task: TaskRecord = decode(&image.record, "task").expect("a task");
+        if earlier.is_some_and(|earlier| earlier.wait().is_some()) && task.wait().is_none() {
+            *self.ended_waits.entry(verb.to_owned()).or_default() += 1;
+        }
+        if verb == ParkTask::NAME {
+            self.started_waits.remove(task.id.as_str());
+        }
+        if task.tags == [TAG] {
+            self.tasks.insert(image.key.clone(), task);
+        }
+    }
+
+    fn observe_step(&mut self, verb: &str, image: &Image) {
+        let ["saved", task, kind, name] = image.key.splitn(4, '/').collect::<Vec<_>>()[..] else {
+            return;
+        };
+        self.started_waits.remove(task);
+        if image.record.is_empty() {
+            self.pruned_steps += usize::from(verb == "history/prune");
+            return;
+        }
+
+        let record: KeyRecord = decode(&image.record, "key").expect("a key record");
+        let has_value = !record.digest.ends_with('/');
+        if !has_value && let Some(kind) = StepKind::ALL.into_iter().find(|known| known.word() == kind) {
+            let name = name.to_owned();
+            let targets = record.key.split_terminator(',').map(str::to_owned).collect();
+            self.started_waits
+                .insert(task.to_owned(), StartedWait { kind, name, targets });
+        }
+    }
+
+    fn observe_request(&mut self, image: &Image) {
+        let approval: ApprovalRecord = decode(&image.record, "approval").expect("an approval");
+        if approval.status == ApprovalStatus::Pending && Origin::from_key(approval.key.as_deref()).is_some() {
+            self.pending_requests.insert(image.key.clone());
+        } else {
+            self.pending_requests.remove(&image.key);
+        }
+    }
+}
+
+/// The claim that a handler's request is made under. It's occasionally wrong.
+struct Handler {
+    key: String,
+    id: Id,
+    token: Token,
+    actor: Actor,
+}
+
+impl Generator {
+    pub(super) fn workflow_request(&mut self) -> Request {
+        if self.random.one_in(3)
+            && let Some(request) = self.intervene()
+        {
+            return request;
+        }
+        if let Some((key, task)) = self.pick_workflow(|task| task.token.is_some()) {
+            return self.continue_handler(key, task);
+        }
+
+        let actor = self.pick_actor();
+        match self.pick_workflow(|task| task.status == TaskStatus::Pending) {
+            Some((key, _)) if !self.random.one_in(8) => self.encode(
+                actor,
+                ClaimTask {
+                    id: Some(key),
+                    ..ClaimTask::new(Vec::new())
+                },
+            ),
+            _ => {
+                let tasks = self.new_workflows(1);
+                self.encode(actor, CreateTasks::new(tasks))
+            }
+        }
+    }
+
+    fn pick_workflow(&mut self, matches: fn(&TaskRecord) -> bool) -> Option<(String, TaskRecord)> {
+        let mut tasks: Vec<_> = self
+            .known
+            .workflows
+            .tasks
+            .iter()
+            .filter(|(_, task)| matches(task))
+            .collect();
+        tasks.sort_by_key(|(_, task)| std::cmp::Reverse(task.seq));
+        tasks.truncate(MAX_CANDIDATES);
+
+        let &(key, task) = self.random.pick(&tasks)?;
+        Some((key.clone(), task.clone()))
+    }
+
+    /// Returns new tasks, some of which depend on each other or on existing ones.
+    fn new_workflows(&mut self, count: usize) -> Vec<NewTask> {
+        let mut tasks: Vec<NewTask> = Vec::new();
+        for _ in 0..count {
+            let mut task = NewTask::titled("a workflow").tag(TAG);
+            task.id = self.random.id();
+            task.payload = self.maybe(4, "[]".to_owned());
+
+            let dependency = match self.random.below(12) {
+                0..4 => tasks.last().map(|earlier| earlier.id.to_string()),
+                4 => self
+                    .pick_workflow(|task| task.status.is_retriable())
+                    .map(|(key, _)| key),
+                5 => self
+                    .pick_workflow(|task| task.status == TaskStatus::Blocked)
+                    .map(|(key, _)| key),
+                _ => None,
+            };
+            task.depends_on.extend(dependency);
+            tasks.push(task);
+        }
+        tasks
+    }
+
+    /// Returns something that a person does to a workflow, or `None` if there's nothing to do it to.
+    fn intervene(&mut self) -> Option<Request> {
+        let actor = self.mostly_human(10);
+        let waiting = self.pick_workflow(|task| task.wait().is_some()).map(|(key, _)| key);
+        let stopped = self
+            .pick_workflow(|task| task.status.is_retriable())
+            .map(|(key, _)| key);
+        let any = self.pick_workflow(|_| true).map(|(key, _)| key);
+
+        Some(match self.random.below(24) {
+            0..3 => self.encode(
+                actor,
+                CancelTask {
+                    key: waiting?,
+                    reason: None,
+                },
+            ),
+            3 => self.encode(
+                actor,
+                CancelTask {
+                    key: any?,
+                    reason: None,
+                },
+            ),
+            4..8 => self.encode(actor, RedriveTask { key: stopped? }),
+            8..10 => self.encode(actor, RestartTask { key: waiting? }),
+            10 => self.encode(actor, RestartTask { key: stopped? }),
+            11 => self.encode(actor, RestartTask { key: any? }),
+            12 => self.encode(actor, WakeTask { key: waiting? }),
+            13 => self.encode(
+                actor,
+                SettleTask {
+                    key: waiting?,
+                    note: None,
+                },
+            ),
+            14 => self.prune(),
+            _ => {
+                let verdict = self.pick(&[Verdict::Approve, Verdict::Reject]);
+                let body = vote(self.known.workflows.pending_requests.first()?, verdict);
+                self.encode(actor, body)
+            }
+        })
+    }
+
+    fn continue_handler(&mut self, key: String, task: TaskRecord) -> Request {
+        let token = match task.token {
+            Some(token) if !self.random.one_in(25) => token,
+            _ => Token(1),
+        };
+        let started = self.known.workflows.started_waits.get(task.id.as_str()).cloned();
+        let is_subtask = task.key.is_some();
+        let handler = Handler {
+            key,
+            id: task.id,
+            token,
+            actor: self.pick_owner(task.session),
+        };
+
+        match started {
+            Some(wait) if !self.random.one_in(10) => self.continue_wait(handler, wait),
+            _ if self.random.one_in(if is_subtask { 3 } else { 12 }) => self.finish_handler(handler),
+            _ if self.random.one_in(3) => self.ask(handler),
+            _ => self.save(handler),
+        }
+    }
+
+    fn finish_handler(&mut self, handler: Handler) -> Request {
+        let Handler { key, id, token, actor } = handler;
+        if !self.random.one_in(3) {
+            return self.encode(actor, CompleteTask::new(key, id, token, None));
+        }
+
+        let audit = "{\"decision_type\":\"dead_letter\"}".to_owned();
+        let body = FailTask {
+            chance: 0,
+            ..FailTask::new(key, token, "no luck".to_owned(), false, audit)
+        };
+        self.encode(actor, body)
+    }
+
+    fn ask(&mut self, handler: Handler) -> Request {
+        let Handler { key, token, actor, .. } = handler;
+        let mut approval = RequestApproval::new(self.pick(&STEP_NAMES), "publish it");
+        approval.id = self.random.id();
+        approval.expires_in = self.pick(&[500, 100_000, 200_000_000]);
+        approval.payload = self.maybe(2, "{}".to_owned());
+
+        let approval = approval.seal();
+        self.encode(actor, AskApproval { key, token, approval })
+    }
+
+    /// Saves a result, or the start of a wait.
+    fn save(&mut self, handler: Handler) -> Request {
+        let name = self.pick(&STEP_NAMES).to_owned();
+        let mut body = SaveStep::new(handler.id, handler.token, StepKind::Step, name);
+        let timeout = self.pick(&[0, 2_000, 10_000, 100_000]);
+
+        match self.random.below(8) {
+            0 => {
+                body.kind = StepKind::Sleep;
+                body.timeout = Some(timeout);
+            }
+            1..5 => {
+                body.kind = StepKind::Subtasks;
+                body.timeout = self.maybe(4, timeout);
+                body.total = self.pick(&[1, 3]);
+            }
+            _ => {
+                if self.random.one_in(2) {
+                    body.kind = self.pick(&StepKind::ALL);
+                }
+                body.blob = Some(self.random.id());
+                body.value = Some(self.random.below(100).to_string());
+            }
+        }
+        self.encode(handler.actor, body)
+    }
+
+    /// Adds subtasks to a wait, or parks the task in it.
+    fn continue_wait(&mut self, handler: Handler, wait: StartedWait) -> Request {
+        let awaited = match wait.kind {
+            StepKind::Subtasks if wait.targets.is_empty() || self.random.one_in(4) => return self.spawn(handler, wait),
+            StepKind::Subtasks => Awaited::Subtasks(wait.targets.len()),
+            StepKind::Approval => Awaited::Approval(wait.targets.concat()),
+            StepKind::Sleep | StepKind::Step => Awaited::Time,
+        };
+
+        let step = if self.random.one_in(15) {
+            "unsaved".to_owned()
+        } else {
+            wait.name
+        };
+        self.encode(
+            handler.actor,
+            ParkTask::new(handler.key, handler.token, &Wait { step, awaited }),
+        )
+    }
+
+    fn spawn(&mut self, handler: Handler, wait: StartedWait) -> Request {
+        // A large batch takes more than one step to cancel.
+        let count = if self.random.one_in(15) {
+            100
+        } else {
+            self.pick(&[0, 1, 1, 1, 2, 3])
+        };
+        let after = if self.random.one_in(10) {
+            wait.targets.first()
+        } else {
+            wait.targets.last()
+        };
+        let mut retry: BTreeSet<String> = wait.targets.iter().take(80).cloned().collect();
+        retry.extend(
+            self.pick_workflow(|task| task.status.is_retriable())
+                .map(|(key, _)| key),
+        );
+
+        let body = SpawnSubtasks {
+            key: handler.key,
+            token: handler.token,
+            name: wait.name,
+            after: after.cloned(),
+            tasks: CreateTasks::new(self.new_workflows(count)).tasks,
+            retry: retry.into_iter().collect(),
+        };
+        self.encode(handler.actor, body)
+    }
+}
