@@ -25,7 +25,7 @@ pub(crate) fn until_answered() -> Release {
 }
 
 pub(crate) fn is_waiting_for_answer(task: &Task) -> bool {
-    TaskState::of(task) == TaskState::Waiting
+    TaskState::of(task) == TaskState::Waiting && task.wait().is_none()
 }
 
 /// Posts a question, and returns its thread. The reply would interrupt the seat's next task, so it's not from the seat.

@@ -43,7 +43,7 @@ pub enum TaskState {
     Active,
     /// Its branch is in the merge queue.
     Landing,
-    /// Its agent has asked a question.
+    /// Its agent has asked a question, or its handler has stopped at a [wait](TaskRecord::wait).
     Waiting,
     /// It can be claimed.
     Ready,
@@ -82,6 +82,7 @@ impl TaskState {
         match task.status.into() {
             Self::Active if task.note.as_deref().is_some_and(is_landing_note) => Self::Landing,
             Self::Scheduled if task.note.as_deref() == Some(WAITING_NOTE) => Self::Waiting,
+            Self::Scheduled if task.wait().is_some() => Self::Waiting,
             state => state,
         }
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use agentcoord::attention::{Backlog, Omitted};
 use agentcoord::core::agent::Agent;
-use agentcoord::core::task::TaskStatus;
+use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::outage::name_server;
 use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord::settings::{GENERIC_REDIS_VARIABLE, Settings};
@@ -22,6 +22,7 @@ use serde::Serialize;
 
 use super::agents::view::{self, AgentView};
 use super::land::listing::{Landing, list_landings};
+use super::tasks::view::WaitView;
 use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
@@ -31,7 +32,7 @@ use crate::operations::agents::is_merge_queue;
 use crate::operations::blocked::{Blocks, find_blocks, view_needs};
 use crate::operations::runs::{list_unfinished_runs, settle_reviews};
 use crate::output::needs::{self, NeedView};
-use crate::output::text::{brief_list, count, join_nonempty};
+use crate::output::text::{brief_list, count, join_nonempty, task_label};
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, render, stdout_is_terminal, write};
 use crate::process::{Signals, StopConditions};
 
@@ -40,6 +41,7 @@ const RESERVED_ROWS: usize = 6;
 /// This many agents are always shown, even if that overflows a small screen.
 const MIN_AGENT_ROWS: usize = 3;
 const MAX_LISTED_BRANCHES: usize = 6;
+const MAX_LISTED_WAITS: usize = 3;
 const MAX_LISTED_FILES: usize = 3;
 /// The shortest time between two updates.
 const MIN_REDRAW_INTERVAL: Duration = Duration::from_millis(250);
@@ -84,6 +86,9 @@ pub(crate) struct View {
     /// A line for each branch that's in the merge queue or waiting for a fix.
     #[serde(skip)]
     branches: Vec<String>,
+    /// What the first few waiting tasks are waiting for.
+    #[serde(skip)]
+    waits: Vec<String>,
     #[serde(skip)]
     progress: GraphProgress,
     #[serde(skip)]
@@ -169,7 +174,7 @@ impl View {
         let guard_rows = usize::from(!self.unprotected.is_empty());
         // A run that has stopped takes a second row, for the command that continues it.
         let run_rows = 2 * self.runs.len();
-        RESERVED_ROWS + run_rows + self.branches.len() + self.machine.len() + guard_rows
+        RESERVED_ROWS + run_rows + self.waits.len() + self.branches.len() + self.machine.len() + guard_rows
     }
 
     /// Adds the labelled lines at the bottom: locks, tasks, teams, landings, build slots, the backend and any warning.
@@ -182,6 +187,9 @@ impl View {
             join_nonempty(&tasks).as_deref().unwrap_or("none")
         ));
 
+        for (index, wait) in self.waits.iter().enumerate() {
+            page.line(format!("{:<8}{wait}", if index == 0 { "waiting" } else { "" }));
+        }
         for run in &self.runs {
             render_run(run, page);
         }
@@ -310,13 +318,13 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
     let store = context.store().await?;
     let agents = store.agents();
     let connection = context.connection().await?;
-    let (agents, backlog, mut state, progress) = loop {
+    let (agents, backlog, mut state, (progress, waiting)) = loop {
         let (agents, backlog, state, progress) = tokio::try_join!(
             biased;
             agents.list(false),
             Backlog::read(&store),
             store.state(),
-            GraphProgress::read(&store),
+            GraphProgress::read_with_waiting(&store),
         )?;
 
         // Ending a session releases its locks and tasks, so read everything again if any were evicted.
@@ -362,6 +370,7 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
         runs: list_unfinished_runs(context).await,
         landing,
         branches,
+        waits: describe_waits(&waiting),
         progress,
         machine: BuildQueue::new(context.settings()).usage().await,
         needs: view_needs(&needs, &blocks, &reviews),
@@ -380,6 +389,26 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
         has_redis: serving.redis.is_some(),
         is_for_agent: is_agent(context.settings()),
     })
+}
+
+fn describe_waits(tasks: &[Task]) -> Vec<String> {
+    let describe = |task: &Task| {
+        let wait = WaitView::from_task(task)?;
+        Some(format!(
+            "{} for {}",
+            task_label(&task.key, &task.title),
+            wait.describe()
+        ))
+    };
+
+    let mut lines: Vec<String> = tasks.iter().filter_map(describe).take(MAX_LISTED_WAITS).collect();
+    if tasks.len() > lines.len() {
+        lines.push(format!(
+            "{} more   agentcoord tasks --status waiting",
+            tasks.len() - lines.len()
+        ));
+    }
+    lines
 }
 
 fn describe_branches(context: &Context, landings: &[Landing]) -> Vec<String> {

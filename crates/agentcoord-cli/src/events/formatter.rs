@@ -144,9 +144,14 @@ impl<'a> EventFormatter<'a> {
     }
 }
 
-/// Returns the first part of a verb, such as `lock` for `lock/acquire`.
+/// Returns what a verb is about, such as `lock` for `lock/acquire`.
 fn noun_of_verb(verb: &str) -> &str {
-    verb.split('/').next().unwrap_or_default()
+    match verb.split('/').next().unwrap_or_default() {
+        // Whoever watches approvals or tasks wants those of workflows too.
+        "workflow" if verb == "workflow/ask" => "approval",
+        "workflow" => "task",
+        noun => noun,
+    }
 }
 
 #[derive(Serialize)]

@@ -10,6 +10,10 @@ pub(crate) enum Label {
     Subject(&'static str),
     /// The name of an agent.
     Agent(&'static str),
+    /// Begins with the ID of another task.
+    Task(&'static str),
+    /// Ends with the ID of an approval.
+    Approval(&'static str),
     /// Begins with the word for a state.
     Status(&'static str),
     Priority(&'static str),
@@ -29,6 +33,8 @@ impl Label {
             | Self::Title(name)
             | Self::Subject(name)
             | Self::Agent(name)
+            | Self::Task(name)
+            | Self::Approval(name)
             | Self::Status(name)
             | Self::Priority(name)
             | Self::Prose(name)

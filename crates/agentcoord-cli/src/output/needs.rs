@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 use super::Label;
 use super::grid::Grid;
 use super::page::Page;
-use super::text::{brief, count};
+use super::text::{brief, count, task_label};
 use super::tone::Tone;
 use crate::clock::{Stamp, ago};
 
@@ -41,6 +41,9 @@ pub(crate) struct NeedView {
     #[serde(rename = "place", skip_serializing_if = "Option::is_none")]
     pub(crate) location: Option<String>,
     pub(crate) expires_at: Option<Stamp>,
+    /// The task that an approval belongs to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    task: Option<BlockedTask>,
     /// The tasks that can't start until this is resolved.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     blocks: Vec<BlockedTask>,
@@ -126,6 +129,10 @@ impl From<&Need> for NeedView {
             Reason::Approval { expires_at, .. } => Some(Stamp(expires_at)),
             _ => None,
         };
+        let task = match &need.reason {
+            Reason::Approval { task, .. } => task.clone(),
+            _ => None,
+        };
         let blocks = match &need.reason {
             Reason::FailedTask(task) | Reason::BlockingTask(task) => task.dependents.clone(),
             Reason::OrphanedTask { dependents, .. } => dependents.clone(),
@@ -149,6 +156,7 @@ impl From<&Need> for NeedView {
             since: Stamp(need.since),
             location: location.map(ToString::to_string),
             expires_at,
+            task,
             blocks,
             blocked_agents: Vec::new(),
         }
@@ -351,8 +359,15 @@ fn describe_reason(reason: &Reason) -> String {
         Reason::Approval {
             action_type,
             description,
+            task,
             ..
-        } => format!("{action_type}: {description}"),
+        } => match task {
+            Some(task) => format!(
+                "{action_type}: {description} (task {})",
+                task_label(&task.id, &task.title)
+            ),
+            None => format!("{action_type}: {description}"),
+        },
         Reason::Question { title, message, .. } => describe_question(title, message),
         Reason::Prompt { subject, .. } => format!("asks: {subject}"),
         Reason::TurnOver { doing, .. } => with_detail("its turn is over", doing.as_deref()),

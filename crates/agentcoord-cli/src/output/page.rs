@@ -31,10 +31,21 @@ pub(crate) enum Part {
     Block(usize, String),
     /// The same, for text that's written for people.
     Prose(usize, String),
+    /// The same, for text that people vote on. It's wrapped, but never formatted or cut short.
+    Draft(usize, String),
     /// A unified diff, indented.
     Diff(usize, String),
     /// A table, and how many of its rows to show.
     Table(Grid, usize),
+    /// Rows that the dashboard can expand. A terminal only shows the summary.
+    Folded {
+        summary: String,
+        #[cfg_attr(
+            not(feature = "serve"),
+            expect(dead_code, reason = "only the dashboard shows the rows")
+        )]
+        grid: Grid,
+    },
 }
 
 #[derive(Debug)]
@@ -197,6 +208,15 @@ impl Page {
         }
     }
 
+    /// Like [`Self::text`], but breaks long lines between words.
+    pub(crate) fn draft(&mut self, text: &str, indent: usize) {
+        if text::is_diff(text) {
+            self.diff(text, indent);
+        } else {
+            self.parts.push(Part::Draft(indent, text.to_owned()));
+        }
+    }
+
     /// Adds a diff, indented, with colors for added and removed lines.
     pub(crate) fn diff(&mut self, diff: &str, indent: usize) {
         self.parts.push(Part::Diff(indent, diff.to_owned()));
@@ -254,6 +274,19 @@ impl Page {
         if hidden > 0 {
             self.toned(Tone::Faint, format!("and {hidden} more"));
         }
+    }
+
+    /// Adds a line that stands for some rows, if there are any, with the command that shows them.
+    pub(crate) fn fold(&mut self, grid: Grid, noun: &str, command: &str) {
+        if grid.rows().is_empty() {
+            return;
+        }
+
+        let mut summary = text::count(grid.len() as u64, noun);
+        if self.is_command_line() {
+            summary += &format!("   {command}");
+        }
+        self.parts.push(Part::Folded { summary, grid });
     }
 
     fn table(&mut self, grid: Grid, max_rows: usize) {
@@ -342,6 +375,19 @@ impl Part {
                 .lines()
                 .map(|line| (Tone::Plain, indented(*indent, line)))
                 .collect(),
+            Self::Draft(indent, text) => {
+                // A path or a URL has to stay in one piece.
+                let options = textwrap::Options::new(width.saturating_sub(*indent))
+                    .word_separator(textwrap::WordSeparator::AsciiSpace)
+                    .word_splitter(textwrap::WordSplitter::NoHyphenation)
+                    .break_words(false);
+                escape_block(text)
+                    .lines()
+                    .flat_map(|line| textwrap::wrap(line, &options))
+                    .map(|row| (Tone::Plain, indented(*indent, &row)))
+                    .collect()
+            }
+            Self::Folded { summary, .. } => vec![(Tone::Faint, escape_line(summary))],
             Self::Diff(indent, diff) => escape_block(diff)
                 .lines()
                 .map(|line| (Tone::for_diff_line(line), indented(*indent, line)))

@@ -5,6 +5,7 @@ mod name_cache;
 mod outcomes;
 mod sentences;
 mod subjects;
+mod workflows;
 
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::Event;
@@ -15,9 +16,11 @@ use agentcoord_util::escape::shorten_principal;
 
 pub use self::detail::{COMMAND_ROLE, Detail};
 use self::name_cache::NameCache;
+pub(crate) use self::name_cache::fetch_session;
 pub use self::outcomes::{Repeats, describe_landing_result, format_cost};
 pub(crate) use self::outcomes::{describe_outcome, describe_turn};
 use self::sentences::describe_event;
+pub(crate) use self::subjects::find_subject_approval;
 pub use self::subjects::{affects_agent, find_task_key};
 use self::subjects::{find_claimant, find_subject_session};
 

@@ -57,9 +57,9 @@ impl NameCache {
         // The actor's session may have started before the first event that we saw.
         if let Actor::Session(session) = &event.actor
             && !self.names_by_session.contains_key(session.as_str())
-            && let Some(name) = fetch_agent_name(connection, session).await?
+            && let Some(record) = fetch_session(connection, session).await?
         {
-            self.names_by_session.insert(session.to_string(), name);
+            self.names_by_session.insert(session.to_string(), record.name);
         }
         Ok(())
     }
@@ -115,13 +115,12 @@ pub(super) fn join_paths(paths: &[LockPath]) -> String {
     paths.iter().map(LockPath::as_str).collect::<Vec<_>>().join(", ")
 }
 
-async fn fetch_agent_name(connection: &Connection, session: &Id) -> Result<Option<String>> {
+pub(crate) async fn fetch_session(connection: &Connection, session: &Id) -> Result<Option<SessionRecord>> {
     let store = connection.store().await?;
     let records = store.engine().fetch(Table::Session, &[session.to_string()]).await?;
     let Some(bytes) = records.into_iter().flatten().next() else {
         return Ok(None);
     };
 
-    let record: SessionRecord = decode(&bytes, "session")?;
-    Ok(Some(record.name))
+    decode(&bytes, "session").map(Some)
 }

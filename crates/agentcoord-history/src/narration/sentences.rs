@@ -19,7 +19,8 @@ use agentcoord_util::text::shorten_title;
 use super::detail::Detail;
 use super::name_cache::{NameCache, join_paths};
 use super::outcomes::describe_outcome;
-use super::subjects::{find_subject_session, find_subject_tasks};
+use super::subjects::{find_subject_approval, find_subject_session, find_subject_tasks};
+use super::workflows::describe_workflow_event;
 use crate::records::{reply, written_records};
 
 /// If a worker completes or claims more tasks than this at once, they're counted instead of named.
@@ -48,6 +49,7 @@ fn describe_action(event: &Event, who: &str, names: &NameCache, detail: Detail) 
         "lock" => describe_lock_event(event, verb, who, names, detail),
         "task" if verb == "turn" => describe_worker_batch(event, who),
         "task" => describe_task_event(event, verb, who),
+        "workflow" => describe_workflow_event(event, verb, who),
         "board" => describe_board_event(event, verb, who),
         "approval" => describe_approval_event(event, verb, who),
         "audit" => describe_audit_event(event, who, detail),
@@ -243,7 +245,7 @@ fn describe_failure(task: &Keyed<TaskRecord>, status: TaskStatus) -> String {
     with_reason(sentence, task.error.as_deref())
 }
 
-fn label_task(task: &Keyed<TaskRecord>) -> String {
+pub(super) fn label_task(task: &Keyed<TaskRecord>) -> String {
     format!("{} {}", task.key, shorten_title(&task.title))
 }
 
@@ -302,8 +304,8 @@ fn describe_board_event(event: &Event, verb: &str, who: &str) -> Option<String> 
     })
 }
 
-fn describe_approval_event(event: &Event, verb: &str, who: &str) -> Option<String> {
-    let approval = written_records::<ApprovalRecord>(event).next()?;
+pub(super) fn describe_approval_event(event: &Event, verb: &str, who: &str) -> Option<String> {
+    let approval = find_subject_approval(event).or_else(|| written_records::<ApprovalRecord>(event).next())?;
     let label = format!("{} {}: {}", approval.key, approval.action_type, approval.description);
 
     Some(match verb {

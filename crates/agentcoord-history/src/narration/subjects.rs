@@ -3,6 +3,7 @@
 //! That isn't obvious, because an event contains every record that its step wrote, in no useful order. These include
 //! bystanders, such as dependent tasks and sessions whose heartbeat was due for a check.
 
+use agentcoord::core::approval::CastVote;
 use agentcoord::core::lock::RevokeLock;
 use agentcoord::core::op::Actor;
 use agentcoord::core::principal::Principal;
@@ -13,6 +14,7 @@ use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{CancelTask, Claim, ClaimTask, CreateTasks, WithdrawTask};
 use agentcoord::outcome::{Outcome, Record};
 
+use super::workflows::find_workflow_task;
 use crate::records::{reply, written_records};
 
 /// Finds the tasks that a request was about. Only its reply tells them apart from the others.
@@ -35,6 +37,12 @@ pub(super) fn find_subject_tasks(event: &Event, verb: &str) -> Vec<Keyed<TaskRec
     written_records(event).filter(|task| keys.contains(&task.key)).collect()
 }
 
+/// Finds the approval that was requested, voted on or cancelled. Those verbs all have the same reply.
+pub(crate) fn find_subject_approval(event: &Event) -> Option<Keyed<ApprovalRecord>> {
+    let key = reply::<CastVote>(event)?.key;
+    written_records(event).find(|approval| approval.key == key)
+}
+
 /// Finds the task that an event is about, if there's exactly one.
 #[must_use]
 pub fn find_task_key(event: &Event) -> Option<String> {
@@ -42,6 +50,7 @@ pub fn find_task_key(event: &Event) -> Option<String> {
         Some(Outcome::LandingStarted(landing) | Outcome::LandingFinished { landing, .. }) => landing.task,
         Some(Outcome::Worked(turn)) => Some(turn.task),
         Some(_) => None,
+        None if event.verb.starts_with("workflow/") => find_workflow_task(event),
         None => {
             let verb = event.verb.strip_prefix("task/")?;
             let mut tasks = find_subject_tasks(event, verb);

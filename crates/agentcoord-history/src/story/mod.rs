@@ -1,5 +1,6 @@
 //! The history of one task or agent.
 
+mod approvals;
 mod entry;
 mod reader;
 mod task;

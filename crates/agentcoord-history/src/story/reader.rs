@@ -11,8 +11,9 @@ use agentcoord::task_state::TaskState;
 use agentcoord::{Connection, Result, Store};
 use agentcoord_util::escape::shorten_principal;
 
+use super::approvals::{describe_own_request, is_request_for_task};
 use super::entry::{Entry, Kind};
-use super::task::describe_change;
+use super::task::{describe_change, is_creation, is_restart};
 use crate::Cursor;
 use crate::narration::{Narrator, affects_agent, find_task_key};
 use crate::records::written_records;
@@ -138,7 +139,11 @@ impl Story {
         event: &Event,
         key: &str,
     ) -> Result<Option<Entry>> {
-        if let Some(entry) = self.describe_wait(connection, narrator, event).await? {
+        // A decision also wakes the task, so there's more to follow.
+        if let Some(entry) = describe_own_request(event, key) {
+            self.push(entry);
+        }
+        if let Some(entry) = self.describe_wait(connection, narrator, event, key).await? {
             return Ok(Some(entry));
         }
         if let Some(Record { who, outcome }) = Record::from_event(event) {
@@ -158,14 +163,15 @@ impl Story {
         let Some(mut task) = written_records::<TaskRecord>(event).find(|task| task.key == key) else {
             return Ok(None);
         };
-        let is_creation = self.record.is_none() && event.verb == "task/create";
+        let is_creation = self.record.is_none() && is_creation(event, &task);
         if is_creation {
             self.is_partial = false;
         }
 
         // A task that has only been offered to a waiting agent may never reach it, so that isn't a claim yet.
         if task.offer.is_some() {
-            if !is_creation {
+            let is_retry = self.record.as_ref().is_some_and(|before| before.status.is_final());
+            if !is_creation && !is_retry && !is_restart(event, key) {
                 return Ok(None);
             }
             task.record.status = TaskStatus::Pending;
@@ -184,6 +190,7 @@ impl Story {
         connection: &Connection,
         narrator: &mut Narrator,
         event: &Event,
+        key: &str,
     ) -> Result<Option<Entry>> {
         let Some(task) = &self.record else {
             return Ok(None);
@@ -195,6 +202,9 @@ impl Story {
         let description = narrator.describe(connection, event).await?;
         let is_by_claimant = task.name.as_deref() == Some(shorten_principal(&description.actor));
         if !is_by_claimant {
+            return Ok(None);
+        }
+        if event.verb == "approval/request" && !is_request_for_task(connection, event, key, task).await? {
             return Ok(None);
         }
         let Some(text) = description.predicate() else {

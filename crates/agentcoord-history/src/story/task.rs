@@ -4,9 +4,11 @@
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::{Event, FailedAttemptRecord, TaskRecord};
 use agentcoord::core::task::TaskStatus;
+use agentcoord::core::workflow::Origin;
 use agentcoord::task_state::{TaskState, is_holder_name};
 
 use super::entry::{Entry, Kind};
+use crate::narration::find_task_key;
 use crate::records::written_records;
 
 /// The author of an entry that no agent or person caused.
@@ -33,8 +35,11 @@ pub(super) fn describe_change(
         return Some(entry);
     }
     let Some(before) = before else {
-        return (event.verb == "task/create").then(|| change.routine_entry("added it"));
+        return is_creation(event, task).then(|| change.describe_creation());
     };
+    if is_restart(event, key) {
+        return Some(change.routine_entry("retried it from the start"));
+    }
 
     let state = TaskState::of(task);
     if state == TaskState::Active
@@ -48,6 +53,16 @@ pub(super) fn describe_change(
     change.describe_new_state(before)
 }
 
+/// Whether the first event that shows a task is the one that created it.
+pub(super) fn is_creation(event: &Event, task: &TaskRecord) -> bool {
+    // A parent also retries its subtasks with this verb.
+    event.verb == "task/create" || (event.verb == "workflow/spawn" && task.created_at == event.at)
+}
+
+pub(super) fn is_restart(event: &Event, key: &str) -> bool {
+    event.verb == "workflow/restart" && find_task_key(event).as_deref() == Some(key)
+}
+
 /// An event that wrote a task's record.
 struct TaskChange<'a> {
     event: &'a Event,
@@ -58,6 +73,13 @@ struct TaskChange<'a> {
 }
 
 impl TaskChange<'_> {
+    fn describe_creation(&self) -> Entry {
+        match Origin::from_key(self.task.key.as_deref()) {
+            Some(origin) => self.routine_entry(&format!("added it as a subtask of {}", origin.task)),
+            None => self.routine_entry("added it"),
+        }
+    }
+
     /// Describes the task's latest failed attempt, if this is the event that recorded it.
     fn describe_failed_attempt(&self, key: &str) -> Option<Entry> {
         let latest = FailedAttemptRecord::key(key, self.task.failed_attempts.unwrap_or_default());
@@ -101,6 +123,10 @@ impl TaskChange<'_> {
 
     /// Describes the task's move from one state to another.
     fn describe_new_state(&self, before: &TaskRecord) -> Option<Entry> {
+        if let Some(wait) = self.task.wait() {
+            return Some(self.routine_entry(&format!("left it {wait}")));
+        }
+
         let previous = TaskState::of(before);
         let error = self.task.error.as_deref();
 

@@ -77,8 +77,15 @@ impl Diff {
         // Completing a task releases those that wait for it, so they have to be dealt with first.
         self.existing
             .sort_by_key(|task| (task.action() == Some(Action::Complete), Reverse(task.seq)));
+        let ends_tasks = self
+            .existing
+            .iter()
+            .any(|task| matches!(task.action(), Some(Action::Cancel | Action::Complete)));
         for task in self.existing {
             task.apply(connection, actor).await?;
+        }
+        if ends_tasks {
+            connection.finish_cancelling().await;
         }
 
         let new_tasks = self.new.into_iter().map(|planned| planned.task).collect();

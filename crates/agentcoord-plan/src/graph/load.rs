@@ -8,7 +8,7 @@ use agentcoord::core::boxed;
 use agentcoord::core::op::decode;
 use agentcoord::core::record::{DependencyRecord, Event, TaskRecord};
 use agentcoord::core::table::{Entry, Keyed, Range, Table};
-use agentcoord::core::task::{DependencyState, TaskFilter, TaskStatus};
+use agentcoord::core::task::{DependencyState, Task, TaskFilter, TaskStatus};
 use agentcoord::{Result, Store};
 use futures_util::future::{try_join_all, try_join3};
 
@@ -32,22 +32,20 @@ impl TaskGraph {
 
 impl GraphProgress {
     /// Counts the tasks without reading the graph, so a stuck task counts as blocked.
-    #[boxed]
     pub async fn read(store: &Store) -> Result<Self> {
-        let list = async |statuses: &[TaskStatus]| {
-            let filter = TaskFilter {
-                statuses: statuses.to_vec(),
-                limit: FETCH_PAGE_TASKS,
-                ..TaskFilter::default()
-            };
-            store.tasks().list(&filter).await
+        Ok(Self::read_with_waiting(store).await?.0)
+    }
+
+    /// Like [`Self::read`], but also returns the tasks whose handlers have stopped at a wait.
+    #[boxed]
+    pub async fn read_with_waiting(store: &Store) -> Result<(Self, Vec<Task>)> {
+        let claimed = TaskFilter {
+            statuses: vec![TaskStatus::Claimed, TaskStatus::InProgress],
+            limit: FETCH_PAGE_TASKS,
+            ..TaskFilter::default()
         };
-        let (state, active, scheduled) = try_join3(
-            store.state(),
-            list(&[TaskStatus::Claimed, TaskStatus::InProgress]),
-            list(&[TaskStatus::Scheduled]),
-        )
-        .await?;
+        let (state, active, mut scheduled) =
+            try_join3(store.state(), store.tasks().list(&claimed), list_scheduled(store)).await?;
 
         let counts = state.counts;
         let size = |count: i64| usize::try_from(count).unwrap_or(0);
@@ -62,10 +60,33 @@ impl GraphProgress {
             cancelled: size(counts.cancelled),
             ..Self::default()
         };
-        for task in active.items.iter().chain(&scheduled.items) {
+        for task in active.items.iter().chain(&scheduled) {
             progress.count_detail(task);
         }
-        Ok(progress)
+
+        scheduled.retain(|task| task.wait().is_some());
+        Ok((progress, scheduled))
+    }
+}
+
+/// Reads scheduled tasks for as long as some of them are waiting, so a long backlog of retries only costs one page.
+async fn list_scheduled(store: &Store) -> Result<Vec<Task>> {
+    let mut filter = TaskFilter {
+        statuses: vec![TaskStatus::Scheduled],
+        limit: FETCH_PAGE_TASKS,
+        ..TaskFilter::default()
+    };
+
+    let mut tasks = Vec::new();
+    loop {
+        let page = store.tasks().list(&filter).await?;
+        let has_waiting = page.items.iter().any(|task| task.wait().is_some());
+        tasks.extend(page.items);
+
+        filter.cursor = page.cursor;
+        if filter.cursor.is_none() || !has_waiting {
+            return Ok(tasks);
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 //! The inbox, the status overview, the dashboard and notifications all show this one list.
 
 mod agents;
+mod approvals;
 mod landings;
 mod need;
 mod tasks;
@@ -11,7 +12,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use agentcoord_core::agent::Agent;
-use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::{Result, Store, limits};
 use serde::Serialize;
 
@@ -58,23 +58,19 @@ pub struct Backlog {
 impl Backlog {
     /// Reads the backlog from the backend.
     pub async fn read(store: &Store) -> Result<Self> {
-        let approvals = store.approvals();
-
         // Send the reads together, so that they share round trips to a Redis server that may be far away.
-        let (mut pending, questions, (tasks, omitted_failures)) = tokio::try_join!(
+        let (mut requests, questions, (tasks, omitted_failures)) = tokio::try_join!(
             biased;
-            approvals.list(Some(ApprovalStatus::Pending)),
+            approvals::find_needs(store),
             store.questions(),
             tasks::find_needs(store),
         )?;
-        pending.sort_by_key(|approval| approval.requested_at);
 
         let (failed_landings, questions) = landings::split_off_landings(questions);
         let omitted = Omitted {
             questions: questions.len().saturating_sub(limits::QUESTIONS),
             failures: omitted_failures,
         };
-        let mut requests: Vec<Need> = pending.into_iter().map(Need::from).collect();
         requests.extend(questions.into_iter().skip(omitted.questions).map(Need::from));
 
         Ok(Self {
@@ -95,7 +91,14 @@ impl Backlog {
     ///
     /// This only queries the backend if a hung agent holds a lock.
     pub async fn into_needs(self, store: &Store, agents: &[Agent], stuck_after: Duration) -> Result<Vec<Need>> {
-        let requesters: BTreeSet<&str> = self.requests.iter().filter_map(|need| need.agent.as_deref()).collect();
+        // A task's request doesn't hold up the worker that made it, so it's no excuse for being hung.
+        let is_from_agent = |need: &&Need| !matches!(need.reason, Reason::Approval { task: Some(_), .. });
+        let requesters: BTreeSet<&str> = self
+            .requests
+            .iter()
+            .filter(is_from_agent)
+            .filter_map(|need| need.agent.as_deref())
+            .collect();
         let agent_needs = agents::find_needs(store, agents, &requesters, stuck_after).await?;
 
         let mut needs = self.requests;

@@ -38,6 +38,8 @@ pub enum Reason {
         status: ApprovalStatus,
         /// When it expires if nobody decides, in milliseconds since the Unix epoch.
         expires_at: WallMs,
+        /// The task whose handler has asked, if any.
+        task: Option<BlockedTask>,
     },
     /// A message to a person hasn't been answered.
     Question {
@@ -92,7 +94,7 @@ pub struct UnfinishedTask {
     pub dependents: Vec<BlockedTask>,
 }
 
-/// A task that can't start.
+/// A task that can't start or continue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct BlockedTask {
     /// The task's short ID.
@@ -160,10 +162,8 @@ impl Need {
             Reason::Stuck(_) => NeedKind::Stuck,
         }
     }
-}
 
-impl From<Approval> for Need {
-    fn from(Approval { key, record }: Approval) -> Self {
+    pub(super) fn for_approval(Approval { key, record }: Approval, task: Option<BlockedTask>) -> Self {
         Self {
             id: key,
             agent: Some(agent_name(&record.requested_by)),
@@ -173,6 +173,7 @@ impl From<Approval> for Need {
                 description: record.description,
                 status: record.status,
                 expires_at: record.expires_at,
+                task,
             },
         }
     }

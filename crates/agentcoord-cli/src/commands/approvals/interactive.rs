@@ -78,7 +78,9 @@ fn awaits_vote_from(request: &Approval, name: &str) -> bool {
 /// Shows the exact action that the person is about to vote on.
 async fn show_request(context: &Context, detail: ApprovalDetail) -> Result<(), CliError> {
     let mut page = Page::for_terminal(context.options().colour);
-    ApprovalView::with_action(context.connection().await?, detail)?.print_action(&mut page);
+    ApprovalView::with_action(context.connection().await?, detail)
+        .await?
+        .print_action(&mut page);
 
     output::write_stderr(&format!("{}\n", page.finish()));
     Ok(())

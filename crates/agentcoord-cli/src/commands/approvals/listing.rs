@@ -6,6 +6,7 @@ use serde::Serialize;
 use super::view::{ApprovalView, build_grid};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::output::origin::load_titles;
 use crate::output::{Page, Render, Total, items};
 
 /// A list of approvals. Pending ones come first, oldest to newest, followed by the rest, newest to oldest.
@@ -53,12 +54,16 @@ impl ApprovalList {
 
         let connection = context.connection().await?;
         let total = Total::exactly(approvals.len());
-        let items = approvals
+        let mut items = approvals
             .into_iter()
             .take(limit)
-            .map(|approval| ApprovalView::new(connection, approval));
+            .map(|approval| ApprovalView::new(connection, approval))
+            .collect::<Result<Vec<_>, _>>()?;
+        let tasks = items.iter_mut().filter_map(|item| item.task.as_mut()).collect();
+        load_titles(connection, tasks).await?;
+
         Ok(Self {
-            items: items.collect::<Result<_, _>>()?,
+            items,
             total,
             is_pending_only: status == Some(ApprovalStatus::Pending),
         })

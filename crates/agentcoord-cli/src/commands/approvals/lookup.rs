@@ -22,7 +22,7 @@ pub(super) async fn find_approval(context: &Context, typed_id: &str) -> Result<A
 /// Reads an approval for display, without consuming it.
 pub(super) async fn view_approval(context: &Context, typed_id: &str) -> Result<OneApproval, CliError> {
     let detail = find_approval(context, typed_id).await?;
-    OneApproval::for_display(context.connection().await?, detail)
+    OneApproval::for_display(context.connection().await?, detail).await
 }
 
 /// Waits for the verdict, and consumes the approval if it's granted. Fails with `VOTES_NOT_VERIFIED` if the signatures
@@ -39,5 +39,5 @@ pub(super) async fn wait_for_verdict(
     let verdict = context.interruptible("a person's decision", max_wait, verdict).await?;
 
     let detail = find_approval(context, &verdict.key).await?;
-    OneApproval::for_verdict(connection, detail, verdict.consumed)
+    OneApproval::for_verdict(connection, detail, verdict.consumed).await
 }

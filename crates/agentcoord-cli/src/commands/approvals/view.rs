@@ -1,7 +1,5 @@
 //! How approvals appear in command output, and the exit code for each state.
 
-use std::collections::BTreeMap;
-
 use agentcoord::Connection;
 use agentcoord::approver::Doubt;
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote};
@@ -11,6 +9,8 @@ use serde::Serialize;
 
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::output::origin::{OriginView, load_titles};
+use crate::output::payload::split_payload;
 use crate::output::text::{join_nonempty, shorten_digest};
 use crate::output::{Grid, Label, Page, Render, Stamp, Tone, ago};
 
@@ -33,6 +33,9 @@ pub(crate) struct ApprovalView {
     decided_at: Option<Stamp>,
     note: Option<String>,
     consumed: bool,
+    /// The task whose handler has asked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) task: Option<OriginView>,
     #[serde(flatten)]
     details: Option<ActionDetails>,
 }
@@ -106,6 +109,7 @@ impl ApprovalView {
             decided_at: approval.decided_at.map(Stamp),
             note: deciding.and_then(|vote| vote.note),
             consumed: approval.consumed_at.is_some(),
+            task: OriginView::from_key(approval.key.as_deref()),
             details: None,
         })
     }
@@ -114,7 +118,7 @@ impl ApprovalView {
     ///
     /// # Errors
     /// See [`ApprovalView::new`].
-    pub(super) fn with_action(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
+    pub(super) async fn with_action(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
         let changed = detail.digest() != detail.approval.digest;
         let details = ActionDetails {
             payload: detail.payload.as_deref().map(JsonText::parse_or_quote),
@@ -122,10 +126,10 @@ impl ApprovalView {
             changed,
         };
 
-        Ok(Self {
-            details: Some(details),
-            ..Self::new(connection, detail.approval)?
-        })
+        let mut view = Self::new(connection, detail.approval)?;
+        view.details = Some(details);
+        load_titles(connection, Vec::from_iter(&mut view.task)).await?;
+        Ok(view)
     }
 
     /// Returns the number of valid approving votes and the quorum, as in `1 of 2`.
@@ -153,6 +157,7 @@ impl ApprovalView {
             (Label::Id("id"), Some(self.id.clone())),
             (Label::Plain("action"), Some(self.action_type.clone())),
             (Label::Subject("what"), Some(self.description.clone())),
+            (Label::Task("task"), self.task.as_ref().map(OriginView::label)),
             (
                 Label::Plain("asked by"),
                 Some(format!("{}, {}", self.requested_by, ago(self.requested_at))),
@@ -219,31 +224,31 @@ impl ApprovalView {
     }
 }
 
-/// Prints a payload. An object's multiline strings are repeated below it, so that they can be read line by line.
+/// Prints a payload. The long strings in an object or array are moved below it, so that they can be read line by line.
 fn print_payload(page: &mut Page, payload: &JsonText) {
     page.gap();
     page.line(page.payload_heading());
-    match payload.to_text() {
-        Some(text) => page.text(&text, 2),
-        None => page.block(payload.pretty(), 2),
+    if let Some(text) = payload.to_text() {
+        page.draft(&text, 2);
+        return;
     }
 
-    // Only an object has fields.
-    let fields: BTreeMap<String, JsonText> = serde_json::from_str(payload.get()).unwrap_or_default();
-    for (name, text) in fields.iter().filter_map(|(name, value)| Some((name, value.to_text()?))) {
-        if text.trim_end().contains('\n') {
-            page.gap();
-            page.line(format!("{}, {name}", page.payload_heading()));
-            page.text(&text, 2);
-        }
+    let split = split_payload(payload);
+    page.block(split.outline, 2);
+    for (name, text) in split.texts {
+        page.gap();
+        page.line(format!("{}, {name}", page.payload_heading()));
+        page.draft(&text, 2);
     }
 }
 
 /// Builds a table of approvals. It leaves out what most of them have in common: that they're pending, were requested by
 /// an agent, and need only one vote.
 pub(super) fn build_grid(items: &[ApprovalView]) -> Grid {
-    let header = ["ID", "STATUS", "ACTION", "WHAT", "ASKED BY", "AGE", "VOTES", "EXPIRES"];
-    let mut grid = Grid::new(header).prose(["WHAT"]);
+    let header = [
+        "ID", "STATUS", "ACTION", "WHAT", "TASK", "ASKED BY", "AGE", "VOTES", "EXPIRES",
+    ];
+    let mut grid = Grid::new(header).prose(["WHAT", "TASK"]);
 
     for approval in items {
         let pending = approval.status == ApprovalStatus::Pending;
@@ -257,6 +262,7 @@ pub(super) fn build_grid(items: &[ApprovalView]) -> Grid {
             },
             approval.action_type.clone(),
             approval.description.clone(),
+            approval.task.as_ref().map(OriginView::label).unwrap_or_default(),
             shorten_principal(&approval.requested_by).to_owned(),
             ago(approval.requested_at),
             if approval.quorum > 1 {
@@ -301,9 +307,9 @@ impl OneApproval {
     ///
     /// # Errors
     /// See [`ApprovalView::new`].
-    pub(super) fn for_display(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
+    pub(super) async fn for_display(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
         Ok(Self {
-            approval: ApprovalView::with_action(connection, detail)?,
+            approval: ApprovalView::with_action(connection, detail).await?,
             purpose: Purpose::Display,
         })
     }
@@ -312,7 +318,7 @@ impl OneApproval {
     ///
     /// # Errors
     /// See [`ApprovalView::new`].
-    pub(super) fn for_verdict(
+    pub(super) async fn for_verdict(
         connection: &Connection,
         detail: ApprovalDetail,
         was_consumed: bool,
@@ -325,7 +331,7 @@ impl OneApproval {
             Purpose::Verdict
         };
 
-        let approval = ApprovalView::with_action(connection, detail)?;
+        let approval = ApprovalView::with_action(connection, detail).await?;
         Ok(Self { approval, purpose })
     }
 }

@@ -131,7 +131,7 @@ pub(crate) async fn cast_votes(
         vote.await.map_err(|error| mention_counted_votes(error, &items))?;
 
         let updated = find_approval(context, &approval.key).await?;
-        items.push(ApprovalView::with_action(connection, updated)?);
+        items.push(ApprovalView::with_action(connection, updated).await?);
     }
     Ok(View {
         items,

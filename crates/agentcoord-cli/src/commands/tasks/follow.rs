@@ -126,7 +126,10 @@ impl Follower<'_> {
             TaskState::Active if self.reader.is_some() || agentcoord_team::is_part_of_run(task) => return None,
             TaskState::Active => "It's claimed. Only the agents that `team` starts have a transcript.".to_owned(),
             TaskState::Landing => "Its work is being checked.".to_owned(),
-            TaskState::Waiting => format!("It's waiting for an answer: agentcoord tell {} ANSWER", task.key),
+            TaskState::Waiting => match task.wait() {
+                Some(wait) => format!("It's {wait}."),
+                None => format!("It's waiting for an answer: agentcoord tell {} ANSWER", task.key),
+            },
             TaskState::Ready | TaskState::Scheduled => "It's waiting for an agent.".to_owned(),
             TaskState::Blocked if is_over(detail) => {
                 "It can't start, because a task that it needs didn't finish.".into()

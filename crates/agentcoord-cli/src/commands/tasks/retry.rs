@@ -4,7 +4,8 @@ use std::collections::HashSet;
 
 use agentcoord::Error;
 use agentcoord::core::op::Actor;
-use agentcoord::core::task::RedriveTask;
+use agentcoord::core::task::{RedriveTask, Task};
+use agentcoord::core::workflow::RestartTask;
 use agentcoord_caller::IfUnknown;
 use agentcoord_team::is_part_of_run;
 use serde::Serialize;
@@ -22,6 +23,10 @@ use crate::output::{Answer, IntoAnswer, Page, Render, Total, items};
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(after_help = "\
+A retry keeps the task's saved steps, so they don't run again. If the task stopped at an approval that was denied, it \
+asks again about the same draft. If it stopped at subtasks that failed, it retries those. To redo everything, use \
+--from-start.
+
 If an ID is unknown, no task is retried. If a task can't be retried because it's unfinished or completed, the others are \
 still retried, and the exit code is 5.
 
@@ -37,6 +42,10 @@ pub(crate) struct Args {
     /// With --dead, only retry tasks with this tag; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG", conflicts_with = "ids")]
     tags: Vec<String>,
+    /// Forget the saved steps, and cancel the task's pending approval and unfinished subtasks. This also works on a task
+    /// that's waiting for an approval, subtasks or a timer
+    #[arg(long)]
+    from_start: bool,
 }
 
 /// The tasks that were retried.
@@ -62,16 +71,21 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
 
     match args.ids.as_slice() {
-        [id] => Ok(retry_one(context, &actor, id).await?.into_answer()),
+        [id] => Ok(retry_one(context, &actor, id, args.from_start).await?.into_answer()),
         _ => Ok(retry_several(context, &actor, args).await?.into_answer()),
     }
 }
 
-async fn retry_one(context: &Context, actor: &Actor, id: &str) -> Result<OneTask, CliError> {
+async fn retry_one(context: &Context, actor: &Actor, id: &str, from_start: bool) -> Result<OneTask, CliError> {
     let known = find_task(context, id).await?.task;
-    let retried = change_task(context, actor, &known.key, |key| RedriveTask { key })
-        .await
-        .map_err(|error| point_to_feedback(error, &known))?;
+    let retried = if from_start {
+        let restarted = change_task(context, actor, &known.key, |key| RestartTask { key }).await;
+        context.connection().await?.finish_cancelling().await;
+        restarted
+    } else {
+        change_task(context, actor, &known.key, |key| RedriveTask { key }).await
+    };
+    let retried = retried.map_err(|error| suggest_alternatives(error, &known))?;
 
     if is_part_of_run(&retried.task) {
         note_how_to_continue(context, &retried.task).await;
@@ -94,7 +108,15 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
     let mut items = Vec::new();
     let mut errors = Vec::new();
     for key in keys {
-        match connection.run(actor, RedriveTask { key: key.clone() }).await {
+        let retried = if args.from_start {
+            let restarted = connection.run(actor, RestartTask { key: key.clone() }).await;
+            connection.finish_cancelling().await;
+            restarted
+        } else {
+            connection.run(actor, RedriveTask { key: key.clone() }).await
+        };
+
+        match retried {
             Ok(_) => items.push(find_task(context, &key).await?.task.into()),
             // Someone else has retried or pruned the task since we listed it.
             Err(Error::WrongState { .. } | Error::NotFound { .. }) if args.dead => {}
@@ -108,9 +130,22 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
     };
     let error = report_partial_retry(first, others, &items);
     match first {
-        Error::WrongState { id, .. } => Err(point_to_feedback(error, &find_task(context, id).await?.task)),
+        Error::WrongState { id, .. } => Err(suggest_alternatives(error, &find_task(context, id).await?.task)),
         _ => Err(error),
     }
+}
+
+/// Says what to do instead with a task that couldn't be retried.
+fn suggest_alternatives(error: CliError, task: &Task) -> CliError {
+    let Some(wait) = task.wait() else {
+        return point_to_feedback(error, task);
+    };
+    error
+        .notes(vec![format!("it's {wait}, and will continue by itself")])
+        .next(
+            "to start it over",
+            format!("agentcoord tasks retry {} --from-start", task.key),
+        )
 }
 
 /// Builds an error that also says what became of the other tasks.

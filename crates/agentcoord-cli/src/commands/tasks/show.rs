@@ -1,10 +1,11 @@
 //! `tasks show`.
 
 use super::follow::follow;
-use super::view::OneTask;
+use super::view::{OneTask, WorkflowView};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::lookup::find_task;
+use crate::output::origin::load_titles;
 use crate::output::{Answer, IntoAnswer};
 use crate::story::{LatestSteps, StoryView, read_placement};
 
@@ -16,6 +17,9 @@ pub(crate) struct Args {
     /// Print everything that a team's agent says and does on the task, until the task ends
     #[arg(short, long)]
     follow: bool,
+    /// List every saved step and subtask, not just 20 of each. JSON output always does, and has the steps' whole results
+    #[arg(long, conflicts_with = "follow")]
+    all: bool,
 }
 
 /// Shows a task.
@@ -40,7 +44,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
         None => None,
     };
 
+    let workflow = WorkflowView::read(&context.store().await?, &task.task, args.all).await?;
+
     let mut view = OneTask::full(task, dependency_results);
+    load_titles(context.connection().await?, Vec::from_iter(&mut view.task.parent)).await?;
+    view.task.workflow = Some(workflow);
     view.story = story;
     view.placement = placement;
     view.transcript = transcript;

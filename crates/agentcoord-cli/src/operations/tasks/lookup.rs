@@ -73,6 +73,9 @@ pub(crate) async fn change_task<V: Verb>(
     connection.run(actor, build_request(key.clone())).await?;
 
     let changed = find_task(context, &key).await?;
+    if changed.task.status.is_final() {
+        connection.finish_cancelling().await;
+    }
     if is_part_of_run(&changed.task) {
         save_run_outcomes(context).await;
     }

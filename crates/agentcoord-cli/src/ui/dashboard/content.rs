@@ -1,5 +1,6 @@
 //! Loads the content of each view, by running commands and rendering their output.
 
+use agentcoord::core::task::Task;
 use agentcoord_history::story::{Story, Subject};
 use agentcoord_plan::GraphProgress;
 use agentcoord_util::escape::escape_line;
@@ -21,6 +22,7 @@ use super::runs::{RunLoader, TeamParts};
 use super::timeline::Chart;
 use super::view::{View, ViewParams, command_noun};
 use crate::commands::locks::listing::LockList;
+use crate::commands::tasks::view::{TaskView, build_grid};
 use crate::error::CliError;
 use crate::events::Line;
 use crate::operations::tasks::lookup::find_task;
@@ -35,6 +37,7 @@ use crate::ui::runner::{CommandResult, CommandRunner};
 /// How many needs the overview shows. Any more would push the agents out of sight.
 const MAX_OVERVIEW_NEEDS: usize = 15;
 const MAX_OVERVIEW_AGENTS: usize = 20;
+const MAX_OVERVIEW_WAITS: usize = 5;
 const MAX_RESULTS_PER_LIST: usize = 10;
 
 /// Loads the content of views for one refresh.
@@ -110,7 +113,7 @@ impl ContentLoader<'_> {
         }
 
         let context = self.runner.context();
-        let progress = GraphProgress::read(&context.store().await?).await?;
+        let (progress, waiting) = GraphProgress::read_with_waiting(&context.store().await?).await?;
         // A damaged record of a run mustn't hide the inbox.
         let runs = self.runs().load_list().await;
         let runs = runs.unwrap_or_else(|error| html! { p.bad { (escape_line(&error.message)) } });
@@ -125,6 +128,7 @@ impl ContentLoader<'_> {
                 @if progress.total() > 0 {
                     h2 { a href=(View::Pane(Pane::Tasks).url()) { "Tasks" } }
                     (render_progress(&progress))
+                    @if !waiting.is_empty() { (render_waiting_tasks(&waiting)) }
                 }
                 // Advice on setting up agents would be out of place after a finished run.
                 @if progress.total() == 0 || agents.is_some() { (agents.unwrap_or_else(render_no_agents)) }
@@ -394,6 +398,20 @@ fn render_with_search(
             }
         }
     }
+}
+
+/// Lists the first few waiting tasks. In the full list, their own subtasks can crowd them out.
+fn render_waiting_tasks(tasks: &[Task]) -> Markup {
+    let shown: Vec<TaskView> = tasks
+        .iter()
+        .take(MAX_OVERVIEW_WAITS)
+        .cloned()
+        .map(TaskView::from)
+        .collect();
+    let grid = build_grid(&shown, true);
+    let rows: Vec<&Row> = grid.rows().iter().collect();
+
+    html! { div.waiting-tasks { (table::render_table(&grid, &rows)) } }
 }
 
 fn render_no_agents() -> Markup {

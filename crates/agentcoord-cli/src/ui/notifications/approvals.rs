@@ -3,14 +3,17 @@
 use std::collections::{HashMap, VecDeque};
 
 use agentcoord::activity::PERMISSION_ACTION;
-use agentcoord::attention::{Need, NeedKind};
+use agentcoord::attention::{Need, NeedKind, Reason};
 use agentcoord::core::approval::ApprovalDetail;
 use agentcoord::core::ids::{Id, IdPrefix};
+use agentcoord::core::json::JsonText;
 
 use super::message::{Button, Decision, Disclosure, Message, details_hint, title_with_repository};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::output::payload::split_payload;
+use crate::output::text::task_label;
 use crate::ui::runner::{CommandLine, CommandRunner};
 
 /// How many buttons to remember for decided approvals. Most are never pressed, and `notify` runs for months.
@@ -52,7 +55,11 @@ impl ApprovalButtons {
 
         let agent = need.agent.as_deref().unwrap_or("an agent");
         let title = title_with_repository(&format!("{agent} needs approval: {action_type}"), context);
-        let body = ApprovalBody::new(&detail, disclosure);
+        let mut body = ApprovalBody::new(&detail, disclosure);
+        if let Reason::Approval { task: Some(task), .. } = &need.reason {
+            body.text = format!("Task {}\n{}", task_label(&task.id, &task.title), body.text);
+        }
+
         let buttons = [Decision::Approve, Decision::Reject].map(|decision| self.create_button(decision, &detail));
         let message = Message::new(&title, &body.text, body.fallback_hint(&detail.approval.key)).with_buttons(buttons);
 
@@ -172,7 +179,8 @@ impl ApprovalBody {
             withheld.push("a command");
         }
 
-        for (attachment, name) in [(&detail.payload, "details"), (&detail.diff, "a diff")] {
+        let payload = detail.payload.as_deref().map(format_payload);
+        for (attachment, name) in [(&payload, "details"), (&detail.diff, "a diff")] {
             let Some(attachment) = attachment else { continue };
             match disclosure {
                 Disclosure::Full => text += &format!("\n\n{attachment}"),
@@ -196,6 +204,24 @@ impl ApprovalBody {
         let parts = self.withheld.join(" and ");
         format!("This request includes {parts}. Review it on your computer, or run notify with --details.\n{commands}")
     }
+}
+
+/// Gives a draft its real line breaks. Any other payload stays compact, because a message has little room.
+fn format_payload(json: &str) -> String {
+    let payload = JsonText::parse_or_quote(json);
+    let split = split_payload(&payload);
+    if split.texts.is_empty() {
+        return json.to_owned();
+    }
+    if let Some(text) = payload.to_text() {
+        return text;
+    }
+
+    let mut message = split.outline;
+    for (name, text) in split.texts {
+        message += &format!("\n\n{name}:\n{text}");
+    }
+    message
 }
 
 #[cfg(test)]

@@ -15,3 +15,4 @@ mod titles;
 mod wait;
 pub(crate) mod work;
 mod work_output;
+mod workflows;

@@ -9,6 +9,7 @@ use serde::Deserialize;
 
 use super::{DependencyView, FailedAttemptView, TaskView};
 use crate::commands::tasks::outcome_view::print_outcomes;
+use crate::output::origin::OriginView;
 use crate::output::text::join_nonempty;
 use crate::output::{Grid, Label, Page, Stamp, Tone, ago};
 
@@ -29,6 +30,9 @@ pub(super) fn print_details(task: &TaskView, audience: Audience, page: &mut Page
 
     let Some(details) = &task.details else { return };
     print_dependencies(&details.dependencies, page);
+    if let Some(workflow) = &task.workflow {
+        workflow.print(task, page);
+    }
     print_failed_attempts(&details.failed_attempts, page);
 
     if let Some(description) = &details.description {
@@ -52,7 +56,7 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         Audience::Claimant => format!("#{number}   (`commit --done --closes` closes it)"),
     });
 
-    // Start times don't apply once the task has ended, or while it's waiting for a person.
+    // Start times don't apply once the task has ended, or while it's waiting.
     let (not_before, retry_at) = if task.status.is_final() || task.state == TaskState::Waiting {
         (None, None)
     } else {
@@ -75,6 +79,12 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
     let token = task.token.map(|token| token.to_string());
     let created = format!("{} by {}", ago(task.created_at), task.created_by);
 
+    let waits_for = match &task.wait {
+        Some(wait) if wait.approval.is_some() => (Label::Approval("waits for"), Some(wait.describe())),
+        Some(wait) => (Label::Plain("waits for"), Some(wait.describe())),
+        None => (Label::Plain("waits for"), describe_wait(task)),
+    };
+
     page.fields([
         (Label::Id("id"), Some(task.id.clone())),
         (Label::Plain("issue"), issue),
@@ -84,7 +94,8 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         (Label::Plain("tags"), join_nonempty(&task.tags)),
         (Label::Plain("requires"), join_nonempty(&task.requires)),
         (Label::Plain("touches"), join_nonempty(&task.touches)),
-        (Label::Plain("waits for"), describe_wait(task)),
+        (Label::Task("subtask of"), task.parent.as_ref().map(OriginView::label)),
+        waits_for,
         (Label::Plain("not before"), not_before),
         (Label::Plain("next try"), retry_at.map(Stamp::ahead)),
         (Label::Plain("stranded"), stranded),
@@ -119,7 +130,8 @@ fn describe_attempt(task: &TaskView) -> String {
 }
 
 fn describe_progress(task: &TaskView) -> Option<String> {
-    if task.status.is_final() {
+    // A waiting task's note only repeats what it's waiting for.
+    if task.status.is_final() || task.wait.is_some() {
         return None;
     }
     match (&task.note, task.percent) {

@@ -3,6 +3,8 @@
 pub(crate) mod claim;
 mod details;
 mod one;
+mod wait;
+mod workflow;
 
 use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
@@ -13,8 +15,11 @@ use agentcoord_util::text::shorten_title;
 use serde::Serialize;
 
 pub(crate) use self::one::OneTask;
+pub(crate) use self::wait::WaitView;
+pub(crate) use self::workflow::WorkflowView;
 use super::outcome_view::OutcomeView;
 use crate::operations::tags::join_tags;
+use crate::output::origin::OriginView;
 use crate::output::{Grid, Label, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
@@ -54,6 +59,14 @@ pub(crate) struct TaskView {
     percent: Option<u8>,
     /// True if no live agent has all the required capabilities.
     stranded: bool,
+    /// Where its handler has stopped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    wait: Option<WaitView>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) parent: Option<OriginView>,
+    /// Only for `tasks show`.
+    #[serde(flatten)]
+    pub(super) workflow: Option<WorkflowView>,
     #[serde(flatten)]
     details: Option<DetailFields>,
     /// Only for commands that show a task or hand it to an agent.
@@ -117,6 +130,7 @@ impl From<FailedAttemptRecord> for FailedAttemptView {
 
 impl From<Task> for TaskView {
     fn from(task: Task) -> Self {
+        let wait = WaitView::from_task(&task);
         let Task {
             key,
             record: task,
@@ -124,6 +138,13 @@ impl From<Task> for TaskView {
             next_attempt_at,
             stranded,
         } = task;
+        // A waiting task's time is usually just an internal check, and never a retry.
+        let retry_at = if wait.is_some() {
+            None
+        } else {
+            next_attempt_at.map(Stamp)
+        };
+
         Self {
             state: TaskState::of(&task),
             id: key,
@@ -137,7 +158,7 @@ impl From<Task> for TaskView {
             waits_for: task.waits_for.unwrap_or(0),
             lost: task.lost.unwrap_or(0),
             not_before: task.not_before.map(Stamp),
-            retry_at: next_attempt_at.map(Stamp),
+            retry_at,
             attempt: task.attempt,
             max_attempts: task.max_attempts,
             crashes: task.crashes,
@@ -152,6 +173,9 @@ impl From<Task> for TaskView {
             note: task.note,
             percent: task.percent,
             stranded,
+            wait,
+            parent: OriginView::from_key(task.key.as_deref()),
+            workflow: None,
             details: None,
             dependency_results: None,
         }
@@ -221,6 +245,7 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
         Label::Plain("STATUS"),
         Label::Priority("PRIO"),
         Label::Title("TITLE"),
+        Label::Plain("WAITS FOR"),
         Label::Plain("TAGS"),
         Label::Agent("CLAIMED BY"),
         Label::Plain("AGE"),
@@ -239,6 +264,7 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
             task.priority.to_string(),
             task.issue
                 .map_or_else(|| title.to_owned(), |number| format!("#{number} {title}")),
+            task.wait.as_ref().map(WaitView::describe).unwrap_or_default(),
             join_tags(&task.tags, is_for_terminal),
             task.claimed_by.clone().unwrap_or_default(),
             ago(since),

@@ -13,7 +13,7 @@ use crate::story::{LatestSteps, StoryView};
 /// A single task, shown either in full or as one line with its state.
 #[derive(Debug, Serialize)]
 pub(crate) struct OneTask {
-    pub(super) task: TaskView,
+    pub(crate) task: TaskView,
     #[serde(skip)]
     full: bool,
     #[serde(skip)]

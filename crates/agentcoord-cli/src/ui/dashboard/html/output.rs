@@ -9,6 +9,7 @@ use super::style::{label_class, render_agent_link, tone_class};
 use super::table::render_table;
 use crate::output::page::Part;
 use crate::output::{Answer, Grid, Label, Page, Tone};
+use crate::ui::dashboard::view::details_url;
 
 /// Wide enough that nothing is truncated. The browser does the layout.
 const PAGE_COLUMNS: usize = 1000;
@@ -66,6 +67,10 @@ pub(in crate::ui::dashboard) fn render_part(part: &Part) -> Markup {
         Part::Fields(fields) => render_fields("", fields.iter()),
         Part::Block(_, text) => html! { pre tabindex="0" { (escape_block(text)) } },
         Part::Prose(_, text) => html! { pre.prose { (render_prose_block(text)) } },
+        Part::Draft(_, text) => html! { pre.draft { (escape_block(text)) } },
+        Part::Folded { summary, grid } => html! {
+            details.folded { summary { (summary) } (render_table(grid, &grid.rows().iter().collect::<Vec<_>>())) }
+        },
         Part::Diff(_, diff) => html! { pre.diff tabindex="0" { (render_diff(diff)) } },
         Part::Table(grid, _) => render_table(grid, &grid.rows().iter().collect::<Vec<_>>()),
     }
@@ -99,12 +104,18 @@ fn render_fields<'a>(show_command: &str, fields: impl Iterator<Item = &'a (Label
                     dt { (label.name()) }
                     @match label {
                         Label::Agent(_) => dd { (render_agent_link(value)) },
+                        Label::Task(_) => dd { (render_link("tasks show", value.split(' ').next(), value)) },
+                        Label::Approval(_) => dd { (render_link("approvals show", value.rsplit(' ').next(), value)) },
                         _ => dd { (render_value(show_command, value)) },
                     }
                 }
             }
         }
     }
+}
+
+fn render_link(show_command: &str, id: Option<&str>, text: &str) -> Markup {
+    html! { a.link href=(details_url(show_command, id.unwrap_or_default())) { (render_row_text(show_command, text)) } }
 }
 
 /// Colors the lines of a diff. Adjacent lines with the same tone share an element.

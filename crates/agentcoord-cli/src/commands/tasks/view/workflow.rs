@@ -1,0 +1,243 @@
+//! A task's saved steps and subtasks, as `tasks show` lists them.
+
+use std::collections::BTreeMap;
+
+use agentcoord::core::approval::ApprovalStatus;
+use agentcoord::core::boxed;
+use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::json::JsonText;
+use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord::core::time::NEVER;
+use agentcoord::task_state::TaskState;
+use agentcoord::{Error, Result, SavedStep, StepKind, Store};
+use agentcoord_util::text::{shorten_title, truncate};
+use serde::Serialize;
+
+use super::{TaskView, status_tone};
+use crate::output::text::count;
+use crate::output::{Grid, Label, Page, Stamp, Tone, ago};
+
+/// How many steps, and how many subtasks, are listed without `--all`.
+const MAX_LISTED_ROWS: usize = 20;
+const MAX_RESULT_CHARS: usize = 120;
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct WorkflowView {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    saved_steps: Vec<StepView>,
+    #[serde(skip)]
+    max_rows: usize,
+}
+
+#[derive(Clone, Debug, Serialize)]
+struct StepView {
+    name: String,
+    kind: StepKind,
+    /// When it finished or, if it hasn't, when it began.
+    saved_at: Stamp,
+    /// Whether the handler has got past it.
+    finished: bool,
+    /// What its function returned.
+    result: Option<JsonText>,
+    approval: Option<RequestView>,
+    subtasks: Vec<SubtaskView>,
+    /// When an unfinished sleep ends, or a wait for subtasks times out.
+    until: Option<Stamp>,
+}
+
+/// `status` is `None` if the approval has been pruned.
+#[derive(Clone, Debug, Serialize)]
+struct RequestView {
+    id: String,
+    status: Option<ApprovalStatus>,
+}
+
+/// A subtask that has been pruned only has its ID.
+#[derive(Clone, Debug, Serialize)]
+struct SubtaskView {
+    id: String,
+    title: Option<String>,
+    status: Option<TaskStatus>,
+    #[serde(skip)]
+    state: Option<TaskState>,
+}
+
+impl WorkflowView {
+    #[boxed]
+    pub(crate) async fn read(store: &Store, task: &Task, lists_all: bool) -> Result<WorkflowView> {
+        let mut saved_steps = Vec::new();
+        for step in store.saved_steps(&task.id).await? {
+            saved_steps.push(StepView::read(store, step).await?);
+        }
+
+        let max_rows = if lists_all { usize::MAX } else { MAX_LISTED_ROWS };
+        Ok(Self { saved_steps, max_rows })
+    }
+
+    pub(super) fn print(&self, task: &TaskView, page: &mut Page) {
+        if self.saved_steps.is_empty() {
+            return;
+        }
+        let show_all = format!("agentcoord tasks show {} --all", task.id);
+
+        let (earlier, latest) = self
+            .saved_steps
+            .split_at(self.saved_steps.len().saturating_sub(self.max_rows));
+        page.gap();
+        page.line("saved steps");
+        page.fold(build_step_grid(earlier, task), "earlier step", &show_all);
+        page.excerpt(build_step_grid(latest, task), usize::MAX);
+        if let Some(id) = task.wait.as_ref().and_then(|wait| wait.approval.as_ref()) {
+            page.hint("To see the request", &format!("agentcoord approvals show {id}"));
+        }
+
+        self.print_subtasks(&show_all, page);
+    }
+
+    fn print_subtasks(&self, show_all: &str, page: &mut Page) {
+        let mut subtasks: Vec<_> = self.saved_steps.iter().flat_map(|step| &step.subtasks).collect();
+        if subtasks.is_empty() {
+            return;
+        }
+
+        // The list may be cut short, so it starts with the failures, and then the subtasks that hold up the task.
+        subtasks.sort_by_key(|subtask| {
+            let has_failed = matches!(subtask.state, Some(TaskState::Failed | TaskState::Dead));
+            (!has_failed, subtask.state.unwrap_or(TaskState::Done))
+        });
+        let (first, rest) = subtasks.split_at(subtasks.len().min(self.max_rows));
+
+        page.gap();
+        page.line("subtasks");
+        page.excerpt(build_subtask_grid(first), usize::MAX);
+        page.fold(build_subtask_grid(rest), "more subtask", show_all);
+    }
+}
+
+impl StepView {
+    async fn read(store: &Store, step: SavedStep) -> Result<Self> {
+        let mut view = Self {
+            name: step.name,
+            kind: step.kind,
+            saved_at: Stamp(step.saved_at),
+            finished: step.value.is_some(),
+            result: None,
+            approval: None,
+            subtasks: Vec::new(),
+            until: None,
+        };
+
+        match step.kind {
+            StepKind::Step => view.result = step.value.as_deref().map(JsonText::parse_or_quote),
+            StepKind::Approval => view.approval = Some(read_request(store, step.targets.concat()).await?),
+            StepKind::Subtasks => view.subtasks = read_subtasks(store, step.targets).await?,
+            StepKind::Sleep => {}
+        }
+        if !view.finished && step.until < NEVER {
+            let (_, clock) = store.now().await?;
+            view.until = Some(Stamp(clock.wall_at(step.until)));
+        }
+        Ok(view)
+    }
+
+    fn describe_result(&self) -> String {
+        if let Some(result) = &self.result {
+            return shorten_result(result);
+        }
+        if let Some(RequestView { id, status }) = &self.approval {
+            return format!("approval {id}: {}", status.map_or("pruned", ApprovalStatus::word));
+        }
+
+        match (self.kind, self.until) {
+            (StepKind::Subtasks, _) => summarize_subtasks(&self.subtasks),
+            (_, Some(until)) => format!("sleep until {}", until.local()),
+            (_, None) => "slept".to_owned(),
+        }
+    }
+}
+
+async fn read_request(store: &Store, id: String) -> Result<RequestView> {
+    let status = match store.approvals().show(&IdPrefix::parse("approval", &id)?).await {
+        Ok(detail) => Some(detail.approval.status),
+        Err(Error::NotFound { .. }) => None,
+        Err(error) => return Err(error),
+    };
+    Ok(RequestView { id, status })
+}
+
+async fn read_subtasks(store: &Store, ids: Vec<String>) -> Result<Vec<SubtaskView>> {
+    let records = store.task_records(&ids).await?;
+    let views = ids.into_iter().zip(records).map(|(id, task)| SubtaskView {
+        id,
+        state: task.as_ref().map(TaskState::of),
+        status: task.as_ref().map(|task| task.status),
+        title: task.map(|task| task.title),
+    });
+    Ok(views.collect())
+}
+
+/// Returns the start of a result, on one line.
+fn shorten_result(result: &JsonText) -> String {
+    match result.to_text() {
+        Some(text) if !text.trim().is_empty() => {
+            let start = truncate(text.trim(), MAX_RESULT_CHARS);
+            start.split_whitespace().collect::<Vec<_>>().join(" ")
+        }
+        _ => truncate(result.get(), MAX_RESULT_CHARS),
+    }
+}
+
+/// Counts subtasks by state, as in `8 subtasks: 3 active, 5 done`.
+fn summarize_subtasks(subtasks: &[SubtaskView]) -> String {
+    if subtasks.is_empty() {
+        return "no subtasks".to_owned();
+    }
+
+    let mut numbers = BTreeMap::new();
+    for subtask in subtasks {
+        *numbers.entry(subtask.state).or_insert(0) += 1;
+    }
+    let parts: Vec<String> = numbers
+        .into_iter()
+        .map(|(state, number)| format!("{number} {}", name_state(state)))
+        .collect();
+    format!("{}: {}", count(subtasks.len() as u64, "subtask"), parts.join(", "))
+}
+
+fn name_state(state: Option<TaskState>) -> &'static str {
+    state.map_or("pruned", TaskState::word)
+}
+
+fn build_step_grid(steps: &[StepView], task: &TaskView) -> Grid {
+    let mut grid = Grid::new(["STEP", "SAVED", "RESULT"]).prose(["STEP", "RESULT"]);
+
+    for step in steps {
+        let is_awaited = task.wait.as_ref().is_some_and(|wait| wait.step == step.name);
+        let tone = if is_awaited { Tone::Warn } else { Tone::Plain };
+
+        let row = grid.row(tone, [step.name.clone(), ago(step.saved_at), step.describe_result()]);
+        if let Some(RequestView {
+            id,
+            status: Some(status),
+        }) = &step.approval
+        {
+            row.about("approvals show", id, status.word());
+        }
+    }
+    grid
+}
+
+fn build_subtask_grid(subtasks: &[&SubtaskView]) -> Grid {
+    let mut grid = Grid::new([Label::Id("ID"), Label::Plain("STATUS"), Label::Title("TITLE")]);
+
+    for subtask in subtasks {
+        let title = shorten_title(subtask.title.as_deref().unwrap_or_default());
+        let cells = [&subtask.id, name_state(subtask.state), title].map(str::to_owned);
+
+        let row = grid.row(subtask.status.map_or(Tone::Faint, status_tone), cells);
+        if let Some(status) = subtask.status {
+            row.about("tasks show", &subtask.id, status.word());
+        }
+    }
+    grid
+}

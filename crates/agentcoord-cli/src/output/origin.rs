@@ -1,0 +1,51 @@
+//! Names the task that an approval or a subtask belongs to.
+
+use agentcoord::Connection;
+use agentcoord::core::workflow::Origin;
+use agentcoord_util::text::shorten_title;
+use serde::Serialize;
+
+use crate::error::CliError;
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct OriginView {
+    /// The task's short ID.
+    id: String,
+    step: String,
+    /// Filled in by [`load_titles`], unless the task has been pruned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    title: Option<String>,
+}
+
+impl OriginView {
+    /// Reads the `key` field of a task or an approval.
+    pub(crate) fn from_key(key: Option<&str>) -> Option<Self> {
+        Origin::from_key(key).map(|origin| Self {
+            id: origin.task.to_owned(),
+            step: origin.step.to_owned(),
+            title: None,
+        })
+    }
+
+    /// Returns the task's ID, followed by its title.
+    pub(crate) fn label(&self) -> String {
+        match &self.title {
+            Some(title) => format!("{} {}", self.id, shorten_title(title)),
+            None => self.id.clone(),
+        }
+    }
+}
+
+/// Reads the titles of the tasks, all at once.
+pub(crate) async fn load_titles(connection: &Connection, origins: Vec<&mut OriginView>) -> Result<(), CliError> {
+    if origins.is_empty() {
+        return Ok(());
+    }
+
+    let keys: Vec<String> = origins.iter().map(|origin| origin.id.clone()).collect();
+    let tasks = connection.store().await?.task_records(&keys).await?;
+    for (origin, task) in origins.into_iter().zip(tasks) {
+        origin.title = task.map(|task| task.title);
+    }
+    Ok(())
+}
