@@ -56,3 +56,4 @@ mod worker;
 mod worker_batches;
 mod worker_fates;
 mod worker_pace;
+mod workflows;

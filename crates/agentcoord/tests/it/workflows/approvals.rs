@@ -1,0 +1,116 @@
+//! A task asks once, and acts on what people saw.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentcoord::{Ballot, Failure, Task, TaskStatus, WorkflowError};
+
+use super::{ask_model, awaited_request, run_once, vote};
+use crate::test_env::TestEnv;
+
+on_both_backends!(
+    another_worker_continues_after_a_deploy,
+    approval_never_covers_another_action,
+    retry_only_repeats_the_last_request,
+    retry_asks_again_after_an_expiry_or_a_cancellation,
+);
+
+async fn another_worker_continues_after_a_deploy(env: &TestEnv) {
+    async fn handle(task: Arc<Task>, description: &str) -> Result<(), Failure> {
+        // Each map has its own order.
+        let payload: HashMap<_, _> = (0..20).map(|number| (number, number)).collect();
+        task.approval("publish", description).payload(payload).await?;
+        Ok(())
+    }
+
+    let old = env.session("old").await.unwrap();
+    let id = old.create_task("job").await.unwrap().key;
+    let task = run_once(&old, &id, |task| handle(task, "Publish it")).await;
+    old.close().await.unwrap();
+
+    let new = env.session("new").await.unwrap();
+    vote(&new, &task, Ballot::approve()).await;
+    let task = run_once(&new, &id, |task| handle(task, "Publish the page")).await;
+    assert_eq!((task.status, task.attempt), (TaskStatus::Completed, 1));
+}
+
+async fn approval_never_covers_another_action(env: &TestEnv) {
+    async fn ask_differently(task: Arc<Task>) -> Result<(), Failure> {
+        let request = task.approval("publish", "Publish it");
+        match task.title() {
+            "payload" => request.payload(ask_model().await?).await?,
+            "diff" => request.payload("draft").diff("+ more").await?,
+            _ => request.payload("draft").quorum(2).await?,
+        };
+        Ok(())
+    }
+
+    let agent = env.session("worker").await.unwrap();
+    for difference in ["payload", "diff", "voting policy"] {
+        let id = agent.create_task(difference).await.unwrap().key;
+        let ask = async |task: Arc<Task>| Ok(task.approval("publish", "Publish it").payload("draft").await?.id);
+        let waiting = run_once(&agent, &id, ask).await;
+        vote(&agent, &waiting, Ballot::approve()).await;
+
+        let task = run_once(&agent, &id, ask_differently).await;
+        assert_eq!(task.status, TaskStatus::Failed);
+        assert!(
+            task.error
+                .as_ref()
+                .unwrap()
+                .contains(&format!("its {difference} differs"))
+        );
+
+        agent.redrive_task(&id).await.unwrap();
+        let task = run_once(&agent, &id, ask_differently).await;
+        assert_ne!(awaited_request(&task), awaited_request(&waiting));
+    }
+}
+
+async fn retry_only_repeats_the_last_request(env: &TestEnv) {
+    async fn handle(task: Arc<Task>) -> Result<String, Failure> {
+        let Err(WorkflowError::Denied { outcome, .. }) = task.approval("editor", "Publish it").await else {
+            return Err(Failure::fatal("the editor always objects"));
+        };
+        task.approval("owner", "Overrule the editor").await?;
+        Ok(outcome.note().unwrap().to_owned())
+    }
+
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("job").await.unwrap().key;
+    for note in ["too long", "agreed"] {
+        vote(&agent, &run_once(&agent, &id, handle).await, Ballot::reject(note)).await;
+    }
+    assert_eq!(run_once(&agent, &id, handle).await.status, TaskStatus::Failed);
+
+    agent.redrive_task(&id).await.unwrap();
+    let task = run_once(&agent, &id, handle).await;
+    assert_eq!(task.wait().unwrap().step, "owner");
+    vote(&agent, &task, Ballot::approve()).await;
+
+    assert_eq!(run_once(&agent, &id, handle).await.status, TaskStatus::Completed);
+    assert_eq!(agent.task(&id).await.unwrap().result.unwrap(), r#""too long""#);
+}
+
+async fn retry_asks_again_after_an_expiry_or_a_cancellation(env: &TestEnv) {
+    async fn ask(task: Arc<Task>, expiry: Duration) -> Result<String, Failure> {
+        Ok(task.approval("publish", "Publish it").expires_in(expiry).await?.id)
+    }
+
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("job").await.unwrap().key;
+    run_once(&agent, &id, |task| ask(task, Duration::from_millis(50))).await;
+    let task = run_once(&agent, &id, |task| ask(task, Duration::from_millis(50))).await;
+    assert!(task.error.as_ref().unwrap().ends_with("expired"), "{task:?}");
+
+    for requests in [2, 3] {
+        agent.redrive_task(&id).await.unwrap();
+        awaited_request(&run_once(&agent, &id, |task| ask(task, Duration::from_secs(3_600))).await);
+        assert_eq!(
+            agent.store().await.unwrap().approvals().list(None).await.unwrap().len(),
+            requests
+        );
+        agent.cancel_task(&id, None).await.unwrap();
+    }
+}

@@ -1,0 +1,184 @@
+//! Steps, sleeps, and what the worker does when a handler misuses them.
+
+use std::time::Duration;
+
+use agentcoord::core::limits;
+use agentcoord::{Error, Failure, NewTask, TaskStatus, WorkflowError};
+use agentcoord_testkit::wait;
+use anyhow::Context;
+
+use super::{ask_model, run_once, step_names};
+use crate::support::find_task;
+use crate::test_env::TestEnv;
+
+const HOUR: Duration = Duration::from_secs(3_600);
+
+on_both_backends!(
+    steps_match_by_name_and_errors_are_not_saved,
+    errors_keep_their_meaning_inside_anyhow,
+    misuse_is_fatal_even_if_it_is_ignored,
+    wait_lets_running_steps_save_first,
+    blocking_wait_ends_when_the_claim_is_lost,
+    worker_stays_until_its_waiting_task_has_finished,
+);
+
+async fn steps_match_by_name_and_errors_are_not_saved(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    agent.create_task("job").await.unwrap();
+
+    let task = agent.claim_task([]).await.unwrap().unwrap();
+    let plan = task.step("plan", ask_model).await.unwrap();
+    let failed = task.step("draft", async || Err::<String, _>("overloaded")).await;
+    assert!(matches!(failed, Err(WorkflowError::Failed { .. })));
+    let draft = task.step("draft", ask_model).await.unwrap();
+    task.sleep("pause", Duration::from_millis(5)).await.unwrap();
+    task.release().await.unwrap();
+
+    let task = agent.claim_task([]).await.unwrap().unwrap();
+    wait::for_future("a sleep that's over", task.sleep("pause", HOUR))
+        .await
+        .unwrap();
+    task.step("added by a deploy", ask_model).await.unwrap();
+    assert_eq!(task.step("draft", ask_model).await.unwrap(), draft);
+    assert_eq!(task.step("plan", ask_model).await.unwrap(), plan);
+}
+
+async fn errors_keep_their_meaning_inside_anyhow(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+
+    for (title, expected) in [
+        ("snooze", (TaskStatus::Scheduled, 0)),
+        ("fatal", (TaskStatus::Failed, 1)),
+        ("retry", (TaskStatus::Scheduled, 1)),
+        ("wait", (TaskStatus::Scheduled, 0)),
+    ] {
+        let id = agent
+            .create_task(NewTask::titled(title).backoff(HOUR))
+            .await
+            .unwrap()
+            .key;
+        let worker = agent.worker([]).limit(1).serve(async |task| {
+            let failure = match task.title() {
+                "snooze" => Failure::snooze(HOUR, "busy"),
+                "fatal" => Failure::fatal("hopeless"),
+                "retry" => Failure::retry("unlucky"),
+                _ => return task.sleep("pause", HOUR).await.context("in a tool"),
+            };
+            task.step("ask", async || Err(failure)).await.context("in a tool")
+        });
+        worker.await.unwrap();
+
+        let task = find_task(&agent, &id).await;
+        assert_eq!((task.status, task.attempt), expected, "{title}");
+    }
+}
+
+async fn misuse_is_fatal_even_if_it_is_ignored(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+
+    for reason in ["inside step", "at the same time", "another name", "isn't a `u8`"] {
+        let id = agent.create_task(reason).await.unwrap().key;
+        let task = agent.claim_task([]).await.unwrap().unwrap();
+        task.step("paid", ask_model).await.unwrap();
+        task.release().await.unwrap();
+
+        let task = run_once(&agent, &id, async |task| {
+            match task.title() {
+                "inside step" => drop(task.step("outer", || task.sleep("pause", HOUR)).await),
+                "at the same time" => drop(tokio::join!(task.sleep("one", HOUR), task.sleep("two", HOUR))),
+                "another name" => drop(task.sleep("paid", HOUR).await),
+                _ => drop(task.step("paid", async || Ok::<u8, Failure>(1)).await),
+            }
+            drop(task.complete("by hand").await);
+            Ok("returned")
+        })
+        .await;
+
+        assert_eq!(task.status, TaskStatus::Failed, "{reason}");
+        assert!(task.error.as_ref().unwrap().contains(reason), "{task:?}");
+        assert_eq!(step_names(&agent, &task).await[0], "paid");
+    }
+}
+
+#[tokio::test]
+async fn a_task_has_a_limited_number_of_steps() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("job").await.unwrap().key;
+
+    let task = run_once(&agent, &id, async |task| {
+        for number in 0..=limits::SAVED_STEPS {
+            task.step(format!("turn-{number}"), ask_model).await?;
+        }
+        Ok(())
+    })
+    .await;
+
+    assert!(
+        task.error
+            .as_ref()
+            .unwrap()
+            .starts_with("step `turn-1000`: a task can have at most")
+    );
+    assert_eq!(step_names(&agent, &task).await.len(), limits::SAVED_STEPS);
+}
+
+async fn wait_lets_running_steps_save_first(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("job").await.unwrap().key;
+
+    let task = run_once(&agent, &id, async |task| {
+        let slow = async || {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            ask_model().await
+        };
+        Ok(tokio::try_join!(task.sleep("pause", HOUR), task.step("slow", slow))?)
+    })
+    .await;
+
+    assert_eq!(task.wait().unwrap().step, "pause");
+    assert!(step_names(&agent, &task).await.contains(&"slow".to_owned()));
+}
+
+async fn blocking_wait_ends_when_the_claim_is_lost(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("job").await.unwrap().key;
+    let task = agent.claim_task([]).await.unwrap().unwrap();
+
+    let cancel = async {
+        wait::until_async("the sleep", async || {
+            step_names(&agent, &task.detail().task).await == ["pause"]
+        })
+        .await;
+        agent.cancel_task(&id, None).await.unwrap();
+    };
+    let (slept, ()) = tokio::join!(wait::for_future("the loss", task.sleep("pause", HOUR)), cancel);
+    assert!(matches!(slept, Err(WorkflowError::Backend(Error::Stale { .. }))));
+}
+
+async fn worker_stays_until_its_waiting_task_has_finished(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("sleeps").await.unwrap().key;
+    let mut watch = agent.watch_task(&id).await.unwrap();
+    let worker = tokio::spawn(agent.worker([]).until_empty().run(async |task| {
+        if task.title() == "sleeps" {
+            task.sleep("pause", HOUR).await?;
+        }
+        Ok(())
+    }));
+    while watch.next().await.unwrap().unwrap().wait().is_none() {}
+
+    let later = agent
+        .create_task(NewTask::titled("later").delay(Duration::from_millis(200)))
+        .await
+        .unwrap();
+    wait::for_future("the later task", agent.wait_task(later).into_future())
+        .await
+        .unwrap();
+    agent.cancel_task(&id, None).await.unwrap();
+
+    let summary = wait::for_future("the worker's exit", worker).await.unwrap().unwrap();
+    assert_eq!((summary.completed, summary.released), (1, 1));
+    while watch.next().await.unwrap().unwrap().status != TaskStatus::Cancelled {}
+    assert_eq!(watch.next().await.unwrap(), None);
+}

@@ -1,0 +1,118 @@
+//! A task creates its subtasks once, and always gets the same outcomes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentcoord::core::task::CreateTasks;
+use agentcoord::core::workflow::{SaveStep, SpawnSubtasks};
+use agentcoord::{Failure, NewTask, StepKind, Task, TaskStatus};
+
+use super::run_once;
+use crate::test_env::TestEnv;
+
+on_both_backends!(
+    retry_repeats_only_the_failed_subtasks,
+    outcomes_stay_as_they_were_at_the_timeout,
+    interrupted_fan_out_is_finished_and_can_be_cancelled,
+);
+
+async fn retry_repeats_only_the_failed_subtasks(env: &TestEnv) {
+    async fn handle(task: Arc<Task>, is_fixed: bool) -> Result<String, Failure> {
+        match task.title() {
+            "job" => {}
+            "flaky" if !is_fixed => return Err(Failure::fatal("the source is down")),
+            title => return Ok(title.to_owned()),
+        }
+
+        let flaky = NewTask::titled("flaky");
+        let dependent = NewTask::titled("dependent").depends_on(flaky.id.as_str());
+        let outcomes = task
+            .subtasks("parts", [NewTask::titled("good"), flaky, dependent])
+            .await?;
+
+        let kinds: Vec<_> = outcomes.iter().map(|outcome| outcome.kind.word()).collect();
+        let results: Result<Vec<String>, _> = outcomes.iter().map(|outcome| outcome.result()).collect();
+        Ok(results.map_err(|_| Failure::fatal(kinds.join(" ")))?.join(" "))
+    }
+
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("job").await.unwrap().key;
+    agent
+        .worker([])
+        .until_empty()
+        .run(|task| handle(task, false))
+        .await
+        .unwrap();
+    let task = agent.task(&id).await.unwrap().task;
+    assert_eq!(task.error.as_deref(), Some("completed failed unreachable"));
+
+    agent.redrive_task(&id).await.unwrap();
+    let summary = agent
+        .worker([])
+        .until_empty()
+        .run(|task| handle(task, true))
+        .await
+        .unwrap();
+    assert_eq!((summary.completed, summary.released), (3, 1));
+    assert_eq!(
+        agent.task(&id).await.unwrap().result.unwrap(),
+        r#""good flaky dependent""#
+    );
+}
+
+async fn outcomes_stay_as_they_were_at_the_timeout(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("job").await.unwrap().key;
+    let run = async || {
+        let task = agent.claim_task_by_id(&id).await.unwrap();
+        assert_eq!(task.subtasks("none", [""; 0]).await.unwrap(), []);
+        let outcomes = task
+            .subtasks("parts", ["slow"])
+            .timeout(Duration::from_millis(20))
+            .await
+            .unwrap();
+        task.release().await.unwrap();
+        outcomes
+    };
+
+    let first = run().await;
+    assert!(!first[0].is_finished());
+    let slow = agent.claim_task_by_id(&first[0].id).await.unwrap();
+    slow.complete("late").await.unwrap();
+    assert_eq!(run().await, first);
+}
+
+async fn interrupted_fan_out_is_finished_and_can_be_cancelled(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("job").await.unwrap().key;
+    let counts = async || agent.store().await.unwrap().now().await.unwrap().0;
+
+    // This is as far as a worker got before it was killed.
+    let task = agent.claim_task([]).await.unwrap().unwrap();
+    let start = SaveStep::new(
+        task.detail().task.id.clone(),
+        task.token(),
+        StepKind::Subtasks,
+        "parts".into(),
+    );
+    agent.run(SaveStep { total: 250, ..start }).await.unwrap();
+    let first = SpawnSubtasks {
+        key: id.clone(),
+        token: task.token(),
+        name: "parts".into(),
+        after: None,
+        tasks: CreateTasks::new(vec!["part".into()]).tasks,
+        retry: Vec::new(),
+    };
+    agent.run(first).await.unwrap();
+    task.release().await.unwrap();
+
+    let task = run_once(&agent, &id, async |task| {
+        Ok(task.subtasks("parts", ["part"; 250]).await?.len())
+    })
+    .await;
+    assert_eq!((task.status, counts().await.pending), (TaskStatus::Scheduled, 250));
+
+    agent.cancel_task(&id, None).await.unwrap();
+    assert_eq!(counts().await.cancelled, 251);
+}
