@@ -10,6 +10,7 @@ mod partial;
 mod shared;
 mod task_waits;
 mod trims;
+mod workflows;
 
 use std::time::{Duration, Instant};
 

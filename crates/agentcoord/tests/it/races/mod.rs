@@ -7,6 +7,7 @@ mod chaos;
 mod evidence;
 mod locks;
 mod tasks;
+mod workflows;
 
 use std::fs;
 use std::future::Future;
