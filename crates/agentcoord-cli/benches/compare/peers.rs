@@ -8,7 +8,7 @@ use crate::process::Process;
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/benches/peers");
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
-const PYTHON_BULLMQ: &str = "bullmq==3.4.4";
+const PYTHON_PACKAGES: [&str; 3] = ["bullmq==3.4.4", "dbos==3.9.0", REPOSITORY];
 
 pub(crate) fn start_node(script: &str, arguments: &[&str]) -> Outcome<Process> {
     Ok(start_many_nodes(1, script, arguments)?.remove(0))
@@ -30,18 +30,20 @@ pub(crate) fn start_many_nodes(count: usize, script: &str, arguments: &[&str]) -
         .collect()
 }
 
-/// Creates a virtual environment with BullMQ and a release build of AgentCoord, and returns its interpreter.
+/// Creates a virtual environment with BullMQ, DBOS and a release build of AgentCoord, and returns its interpreter.
 pub(crate) fn install_python() -> Outcome<PathBuf> {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("python-peers");
     let python = dir.join("bin/python");
 
     run(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&dir))?;
-    run(Command::new(&python).args(["-m", "pip", "install", "--quiet", PYTHON_BULLMQ, REPOSITORY]))?;
+    run(Command::new(&python)
+        .args(["-m", "pip", "install", "--quiet"])
+        .args(PYTHON_PACKAGES))?;
     Ok(python)
 }
 
-pub(crate) fn start_python(python: &Path, dir: &Path, arguments: &[&str]) -> Outcome<Process> {
-    let script = Path::new(SOURCES).join("workers.py");
+pub(crate) fn start_python(python: &Path, script: &str, dir: &Path, arguments: &[&str]) -> Outcome<Process> {
+    let script = Path::new(SOURCES).join(script);
     Process::start(Command::new(python).arg(script).args(arguments).current_dir(dir))
 }
 

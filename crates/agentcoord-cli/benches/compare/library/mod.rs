@@ -3,3 +3,4 @@
 pub(crate) mod permits;
 pub(crate) mod waits;
 pub(crate) mod workers;
+pub(crate) mod workflows;

@@ -54,7 +54,7 @@ pub(crate) async fn measure_python(place: &Place, python: Option<PathBuf>) -> Ou
     let tasks = place.times(TASKS_PER_ROUND);
 
     let measure = |slots: &str| {
-        let start = |queue| start_python(&python, &dir, &[queue, &server.url(), slots]);
+        let start = |queue| start_python(&python, "workers.py", &dir, &[queue, &server.url(), slots]);
         let mut ours = start("agentcoord")?;
         let mut theirs = start("bullmq")?;
 

@@ -8,6 +8,7 @@ mod plans;
 mod queue;
 mod scale;
 mod waiting;
+mod workflows;
 
 use crate::bench::Bench;
 
@@ -19,6 +20,7 @@ pub(crate) async fn measure(bench: &mut Bench) {
     waiting::measure(bench).await;
     costs::measure(bench).await;
     queue::measure(bench).await;
+    workflows::measure(bench).await;
     scale::measure(bench).await;
     memory::measure(bench).await;
     outages::measure(bench).await;

@@ -1,0 +1,140 @@
+"""Workflows in AgentCoord and in DBOS, each on SQLite with its default settings.
+
+    python workflows.py agentcoord|dbos
+
+Each line on stdin names a measurement and its size, and is answered with the seconds that it took per item.
+"""
+
+import queue
+import statistics
+import sys
+import threading
+import time
+from collections.abc import Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+
+from agentcoord import CoordinationClient, Task
+
+SLOTS = 8
+STEPS = 5
+
+
+def answer(number: int) -> str:
+    return f"answer {number}".ljust(200)
+
+
+def serve(measurements: Mapping[str, Callable[[int], float]]) -> None:
+    print("ready", flush=True)
+    for line in sys.stdin:
+        name, size = line.split()
+        print(measurements[name](int(size)), flush=True)
+
+
+def per_item(work: Callable[[int], None]) -> Callable[[int], float]:
+    def measure(size: int) -> float:
+        started = time.perf_counter()
+        work(size)
+        return (time.perf_counter() - started) / size
+
+    return measure
+
+
+def time_resumption(decide: Callable[[], object], resumed: "queue.Queue[float]") -> float:
+    # Let the workflow settle into its wait.
+    time.sleep(0.25)
+    started = time.perf_counter()
+    decide()
+    return resumed.get() - started
+
+
+def serve_agentcoord() -> None:
+    coord = CoordinationClient.session("worker", backend="sqlite", state_dir="state")
+    resumed: queue.Queue[float] = queue.Queue()
+
+    def handle(task: Task) -> None:
+        if task.title == "steps":
+            for number in range(task.payload):
+                task.step(f"step-{number}", answer, number)
+        elif task.title == "subtasks":
+            task.subtasks("parts", ["part"] * task.payload)
+        elif task.title in ("waiting", "resume"):
+            task.approval("publish", "Publish it")
+        if task.title == "resume":
+            resumed.put(time.perf_counter())
+
+    def finish(count: int) -> None:
+        worked = coord.work(handle, concurrency=SLOTS, until_empty=True)
+        assert worked.completed == count, worked
+
+    def workflows(count: int) -> None:
+        for _ in range(count):
+            coord.create_task("steps", payload=STEPS)
+        finish(count)
+
+    def steps(count: int) -> None:
+        coord.create_task("steps", payload=count)
+        finish(1)
+
+    def subtasks(count: int) -> None:
+        coord.create_task("subtasks", payload=count)
+        finish(count + 1)
+
+    def waiting(count: int) -> None:
+        coord.create_tasks(["waiting"] * count)
+        coord.work(handle, concurrency=SLOTS, limit=count)
+        for request in coord.approvals.list(status="pending"):
+            coord.approvals.vote(request.id, "approve", by="reviewer")
+        finish(count)
+
+    def resume_once() -> float:
+        task_id = coord.create_task("resume")
+        worker = threading.Thread(target=coord.work, args=[handle], kwargs={"limit": 2})
+        worker.start()
+        next(task for task in coord.watch_task(task_id) if task.waiting_for)
+        [request] = coord.approvals.list(status="pending")
+
+        delay = time_resumption(lambda: coord.approvals.vote(request.id, "approve", by="reviewer"), resumed)
+        worker.join()
+        return delay
+
+    measurements = {work.__name__: per_item(work) for work in (workflows, steps, subtasks, waiting)}
+    serve(measurements | {"resume": lambda count: statistics.median(resume_once() for _ in range(count))})
+
+
+def serve_dbos() -> None:
+    from dbos import DBOS
+
+    DBOS(config={"name": "bench", "system_database_url": "sqlite:///dbos.sqlite", "log_level": "ERROR"})
+    step = DBOS.step()(answer)
+    resumed: queue.Queue[float] = queue.Queue()
+
+    @DBOS.workflow()
+    def five_steps(_number: int) -> None:
+        for number in range(STEPS):
+            step(number)
+
+    @DBOS.workflow()
+    def await_approval() -> None:
+        DBOS.recv(timeout_seconds=60)
+        resumed.put(time.perf_counter())
+
+    def workflows(count: int) -> None:
+        # Calling workflows directly spares DBOS its queue, which it would have to poll.
+        with ThreadPoolExecutor(SLOTS) as pool:
+            list(pool.map(five_steps, range(count)))
+
+    def resume_once() -> float:
+        handle = DBOS.start_workflow(await_approval)
+        return time_resumption(lambda: DBOS.send(handle.workflow_id, "approved"), resumed)
+
+    DBOS.launch()
+    serve(
+        {
+            "workflows": per_item(workflows),
+            "resume": lambda count: statistics.median(resume_once() for _ in range(count)),
+        }
+    )
+
+
+if __name__ == "__main__":
+    {"agentcoord": serve_agentcoord, "dbos": serve_dbos}[sys.argv[1]]()
