@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Records an `agentcoord team` run as a release leaves it: first half-finished, and then finished but not yet merged.
+# Records an `agentcoord team` run as a release leaves it: half-finished, finished but not yet merged, and reviewed.
 #
-# Usage: write-team.sh PROGRAM DIRECTORY, where PROGRAM is that release's binary (27a4bb2c or later). It needs git and
-# sqlite3, and writes DIRECTORY/team and DIRECTORY/team-finished, each with:
+# Usage: write-team.sh PROGRAM DIRECTORY, where PROGRAM is that release's binary (5c292506 or later). It needs git and
+# sqlite3, and writes DIRECTORY/team, DIRECTORY/team-finished and DIRECTORY/team-reviewed, each with:
 #
 #   history   main, team/plan, the tasks' branches and the merge queue's refs, as a `git fast-import` stream
 #   git/      AgentCoord's files in .git: the SQLite workspace, the merge queue and the records of the unfinished tasks
@@ -13,6 +13,9 @@
 #   the taxes     are waiting for the answer to a question, with half of the work on their branch
 #   the search    was parked when its agent was logged out, with half of the work on its branch
 #   the filters   haven't been started, because they depend on the search
+#
+# In the reviewed run, the taxes have a follow-up that has landed, the cart has one that's waiting, and the filters have
+# been dropped.
 #
 # Absolute paths are kept as the release wrote them, always under the fixed path below. The tests in `released/team.rs`
 # move everything to a temporary directory.
@@ -83,9 +86,19 @@ finish_run() {
 
     cat >"$work/agent" <<'AGENT'
 cat >/dev/null
-echo whole >>"$(printf %s "$AGENTCOORD_TASK" | grep -o '"title":"[^"]*' | grep -oE 'taxes|search|filters')"
+echo whole >>"$(printf %s "$AGENTCOORD_TASK" | grep -o '"title":"[^"]*' | grep -oE 'taxes|search|filters' | head -1)"
 AGENT
     "$program" --json team PLAN.md --yes -- sh "$work/agent" >"$work/summary" </dev/null
+}
+
+review_run() {
+    local cart taxes
+    read -r cart taxes _ < <(grep -o '"id":"[0-9a-f]*"' "$work/summary" | cut -d '"' -f 4 | xargs)
+
+    "$program" tell "$taxes" "Round the taxes up" >/dev/null
+    "$program" team PLAN.md --yes -- sh "$work/agent" >/dev/null </dev/null
+    "$program" tasks cancel T4 --revert >/dev/null
+    "$program" tell "$cart" "Keep the cart for a month" >/dev/null
 }
 
 save() {
@@ -110,3 +123,5 @@ run_team
 save team
 finish_run
 save team-finished
+review_run
+save team-reviewed

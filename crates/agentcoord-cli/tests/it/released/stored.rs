@@ -12,7 +12,9 @@ use serde_json::Value;
 use crate::terminal::{Repository, Terminal};
 
 /// The commit of each release.
-const RELEASES: [&str; 6] = ["9d94254", "1863788", "45eb191e", "a40972fd", "27a4bb2c", "868d0451"];
+const RELEASES: [&str; 7] = [
+    "9d94254", "1863788", "45eb191e", "a40972fd", "27a4bb2c", "868d0451", "5c292506",
+];
 
 /// Fields that are computed rather than stored. The times come from the lease clock, which stands still while no program
 /// runs. An agent's branch is read from its checkout, which no longer exists.
@@ -166,7 +168,7 @@ pub(super) fn advance_epoch(repository: &Repository) {
 }
 
 #[test]
-fn sqlite_database_of_every_release_opens_intact() {
+fn journey_sqlite_database_of_every_release_opens_intact() {
     for release in RELEASES {
         let repository = Repository::new();
         let fixture = fixture_dir(release, "files");
@@ -251,7 +253,13 @@ fn sqlite_fallback_of_every_release_takes_over_when_redis_is_down() {
 
 #[test]
 fn unnamed_workspace_outside_git_stays_where_it_is() {
-    let fixture = fixture_dir("868d0451", "outside-git");
+    for release in ["868d0451", "5c292506"] {
+        open_unnamed_workspace(release);
+    }
+}
+
+fn open_unnamed_workspace(release: &str) {
+    let fixture = fixture_dir(release, "outside-git");
 
     // `127.1` looks like a shared server, whose URL would mean the namespace `default` in a new directory.
     for host in ["127.0.0.1", "127.1"] {
@@ -264,7 +272,7 @@ fn unnamed_workspace_outside_git_stays_where_it_is() {
         let server = RedisServer::start_from_dump(&fixture.join("dump.rdb"));
         let terminal = terminal.variable("AGENTCOORD_REDIS_URL", &format!("redis://{host}:{}", server.port()));
         assert_intact(&terminal, &fixture);
-        resume_work(&terminal, "868d0451");
+        resume_work(&terminal, release);
     }
 }
 

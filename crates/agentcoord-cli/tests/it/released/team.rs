@@ -11,13 +11,13 @@ use super::repository::{relocate_state, restore_history};
 use super::stored::{advance_epoch, fixture_dir, restore_state_dir};
 use crate::terminal::{Repository, Terminal};
 
-const RELEASES: [&str; 2] = ["27a4bb2c", "868d0451"];
+const RELEASES: [&str; 3] = ["27a4bb2c", "868d0451", "5c292506"];
 
 /// Appends a line to the task's file, so that the file shows whether saved work was lost or a task was done twice.
 /// It keeps its prompts and a list of its turns next to this script.
 const AGENT: &str = r#"set -e
 top=$(dirname "$0")
-task=$(printf %s "$AGENTCOORD_TASK" | grep -o '"title":"[^"]*' | grep -oE 'cart|taxes|search|filters')
+task=$(printf %s "$AGENTCOORD_TASK" | grep -o '"title":"[^"]*' | grep -oE 'cart|taxes|search|filters' | head -1)
 echo "$task" >> "$top/turns"
 cat > "$top/prompt-$task"
 [ "$task" != filters ] || cp search search-seen-by-filters
@@ -166,15 +166,34 @@ fn a_landed_task_is_not_repeated_after_it_has_been_pruned() {
 
 #[test]
 fn a_finished_run_can_still_be_landed() {
-    let run = Run::restore_fixture("868d0451", "team-finished");
+    for release in ["868d0451", "5c292506"] {
+        let run = Run::restore_fixture(release, "team-finished");
+
+        run.terminal.data(&["land", "team/plan"]);
+
+        assert_eq!(run.terminal.git(&["branch", "--show-current"]), "main\n");
+        let read = |file| fs::read_to_string(run.repository.root().join(file)).unwrap();
+        assert_eq!(
+            ["cart", "taxes", "search", "filters"].map(read),
+            ["whole\n", "half\nwhole\n", "half\nwhole\n", "whole\n"]
+        );
+        assert_eq!(read("PLAN.md").matches("- [x]").count(), 4);
+    }
+}
+
+#[test]
+fn a_waiting_follow_up_is_done_and_a_dropped_task_stays_dropped() {
+    let run = Run::restore_fixture("5c292506", "team-reviewed");
+
+    let tasks = run.resume(0);
+    assert_eq!(run.read("turns"), "cart\n");
+    assert!(run.read("prompt-cart").contains("Keep the cart for a month"));
+    assert_eq!(find_task(&tasks, "filters")["state"], "cancelled");
 
     run.terminal.data(&["land", "team/plan"]);
-
-    assert_eq!(run.terminal.git(&["branch", "--show-current"]), "main\n");
     let read = |file| fs::read_to_string(run.repository.root().join(file)).unwrap();
-    assert_eq!(
-        ["cart", "taxes", "search", "filters"].map(read),
-        ["whole\n", "half\nwhole\n", "half\nwhole\n", "whole\n"]
-    );
-    assert_eq!(read("PLAN.md").matches("- [x]").count(), 4);
+    assert_eq!(["cart", "taxes"].map(read), ["whole\nwhole\n", "half\nwhole\nwhole\n"]);
+    assert!(!run.repository.root().join("filters").exists());
+    assert!(read("PLAN.md").contains("- [ ] T4"));
+    assert_eq!(read("PLAN.md").matches("- [x]").count(), 3);
 }
