@@ -197,7 +197,17 @@ fn piped_tables_are_coloured_only_on_request() {
     ann.data(&["locks", "acquire", "a"]);
     assert!(!ann.run(&["locks"]).stdout.contains('\u{1b}'));
     assert!(ann.run(&["--color", "always", "locks"]).stdout.contains("\u{1b}[1m"));
+}
 
-    let no_color = ann.variable("NO_COLOR", "1");
-    assert!(!no_color.run(&["locks"]).stdout.contains('\u{1b}'));
+#[test]
+fn tables_on_a_terminal_are_coloured_unless_no_color_is_set() {
+    let repository = Repository::new();
+    let ann = repository.terminal().agent("ann").variable("TERM", "xterm");
+    ann.data(&["locks", "acquire", "a.rs"]);
+
+    for (terminal, is_styled) in [(ann.clone(), true), (ann.variable("NO_COLOR", "1"), false)] {
+        let (_running, mut screen) = terminal.on_screen((100, 24), &["locks"]);
+        screen.shows("a.rs");
+        assert_eq!(screen.starts_in_bold(), is_styled);
+    }
 }

@@ -111,6 +111,10 @@ impl Screen {
         is_cooked && !screen.alternate_screen() && !screen.hide_cursor() && !screen.bracketed_paste()
     }
 
+    pub(crate) fn starts_in_bold(&self) -> bool {
+        self.emulator.screen().cell(0, 0).unwrap().bold()
+    }
+
     fn text(&self) -> String {
         self.emulator
             .screen()

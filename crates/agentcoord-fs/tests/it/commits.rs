@@ -139,10 +139,11 @@ fn log_stays_short_across_one_shot_commands() {
         for n in 0..100 {
             let namespace = open(dir.path());
             Agent::register(engine(&namespace), &format!("agent-{n}")).await;
-        }
 
-        let bytes = log.metadata().map_or(0, |meta| meta.len());
-        assert!(bytes < 1 << 20, "{bytes} bytes");
+            // Closing the database may delete the log, so it's measured before that.
+            let bytes = log.metadata().unwrap().len();
+            assert!((1..1 << 20).contains(&bytes), "{bytes} bytes after command {n}");
+        }
     });
 }
 
