@@ -1,13 +1,13 @@
 //! Processes are suspended in the middle of a switch, and resume after Redis has changed. The mode lock is never
 //! broken: other processes wait for it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, TaskQueue, UpdateTask};
 use agentcoord::{Connection, Error, NewTask, ProcessLifetime};
-use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::wait;
 
 use super::matrix::{Case, run_cases};
 use super::process::{Fault, FaultKind, READY};
@@ -141,10 +141,11 @@ async fn hang_redis_during_failback(failpoint: &'static str) {
     scenario.finish(false).await;
 }
 
-/// The victim is suspended after copying the state but before taking the mode lock, and another process fails back.
+/// The victim is blocked after copying the state but before taking the mode lock, and another process fails back.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn overtaken_failback_is_abandoned() {
-    let mut scenario = suspended_in_failback("failback/copied").await;
+    // Stopping the whole process could catch another of its threads with the mode lock.
+    let mut scenario = blocked_after_copy().await;
     scenario.assert_healthy(false).await;
 
     switch_to_redis(&scenario.observer).await;
@@ -211,11 +212,10 @@ async fn leader_reaps_dead_sessions_while_it_copies_the_state() {
     let mut scenario = blocked_after_copy().await;
 
     scenario.survivor().kill().await;
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    while scenario.observer.store().await.unwrap().now().await.unwrap().0.sessions > 1 {
-        assert!(Instant::now() < deadline, "the leader never reaped the session");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    wait::until_async("the leader to reap the session", async || {
+        scenario.observer.store().await.unwrap().now().await.unwrap().0.sessions <= 1
+    })
+    .await;
     assert_eq!(scenario.condition().await.engine, "files");
 
     scenario.victim().resume();

@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 use agentcoord::core::agent::Tick;
 use agentcoord::core::op::Actor;
 use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime, SessionBuilder};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::history;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, size, wait};
 
 use super::{SEED, print_row, soak_setting};
 use crate::test_env::TestEnv;
@@ -37,9 +37,9 @@ const CYCLES: &str = "AGENTCOORD_SOAK_CYCLES";
 /// data keeps growing while the processes that would copy it are killed.
 const CYCLES_PER_EPISODE: u64 = 10;
 
-/// Returns each episode's seed and number of outages. There are `default` outages in total unless [`CYCLES`] is set.
-pub(super) fn episodes(default: u64) -> impl Iterator<Item = (u64, u64)> {
-    let cycles = soak_setting(CYCLES, default);
+/// Returns each episode's seed and number of outages. Unless [`CYCLES`] is set, every fault occurs at least once.
+pub(super) fn episodes(backend: BackendChoice) -> impl Iterator<Item = (u64, u64)> {
+    let cycles = soak_setting(CYCLES, size::pick(list_faults(backend).len() as u64, 12));
     let seed = soak_setting(SEED, 1);
     let starts = (0..cycles).step_by(usize::try_from(CYCLES_PER_EPISODE).unwrap());
     starts
@@ -59,6 +59,14 @@ const FAULTS: [&str; 8] = [
 
 /// The faults that lose no data. Hosts that share a Redis have no other copy.
 const LOSSLESS_FAULTS: [&str; 5] = ["killed", "stopped", "replica", "full", "hiccup"];
+
+fn list_faults(backend: BackendChoice) -> &'static [&'static str] {
+    if backend == BackendChoice::Redis {
+        &LOSSLESS_FAULTS
+    } else {
+        &FAULTS
+    }
+}
 
 /// The outages of an episode.
 pub(super) struct Chaos {
@@ -126,17 +134,15 @@ impl Chaos {
         let mut counts = BTreeMap::new();
         let mut failovers = 0;
         let mut longest_ms = 0;
-        wait_for_redis(&connection).await;
+        // On a busy machine, the first connection may time out, so the race can start on SQLite.
+        self.wait_for_failback(&connection).await;
 
-        let is_shared = self.config.backend == BackendChoice::Redis;
-        let faults = if is_shared { &LOSSLESS_FAULTS[..] } else { &FAULTS };
-
+        let faults = list_faults(self.config.backend);
         for cycle in 0..self.cycles {
             self.server.back_up();
             tokio::time::sleep(Duration::from_millis(self.random.below(400) as u64)).await;
 
-            // Each fault occurs about equally often.
-            let fault = faults[(usize::try_from(cycle).unwrap() + self.random.below(2)) % faults.len()];
+            let fault = faults[usize::try_from(cycle).unwrap() % faults.len()];
             *counts.entry(fault).or_default() += 1;
 
             let start = Instant::now();
@@ -145,9 +151,7 @@ impl Chaos {
             self.inject(fault, pause).await;
 
             tokio::time::sleep(Duration::from_millis(self.random.below(300) as u64)).await;
-            self.recovered_at.store(history::now(), Ordering::Release);
-            wait_for_redis(&connection).await;
-            self.recovered_at.store(0, Ordering::Release);
+            self.wait_for_failback(&connection).await;
 
             let condition = connection.condition().await.unwrap().unwrap();
             failovers += u64::from(condition.epoch > epoch);
@@ -160,6 +164,13 @@ impl Chaos {
             failovers,
             longest_ms,
         }
+    }
+
+    /// Waits until Redis is active. If that takes long, [`Running::needs_break`] pauses the killing.
+    async fn wait_for_failback(&self, connection: &Connection) {
+        self.recovered_at.store(history::now(), Ordering::Release);
+        wait_for_redis(connection).await;
+        self.recovered_at.store(0, Ordering::Release);
     }
 
     /// Injects a fault, and undoes it after about `pause` if it's a lasting one.
@@ -205,18 +216,13 @@ async fn wait_for_redis(connection: &Connection) {
         return;
     }
 
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    loop {
-        let condition = connection.condition().await.unwrap();
-        if condition
-            .as_ref()
-            .is_some_and(|condition| condition.engine == "redis" && condition.phase == "serving")
-        {
-            return;
+    wait::until_ok_async("Redis to become active", async || {
+        match connection.condition().await.unwrap() {
+            Some(condition) if condition.engine == "redis" && condition.phase == "serving" => Ok(()),
+            other => Err(other),
         }
-        assert!(Instant::now() < deadline, "Redis never became active: {condition:?}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    })
+    .await;
 }
 
 impl Running {

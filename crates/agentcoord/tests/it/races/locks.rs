@@ -16,7 +16,6 @@ use agentcoord_testkit::history::{self, Recorder};
 use agentcoord_testkit::random::Random;
 
 use agentcoord_testkit::redis_server::RedisServer;
-use agentcoord_testkit::size;
 
 use super::chaos::{self, Chaos, Outages, Running};
 use super::{PROCESSES, ProcessPool, SEED, Worker, history_dir, print_row, soak_setting};
@@ -65,7 +64,7 @@ fn race_through_outages(test: &'static str, backend: BackendChoice) {
     }
 
     let processes = u32::try_from(soak_setting(PROCESSES, 4)).unwrap();
-    for (index, (seed, cycles)) in chaos::episodes(size::pick(8, 12)).enumerate() {
+    for (index, (seed, cycles)) in chaos::episodes(backend).enumerate() {
         let server = RedisServer::start();
         let mut env = TestEnv::with_redis_at(&server.url());
         env.backend = backend;

@@ -74,7 +74,7 @@ fn race_through_outages(test: &'static str, backend: BackendChoice) {
     }
 
     let processes = u32::try_from(soak_setting(PROCESSES, 4)).unwrap();
-    for (index, (seed, cycles)) in chaos::episodes(size::pick(3, 8)).enumerate() {
+    for (index, (seed, cycles)) in chaos::episodes(backend).enumerate() {
         let server = RedisServer::start();
         let mut env = TestEnv::with_redis_at(&server.url());
         env.backend = backend;
