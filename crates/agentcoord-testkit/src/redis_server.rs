@@ -4,7 +4,6 @@ use std::io::{Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
@@ -12,12 +11,11 @@ use tempfile::TempDir;
 use crate::TEST_TIMEOUT;
 use crate::authority::Authority;
 use crate::port::Port;
+use crate::wait;
 
 /// The environment variable that lists the server binaries to test against, separated by commas.
 pub const SERVERS_VAR: &str = "AGENTCOORD_TEST_SERVERS";
 
-/// How long to wait for a server to start, which includes loading its data.
-const STARTUP_TIMEOUT: Duration = Duration::from_secs(120);
 /// A placeholder for the server's port in its arguments.
 const PORT_PLACEHOLDER: &str = "{port}";
 /// The directory for the copy of the data.
@@ -336,17 +334,11 @@ fn wait_until_ready(dir: &TempDir, child: &mut Child) -> bool {
     // them.
     let ping = || send_command(&dir.path().join("redis.sock"), &["PING"]);
 
-    let deadline = Instant::now() + STARTUP_TIMEOUT;
-    while Instant::now() < deadline {
-        if ping().is_ok_and(|line| line.starts_with("+PONG") || line.starts_with("-NOAUTH")) {
-            return true;
-        }
-        if !matches!(child.try_wait(), Ok(None)) {
-            return false;
-        }
-        std::thread::sleep(Duration::from_millis(5));
-    }
-    false
+    wait::until_ok("Redis to start", || match ping() {
+        Ok(line) if line.starts_with("+PONG") || line.starts_with("-NOAUTH") => Ok(true),
+        _ if !matches!(child.try_wait(), Ok(None)) => Ok(false),
+        reply => Err(reply),
+    })
 }
 
 fn send_command(socket: &Path, words: &[&str]) -> std::io::Result<String> {

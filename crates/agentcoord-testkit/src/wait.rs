@@ -32,22 +32,20 @@ pub fn until_ok<T, E: Debug>(what: &str, mut attempt: impl FnMut() -> Result<T, 
 
 /// Waits until `condition` holds.
 pub async fn until_async(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let started = Instant::now();
+    let deadline = Deadline::new(what);
     while !for_future(what, condition()).await {
-        let pause = next_pause(what, started.elapsed(), &false);
-        tokio::time::sleep(pause).await;
+        deadline.pause(false).await;
     }
 }
 
 /// Waits until `attempt` succeeds, and returns its value. A timeout shows the last error.
 pub async fn until_ok_async<T, E: Debug>(what: &str, mut attempt: impl AsyncFnMut() -> Result<T, E>) -> T {
-    let started = Instant::now();
+    let deadline = Deadline::new(what);
     loop {
-        let pause = match for_future(what, attempt()).await {
+        match for_future(what, attempt()).await {
             Ok(value) => return value,
-            Err(seen) => next_pause(what, started.elapsed(), &seen),
-        };
-        tokio::time::sleep(pause).await;
+            Err(seen) => deadline.pause(seen).await,
+        }
     }
 }
 
@@ -55,6 +53,30 @@ pub async fn until_ok_async<T, E: Debug>(what: &str, mut attempt: impl AsyncFnMu
 pub async fn for_future<T>(what: &str, future: impl Future<Output = T>) -> T {
     let result = tokio::time::timeout(TEST_TIMEOUT, future).await;
     result.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
+}
+
+/// The same pauses and deadline, for a loop in a spawned task. rustc can't prove that [`until_async`] is `Send`.
+#[derive(Debug)]
+pub struct Deadline<'a> {
+    what: &'a str,
+    started: Instant,
+}
+
+impl<'a> Deadline<'a> {
+    /// Starts waiting for `what`.
+    #[must_use]
+    pub fn new(what: &'a str) -> Self {
+        Self {
+            what,
+            started: Instant::now(),
+        }
+    }
+
+    /// Pauses after a failed try. A timeout shows `seen`.
+    #[track_caller]
+    pub fn pause(&self, seen: impl Debug) -> tokio::time::Sleep {
+        tokio::time::sleep(next_pause(self.what, self.started.elapsed(), &seen))
+    }
 }
 
 /// Returns the pause before the next try. It grows, so that a short wait ends promptly and a long one costs little.

@@ -79,7 +79,7 @@ fn checks_that_outlast_the_wait_are_pending_and_only_failed_ones_are_a_refusal()
 
     project.sh(
         "topic",
-        "enqueue --pr; until agentcoord land --wait 1s 2>&1 | grep 'checks of pull request #1 are running'; do :; done",
+        "enqueue --pr; until agentcoord land --wait 1s 2>&1 | grep 'checks of pull request #1 are running'; do sleep 0.05; done",
     );
     project.sh("topic", "agentcoord land --cancel");
 

@@ -2,9 +2,8 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Instant;
 
-use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::wait;
 use serde_json::json;
 
 use crate::terminal::{Repository, Terminal, configure};
@@ -116,11 +115,7 @@ impl SshAgent {
             socket,
         };
 
-        let deadline = Instant::now() + TEST_TIMEOUT;
-        while !agent.socket.exists() {
-            assert!(Instant::now() < deadline, "ssh-agent never started listening");
-            std::thread::yield_now();
-        }
+        wait::until("ssh-agent to listen", || agent.socket.exists());
         agent
     }
 
@@ -167,7 +162,7 @@ fn top_lets_ssh_keygen_ask_for_a_passphrase() {
 }
 
 #[test]
-fn two_of_three_approvers_decide_with_key_files() {
+fn journey_two_of_three_approvers_decide_with_key_files() {
     let project = Project::new();
     let ada = project.person("ada");
     let bob = project.person("bob");

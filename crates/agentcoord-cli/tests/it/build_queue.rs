@@ -95,14 +95,14 @@ fn slot_belongs_to_the_command_not_its_parent_process() {
         "{} locks run @machine/build --wait 0 -- true",
         env!("CARGO_BIN_EXE_agentcoord")
     );
-    let script = format!("until {inner}; do :; done 2>/dev/null; echo $$; exec sleep 600 >/dev/null 2>&1");
+    let script = format!("until {inner}; do sleep 0.05; done 2>/dev/null; echo $$; exec sleep 600 >/dev/null 2>&1");
 
     let mut first = one.start(&["locks", "run", "@machine/build", "--", "sh", "-c", &script]);
     let mut lines = BufReader::new(first.child().stdout.take().unwrap()).lines();
     let pid: i32 = lines.next().unwrap().unwrap().parse().unwrap();
 
     first.signal(Signal::KILL);
-    first.child().wait().unwrap();
+    first.wait();
     let timed_out = other.run(&["locks", "run", "@machine/build", "--wait", "100ms", "--", "true"]);
     assert_eq!(timed_out.exit, 4, "the command is still running: {}", timed_out.stderr);
 

@@ -3,7 +3,7 @@
 use crate::terminal::{Repository, Transcript, configure};
 
 #[test]
-fn flag_beats_environment_beats_project_beats_default() {
+fn journey_flag_beats_environment_beats_project_beats_default() {
     let repository = Repository::new();
     configure(
         &repository.root(),

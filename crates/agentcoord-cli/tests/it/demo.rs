@@ -13,7 +13,7 @@ fn demo_terminal(repository: &Repository) -> Terminal {
 }
 
 #[test]
-fn demo_loses_no_edit_when_an_agent_is_killed() {
+fn journey_demo_loses_no_edit_when_an_agent_is_killed() {
     let repository = Repository::new();
     // The demo ignores the user's Redis server, even if it's down.
     let terminal = demo_terminal(&repository).variable("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1");

@@ -42,7 +42,7 @@ fn report_line<'a>(output: &'a Said, subject: &str) -> &'a str {
 }
 
 #[test]
-fn missing_configuration_is_reported_and_fixed() {
+fn journey_missing_configuration_is_reported_and_fixed() {
     let (repository, terminal) = set_up();
 
     let output = terminal.run(&["doctor"]);

@@ -7,6 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use agentcoord_testkit::released;
+use agentcoord_testkit::wait;
 use serde_json::{Value, json};
 use walkdir::WalkDir;
 
@@ -246,7 +247,7 @@ fn agent_has_one_name_in_its_hooks_and_shells() {
 }
 
 #[test]
-fn subagents_exclude_each_other_and_release_their_locks_when_they_stop() {
+fn journey_subagents_exclude_each_other_and_release_their_locks_when_they_stop() {
     let repository = Repository::new();
     let main = Conversation::new(&repository, "claude-code", "one");
     let first = main.subagent("a1");
@@ -393,7 +394,7 @@ pub(crate) fn change(path: &Path) {
     };
 
     let first = rewrite();
-    while rewrite() == first {}
+    wait::until("the ctime to advance", || rewrite() != first);
 }
 
 #[test]

@@ -1,8 +1,6 @@
 //! Agents that edit the same file in two worktrees get a warning if their lines conflict.
 
-use std::time::Instant;
-
-use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::wait;
 use serde_json::Value;
 
 use crate::conversation::{Conversation, told};
@@ -12,14 +10,10 @@ const TEXT: &str = "1\n2\n3\n4\n5\n6\n7\n8\n9\n";
 
 /// Submits prompts until the hook has something to tell the agent, and returns that.
 fn wait_for_warning(agent: &Conversation) -> String {
-    let start = Instant::now();
-    loop {
-        let response = agent.fire("UserPromptSubmit");
-        if response != Value::Null {
-            return told(&response).to_owned();
-        }
-        assert!(start.elapsed() < TEST_TIMEOUT, "no warning arrived");
-    }
+    wait::until_ok("a warning", || match agent.fire("UserPromptSubmit") {
+        Value::Null => Err("no response"),
+        response => Ok(told(&response).to_owned()),
+    })
 }
 
 #[test]

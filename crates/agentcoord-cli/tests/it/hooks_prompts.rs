@@ -166,7 +166,7 @@ fn approval_is_cancelled_when_its_hook_is_killed() {
         terminal.until(&["approvals", "show", prompt.id()], |shown| {
             shown["approval"]["status"] == "cancelled"
         });
-        prompt.hook.child().wait().unwrap();
+        prompt.hook.wait();
     }
 }
 

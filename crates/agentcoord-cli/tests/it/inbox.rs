@@ -23,7 +23,7 @@ fn inbox_rows(terminal: &Terminal) -> Vec<[String; 3]> {
 }
 
 #[test]
-fn question_to_a_person_waits_until_a_person_answers() {
+fn journey_question_to_a_person_waits_until_a_person_answers() {
     let repository = Repository::new();
     let person = repository.terminal();
     let finch = repository.terminal().agent("finch");

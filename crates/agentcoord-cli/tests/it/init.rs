@@ -73,7 +73,7 @@ fn assert_output(output: &Said, exit: i32, text: &str) {
 }
 
 #[test]
-fn init_installs_hooks_for_the_coding_agents_it_finds() {
+fn journey_init_installs_hooks_for_the_coding_agents_it_finds() {
     let repository = Repository::new();
     let root = repository.root();
     let terminal = repository.bare().variable("PATH", "/nowhere");

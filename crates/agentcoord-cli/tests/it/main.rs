@@ -1,4 +1,6 @@
 //! Tests of the real binary, called as people and agents call it.
+//!
+//! `cargo xtask test` runs `readme` and the tests named `journey_*`. The `slow-tests` stage runs the others.
 #![allow(clippy::unwrap_used)]
 
 mod agents;

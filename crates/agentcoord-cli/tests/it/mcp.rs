@@ -150,7 +150,7 @@ fn argument_of_any_size_reaches_its_command() {
 }
 
 #[test]
-fn landing_that_is_not_waited_for_is_reported_by_a_later_call() {
+fn journey_landing_that_is_not_waited_for_is_reported_by_a_later_call() {
     let repository = Repository::init();
     repository.commit("start");
     repository.git(&["switch", "--create", "work"]);

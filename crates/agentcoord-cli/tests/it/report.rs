@@ -70,7 +70,7 @@ async fn record_outcomes(repository: &Repository, who: &str, task: &str, text: i
 }
 
 #[tokio::test]
-async fn report_is_available_as_text_markdown_and_json() {
+async fn journey_report_is_available_as_text_markdown_and_json() {
     let repository = Repository::new();
     let person = repository.terminal();
     let ada = person.agent("ada");

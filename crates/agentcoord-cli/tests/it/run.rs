@@ -37,7 +37,7 @@ fn run_returns_the_exit_code_of_its_command() {
 }
 
 #[test]
-fn run_releases_everything_on_sigterm() {
+fn journey_run_releases_everything_on_sigterm() {
     let repository = Repository::new();
     // Flags also apply to the command.
     let terminal = repository.bare().flag("--backend").flag("files");

@@ -5,15 +5,18 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::thread::JoinHandle;
-use std::time::Instant;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::mpsc::{self, Receiver};
+use std::time::Duration;
 
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::git::TestRepository;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use serde_json::Value;
 
 const BINARY: &str = env!("CARGO_BIN_EXE_agentcoord");
+
+/// How long a command may run. A script may contain waits of its own, which should time out first.
+const COMMAND_TIMEOUT: Duration = TEST_TIMEOUT.saturating_mul(2);
 
 /// A temporary git repository with an empty `src` directory, in which tests open terminals.
 pub(crate) struct Repository(TestRepository);
@@ -197,11 +200,13 @@ impl Terminal {
     }
 
     /// Runs `agentcoord` and waits for it to exit.
+    #[track_caller]
     pub(crate) fn run(&self, args: &[&str]) -> Said {
         self.start(args).finish()
     }
 
     /// Runs another program and waits for it to exit.
+    #[track_caller]
     pub(crate) fn run_program(&self, program: impl AsRef<OsStr>, args: &[&str]) -> Said {
         Running::spawn(self.program(program).args(args)).finish()
     }
@@ -242,15 +247,12 @@ impl Terminal {
     }
 
     /// Repeats a command until its data meets a condition.
+    #[track_caller]
     pub(crate) fn until(&self, args: &[&str], condition: impl Fn(&Value) -> bool) -> Value {
-        let deadline = Instant::now() + TEST_TIMEOUT;
-        loop {
+        wait::until_ok(&format!("the expected output of {args:?}"), || {
             let data = self.data(args);
-            if condition(&data) {
-                return data;
-            }
-            assert!(Instant::now() < deadline, "timed out waiting for {args:?}: {data}");
-        }
+            if condition(&data) { Ok(data) } else { Err(data) }
+        })
     }
 }
 
@@ -299,14 +301,29 @@ impl Running {
         &mut self.0
     }
 
+    /// Waits for the command to exit, without reading its output.
+    #[track_caller]
+    pub(crate) fn wait(&mut self) -> ExitStatus {
+        wait::until_ok("the command to exit", || {
+            self.0.try_wait().unwrap().ok_or("still running")
+        })
+    }
+
+    #[track_caller]
     pub(crate) fn finish(mut self) -> Said {
         let stdout = read_in_background(self.0.stdout.take());
         let stderr = read_in_background(self.0.stderr.take());
-        let status = self.0.wait().unwrap();
+        let stdout = stdout
+            .recv_timeout(COMMAND_TIMEOUT)
+            .expect("the command should close stdout");
+        let stderr = stderr
+            .recv_timeout(COMMAND_TIMEOUT)
+            .expect("the command should close stderr");
+        let status = self.wait();
 
         Said {
-            stdout: stdout.join().unwrap(),
-            stderr: stderr.join().unwrap(),
+            stdout,
+            stderr,
             exit: status
                 .code()
                 .unwrap_or_else(|| panic!("the process was killed: {status}")),
@@ -323,8 +340,12 @@ impl Drop for Running {
     }
 }
 
-fn read_in_background(stream: Option<impl Read + Send + 'static>) -> JoinHandle<String> {
-    std::thread::spawn(|| stream.map_or_else(String::new, |stream| std::io::read_to_string(stream).unwrap()))
+fn read_in_background(stream: Option<impl Read + Send + 'static>) -> Receiver<String> {
+    let (sender, text) = mpsc::channel();
+    std::thread::spawn(move || {
+        sender.send(stream.map_or_else(String::new, |stream| std::io::read_to_string(stream).unwrap()))
+    });
+    text
 }
 
 /// Commands and their output, collected for a snapshot.

@@ -92,7 +92,7 @@ fn two_hundred_agents_fit_the_screen_and_can_be_searched() {
 }
 
 #[test]
-fn approve_key_unblocks_the_waiting_agent() {
+fn journey_approve_key_unblocks_the_waiting_agent() {
     let (_repository, agent, top, mut screen) = start_top_with_request();
 
     screen.press("a");

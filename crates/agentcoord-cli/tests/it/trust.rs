@@ -13,7 +13,7 @@ fn approve_settings(terminal: &Terminal) -> String {
 }
 
 #[test]
-fn changing_a_setting_or_a_file_it_refers_to_revokes_trust() {
+fn journey_changing_a_setting_or_a_file_it_refers_to_revokes_trust() {
     let repository = Repository::new();
     let root = repository.root();
     let terminal = repository.terminal();

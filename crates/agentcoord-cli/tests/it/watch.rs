@@ -98,7 +98,7 @@ fn check_events_arrive_exactly_once(terminal: &Terminal) {
 }
 
 #[test]
-fn events_arrive_exactly_once_on_sqlite() {
+fn journey_events_arrive_exactly_once_on_sqlite() {
     let repository = Repository::new();
     check_events_arrive_exactly_once(&repository.terminal());
 }

@@ -234,8 +234,14 @@ fn initialization_survives_killed_processes() {
         let dir = tempfile::tempdir().unwrap();
         let mut peers: Vec<_> = (0..6).map(|_| Peer::start("initializer", dir.path())).collect();
         let database = dir.path().join("namespaces").join(NAMESPACE).join("agentcoord.db");
+        // The testkit's pauses would miss the moment.
+        let started = std::time::Instant::now();
         while !database.exists() {
-            std::thread::yield_now();
+            assert!(
+                started.elapsed() < agentcoord_testkit::TEST_TIMEOUT,
+                "no process created the database"
+            );
+            std::thread::sleep(Duration::from_micros(50));
         }
 
         // Creating the database takes a few milliseconds, so each round kills at a different point.

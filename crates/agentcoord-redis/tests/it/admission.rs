@@ -10,6 +10,7 @@ use agentcoord_core::lock::{Acquire, AcquireLock};
 use agentcoord_core::op::{Actor, answer};
 use agentcoord_core::{Error, Result};
 use agentcoord_redis::{Admission, Deadlines, Meta, RedisEngine, RedisUrl, raise_epoch};
+use agentcoord_testkit::wait;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
 
@@ -119,13 +120,14 @@ async fn restarted_server_is_not_admitted_even_with_its_data() {
     let (ann, _) = client.register("ann").await;
 
     server.restart().await;
-    let result = loop {
+    let result = wait::until_ok_async("a definite result", async || {
         match client.send(&ann, acquire("a")).await {
             // The backend may not have noticed yet that the connection is broken.
-            Err(Error::OutcomeUnknown { .. }) => {}
-            other => break other,
+            Err(error @ Error::OutcomeUnknown { .. }) => Err(error),
+            other => Ok(other),
         }
-    };
+    })
+    .await;
     let reason = expect_unavailable(result);
     assert!(reason.contains("restarted"), "{reason}");
 }
@@ -198,13 +200,12 @@ async fn lost_reply_is_an_unknown_outcome_and_a_later_request_succeeds() {
     });
     tokio::task::yield_now().await;
 
-    let error = loop {
-        // Heartbeats succeed until the server starts sleeping.
-        match client.send(&ann, Heartbeat { progress: false }).await {
-            Ok(_) => tokio::task::yield_now().await,
-            Err(error) => break error,
-        }
-    };
+    // Heartbeats succeed until the server starts sleeping.
+    let error = wait::until_ok_async("a heartbeat to fail", async || {
+        let result = client.send(&ann, Heartbeat { progress: false }).await;
+        result.err().ok_or("it succeeded")
+    })
+    .await;
     assert!(matches!(error, Error::OutcomeUnknown { .. }), "{error:?}");
 
     sleeping.await.unwrap();
@@ -315,14 +316,14 @@ async fn blocking_function_can_be_killed_as_the_error_suggests() {
             .await
     });
 
-    let reason = loop {
-        // Reads succeed until the function starts.
-        match client.engine.state().await {
-            Ok(_) if called.is_finished() => panic!("{:?}", called.await),
-            Ok(_) => tokio::task::yield_now().await,
-            result => break expect_unavailable(result),
-        }
-    };
+    // Reads succeed until the function starts.
+    let result = wait::until_ok_async("a read to fail", async || match client.engine.state().await {
+        Ok(_) if !called.is_finished() => Err("it succeeded"),
+        result => Ok(result),
+    })
+    .await;
+    assert!(result.is_err(), "{:?}", called.await);
+    let reason = expect_unavailable(result);
     assert!(
         reason.contains("FUNCTION KILL") && !reason.contains("SCRIPT KILL"),
         "{reason}"

@@ -4,15 +4,17 @@ use std::sync::Arc;
 
 use agentcoord_core::engine::{Engine, Feed};
 use agentcoord_redis::{RedisFeed, RedisUrl};
-use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::wait;
 
 use crate::server::{Client, Server};
 
 /// Waits until exactly `count` clients are blocked.
 async fn wait_for_blocked_clients(server: &Server, count: usize) {
     let expected = format!("blocked_clients:{count}");
-    let poll = async { while !server.run::<String>(&["INFO", "clients"]).await.contains(&expected) {} };
-    tokio::time::timeout(TEST_TIMEOUT, poll).await.expect(&expected);
+    wait::until_async(&expected, async || {
+        server.run::<String>(&["INFO", "clients"]).await.contains(&expected)
+    })
+    .await;
 }
 
 #[tokio::test]

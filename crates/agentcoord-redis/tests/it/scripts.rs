@@ -10,6 +10,7 @@ use agentcoord_core::op::{Actor, answer, decode};
 use agentcoord_core::record::{AgentRecord, RingRecord};
 use agentcoord_core::table::{Range, Table};
 use agentcoord_core::task::{Claim, ClaimTask, CompleteTask, CreateTasks, NewTask, TaskStatus, WithdrawTask};
+use agentcoord_testkit::wait;
 
 use crate::server::{Client, Server, acquire, expect_unavailable, register, release};
 
@@ -186,13 +187,12 @@ async fn repeated_request_gets_the_original_reply_after_a_reconnect() {
     let () = server.run(&["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]).await;
     let digest = server.digest().await;
 
-    let replayed = loop {
-        match client.engine.step(call.clone()).await {
-            Ok(bytes) => break bytes,
-            Err(Error::OutcomeUnknown { request, .. }) => assert_eq!(request, call.request),
-            Err(other) => panic!("{other:?}"),
-        }
-    };
+    let replayed = wait::until_ok_async("the replay", async || match client.engine.step(call.clone()).await {
+        Ok(bytes) => Ok(bytes),
+        Err(Error::OutcomeUnknown { request, .. }) if request == call.request => Err("an unknown outcome"),
+        Err(other) => panic!("{other:?}"),
+    })
+    .await;
     assert_eq!(replayed, first);
     assert_eq!(server.digest().await, digest);
 

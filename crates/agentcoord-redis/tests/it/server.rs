@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use agentcoord_core::agent::{Register, Registered, SessionKind};
 use agentcoord_core::engine::Engine;
@@ -15,7 +15,7 @@ use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
 use agentcoord_core::time::{Clock, Reading};
 use agentcoord_core::{Error, Result};
 use agentcoord_redis::{Admission, Deadlines, Meta, RedisEngine, RedisUrl, create_namespace, server_info};
-use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::wait;
 
 /// A running server.
 pub(crate) struct Server {
@@ -55,14 +55,17 @@ impl Server {
     }
 
     async fn wait_until_ready(&mut self) -> bool {
-        let deadline = Instant::now() + TEST_TIMEOUT;
-        while Instant::now() < deadline && self.child.try_wait().unwrap().is_none() {
-            if server_info(&self.url(), "any", Deadlines::default()).await.is_ok() {
-                return true;
+        let url = &self.url();
+        wait::until_ok_async("Redis to start", || {
+            let has_exited = self.child.try_wait().unwrap().is_some();
+            async move {
+                if has_exited {
+                    return Ok(false);
+                }
+                server_info(url, "any", Deadlines::default()).await.map(|_| true)
             }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-        false
+        })
+        .await
     }
 
     pub(crate) fn url(&self) -> RedisUrl {

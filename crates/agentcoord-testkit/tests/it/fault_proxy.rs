@@ -4,9 +4,9 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::{Duration, Instant};
 
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 fn start() -> (RedisServer, FaultProxy) {
     let server = RedisServer::start();
@@ -217,7 +217,9 @@ fn push_message_is_not_mistaken_for_a_reply() {
     proxy.cut_replies(Requests::naming("BLPOP"));
     client.send(&["BLPOP queue 0"]);
     let blocked = "return redis.call('INFO', 'clients'):match('blocked_clients:1')";
-    while server.command(&["EVAL", blocked, "0"]) == "$-1" {}
+    wait::until("the client to block", || {
+        server.command(&["EVAL", blocked, "0"]) != "$-1"
+    });
 
     assert_eq!(server.command(&["PUBLISH", "news", "hello"]), ":1");
     assert_eq!(client.read_replies(7).last().expect("seven lines"), "hello");

@@ -9,6 +9,7 @@ use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::{CoordinationClient, Error, Failure, NewTask};
+use agentcoord_testkit::wait;
 
 use crate::test_env::{SHARED, TestEnv};
 
@@ -104,15 +105,11 @@ async fn hung_agent_names_the_agents_waiting_for_its_locks() {
 
     let waiting = cy.lock_file("a, b").wait(NEVER).into_future();
     let listing = async {
-        while ada
-            .locks()
-            .await
-            .unwrap()
-            .iter()
-            .all(|(_, state)| state.waiters.is_empty())
-        {
-            tokio::task::yield_now().await;
-        }
+        wait::until_async("a lock waiter", async || {
+            let locks = ada.locks().await.unwrap();
+            locks.iter().any(|(_, state)| !state.waiters.is_empty())
+        })
+        .await;
         list_needs_impatiently(&ada).await
     };
     let needs = tokio::select! {

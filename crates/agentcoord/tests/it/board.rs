@@ -5,6 +5,7 @@ use std::time::Duration;
 use agentcoord::{Connection, CoordinationClient, ProcessLifetime};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::wait;
 use futures_util::StreamExt;
 
 use crate::support::without_timers;
@@ -57,9 +58,7 @@ async fn message_wakes_its_recipient_by_name_or_role() {
 
             ada.post_thread("one", "first").to(to).await.unwrap();
             let unread = async || bob.store().await.unwrap().board().unread("agent:bob", 9).await.unwrap();
-            while unread().await != 0 {
-                tokio::task::yield_now().await;
-            }
+            wait::until_async("the messages to be marked as read", async || unread().await == 0).await;
 
             ada.post_thread("two", "second").to(to).await.unwrap();
             let received = without_timers(waiting).await.unwrap();

@@ -6,9 +6,9 @@ use std::task::Poll;
 use std::time::Duration;
 
 use agentcoord::{Ballot, CoordinationClient, Decision, Error, NewTask, StreamItem, Task, TaskStatus};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use futures_util::FutureExt;
 
 use crate::test_env::TestEnv;
@@ -240,10 +240,8 @@ async fn wait_cancelled_during_an_outage_does_not_consume_the_approval() {
     assert!(approval.decision().now_or_never().is_none());
 
     // No task should still be trying to consume the approval.
-    let nothing_runs = async {
-        while tokio::runtime::Handle::current().metrics().num_alive_tasks() > 0 {
-            tokio::task::yield_now().await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, nothing_runs).await.unwrap();
+    wait::until_async("all tasks to stop", async || {
+        tokio::runtime::Handle::current().metrics().num_alive_tasks() == 0
+    })
+    .await;
 }

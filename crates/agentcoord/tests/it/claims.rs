@@ -3,7 +3,7 @@
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::task::{Backoff, NewTask};
 use agentcoord::{CoordinationClient, Failure, Task};
-use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use crate::test_env::TestEnv;
 
@@ -70,9 +70,10 @@ async fn waiting_claim_returns_the_stored_task(env: &TestEnv) {
 
     let waiting = async { worker.claim_task(["a"]).wait(TEST_TIMEOUT).await.unwrap().unwrap() };
     let creating = async {
-        while lead.store().await.unwrap().now().await.unwrap().0.task_waiters == 0 {
-            tokio::task::yield_now().await;
-        }
+        wait::until_async("a waiting claim", async || {
+            lead.store().await.unwrap().now().await.unwrap().0.task_waiters > 0
+        })
+        .await;
         lead.create_task(detailed_task("given")).await.unwrap();
     };
     let (task, ()) = tokio::join!(waiting, creating);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::{CoordinationClient, Error, Failure, NewTask, Noun, Result, TaskStatus};
-use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use crate::test_env::TestEnv;
 
@@ -59,9 +59,13 @@ async fn closing_a_session_ends_its_waits(env: &TestEnv) {
             )
         };
         let close = async {
-            while !client.is_lost() && sibling.store().await?.now().await?.0.lock_waiters == 0 {
-                tokio::task::yield_now().await;
-            }
+            wait::until_async("a lock waiter", async || {
+                if client.is_lost() {
+                    return true;
+                }
+                sibling.store().await.unwrap().now().await.unwrap().0.lock_waiters > 0
+            })
+            .await;
             client.close().await
         };
 

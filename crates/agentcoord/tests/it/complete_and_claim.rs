@@ -6,9 +6,9 @@ use agentcoord::core::lock::RevokeLock;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{NewTask, TaskStatus};
 use agentcoord::{CoordinationClient, Error, Failure};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use crate::support::find_task;
 use crate::test_env::TestEnv;
@@ -161,7 +161,7 @@ async fn resent_completion_is_refused_once_its_lock_is_revoked() {
     proxy.hold_requests(Requests::containing("task_turn"));
     tokio::select! {
         result = task.complete_and_claim((), ["a"]).into_future() => panic!("the request should be held: {result:?}"),
-        () = async { while proxy.held() == 0 { tokio::task::yield_now().await } } => {}
+        () = wait::until_async("a held request", async || proxy.held() > 0) => {}
     }
 
     let path = lock.paths()[0].clone();

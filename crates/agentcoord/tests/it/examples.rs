@@ -12,8 +12,8 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use agentcoord::{Ballot, CoordinationClient, EngineKind, StreamItem};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
@@ -36,9 +36,12 @@ fn start_example(env: &TestEnv, role: &str) -> Child {
 
 async fn wait_until(coord: &CoordinationClient, condition: impl AsyncFn() -> bool) {
     let mut events = coord.events(None).await.unwrap();
-    while !condition().await {
-        events.next().await.unwrap();
-    }
+    wait::for_future("the example to make progress", async {
+        while !condition().await {
+            events.next().await.unwrap();
+        }
+    })
+    .await;
 }
 
 /// Runs the example to its end. One worker is killed while it has tasks, and `halfway` runs after the first 429.
@@ -61,7 +64,10 @@ async fn run_fan_out(env: &TestEnv, halfway: impl FnOnce()) -> CoordinationClien
     let _workers = [start_example(env, "worker"), start_example(env, "worker")];
     let mut events = coord.events(None).await.unwrap();
     drop(all_permits);
-    while !matches!(events.next().await.unwrap(), StreamItem::Event(event) if event.verb == "task/snooze") {}
+    wait::for_future("a snoozed task", async {
+        while !matches!(events.next().await.unwrap(), StreamItem::Event(event) if event.verb == "task/snooze") {}
+    })
+    .await;
     halfway();
 
     let mut output = BufReader::new(planner.stdout.take().unwrap()).lines();

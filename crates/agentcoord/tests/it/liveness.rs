@@ -9,7 +9,7 @@ use agentcoord::core::lock::{Acquire, AcquireLock, LockPath};
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{ClaimTask, CompleteTask, CreateTasks, NewTask};
 use agentcoord::{Connection, CoordinationClient, Error, FileLock, ProcessLifetime, process};
-use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use rustix::process::Signal;
 
 use crate::child::Process;
@@ -299,14 +299,10 @@ async fn leader_prunes_records_beyond_the_limit(env: &TestEnv) {
         .unwrap();
 
     let store = session.store().await.unwrap();
-    let pruned = async {
-        while store.now().await.unwrap().0.completed > 3 {
-            tokio::task::yield_now().await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, pruned)
-        .await
-        .expect("the leader should prune more than one batch");
+    wait::until_async("the leader to prune more than one batch", async || {
+        store.now().await.unwrap().0.completed <= 3
+    })
+    .await;
 
     session.close().await.unwrap();
 }

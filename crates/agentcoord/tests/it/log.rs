@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use agentcoord_testkit::wait;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tracing::Dispatch;
 use tracing::subscriber::{DefaultGuard, NoSubscriber};
@@ -29,12 +30,15 @@ impl Log {
 
     /// Waits for the next line that contains `text`.
     pub(crate) async fn wait_for_line(&mut self, text: &str) -> String {
-        loop {
-            let line = self.lines.recv().await.unwrap();
-            if line.contains(text) {
-                return line;
+        wait::for_future(&format!("`{text}` in the log"), async {
+            loop {
+                let line = self.lines.recv().await.unwrap();
+                if line.contains(text) {
+                    return line;
+                }
             }
-        }
+        })
+        .await
     }
 }
 

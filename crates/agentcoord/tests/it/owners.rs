@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use agentcoord::core::task::NewTask;
 use agentcoord::{CoordinationClient, Error, Failure};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::random::Random;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use tokio::sync::Barrier;
 use tokio::task::JoinSet;
 
@@ -123,9 +123,7 @@ async fn deadlock_between_sessions_is_reported(env: &TestEnv) {
 
     let waiting = one.lock_file("b").wait(TEST_TIMEOUT).into_future();
     let completing_cycle = async {
-        while count_waiters(&one).await == 0 {
-            tokio::task::yield_now().await;
-        }
+        wait::until_async("a lock waiter", async || count_waiters(&one).await > 0).await;
         two.lock_file("a").wait(TEST_TIMEOUT).await
     };
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use agentcoord::core::lock::FileLocks;
 use agentcoord::{CoordinationClient, Error};
+use agentcoord_testkit::wait;
 use tokio::task::JoinSet;
 
 use crate::test_env::TestEnv;
@@ -18,14 +19,12 @@ on_both_backends!(
 );
 
 async fn wait_for_queue_length(client: &CoordinationClient, count: usize) {
-    loop {
+    wait::until_async(&format!("{count} holders and waiters"), async || {
         let locks = FileLocks::list(client.store().await.unwrap().locks()).await.unwrap();
         let gate = locks.iter().find(|(path, _)| path.as_str() == "@gpu");
-        if gate.map_or(0, |(_, state)| state.holders.len() + state.waiters.len()) == count {
-            return;
-        }
-        tokio::task::yield_now().await;
-    }
+        gate.map_or(0, |(_, state)| state.holders.len() + state.waiters.len()) == count
+    })
+    .await;
 }
 
 async fn holders_never_outnumber_permits(env: &TestEnv) {

@@ -3,7 +3,7 @@
 use agentcoord::CoordinationClient;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::task::{Task, TaskDetail};
-use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 /// Reads a task straight from the backend.
 pub(crate) async fn find_task(client: &CoordinationClient, key: &str) -> Task {
@@ -21,6 +21,14 @@ pub(crate) async fn show_task(client: &CoordinationClient, key: &str) -> TaskDet
 pub(crate) async fn lock_and_release(client: &CoordinationClient, path: &str) {
     let lock = client.lock_file(path).await.unwrap();
     lock.release().await.unwrap();
+}
+
+/// Waits until some session is waiting for a task to claim.
+pub(crate) async fn wait_for_claimant(client: &CoordinationClient) {
+    let deadline = wait::Deadline::new("a waiting claim");
+    while client.store().await.unwrap().now().await.unwrap().0.task_waiters == 0 {
+        deadline.pause("no waiters").await;
+    }
 }
 
 /// Awaits `work` with Tokio's clock stopped, so that a periodic check can't make up for a missing wake-up.

@@ -11,8 +11,8 @@ use agentcoord::core::limits::SEAL_RUN;
 use agentcoord::core::op::{Actor, decode, encode_compact};
 use agentcoord::core::record::{AuditRecord, SealRecord, Shape, State};
 use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::wait;
 
 /// More than one run of seals.
 const ENTRIES: u64 = SEAL_RUN + 20;
@@ -492,10 +492,9 @@ async fn leader_seals_new_entries() {
     let seq = one.log_decision("design", "seals", "because").await.unwrap();
 
     let store = one.store().await.unwrap();
-    let deadline = std::time::Instant::now() + TEST_TIMEOUT;
-    while store.extent().await.unwrap().sealed < seq {
-        assert!(std::time::Instant::now() < deadline, "the leader has not sealed it");
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+    wait::until_async("the leader to seal the entry", async || {
+        store.extent().await.unwrap().sealed >= seq
+    })
+    .await;
     one.close().await.unwrap();
 }

@@ -6,7 +6,7 @@ use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{TaskDetail, TaskStatus};
 use agentcoord::{Connection, CoordinationClient, Error, Failure, NewTask, OutcomeKind, ProcessLifetime, TaskOutcome};
-use agentcoord_testkit::{TEST_TIMEOUT, size};
+use agentcoord_testkit::{TEST_TIMEOUT, size, wait};
 use tokio::task::JoinHandle;
 
 use crate::test_env::TestEnv;
@@ -258,9 +258,7 @@ async fn all_waits_share_one_follower_that_stops_with_the_last() {
         clients.matches("cmd=xread").count()
     };
     let until_followers = async |count| {
-        while followers() != count {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        wait::until_async(&format!("{count} followers"), async || followers() == count).await;
     };
 
     let tasks = (0..size::pick(300, 10_000)).map(|_| "part".into()).collect();

@@ -8,9 +8,9 @@ use agentcoord::core::limits::REPLAY_WINDOW;
 use agentcoord::core::lock::FileLocks;
 use agentcoord::core::task::{CreateTasks, NewTask, TaskStatus};
 use agentcoord::{CoordinationClient, Error, lock_path};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use tokio::task::JoinSet;
 
 use crate::support::without_timers;
@@ -170,11 +170,15 @@ async fn task_created_while_subscribing_is_claimed_immediately() {
 
     proxy.hold_requests(Requests::naming("SUBSCRIBE"));
     let _other = claim("other");
-    while !proxy.wait_held(1, Duration::ZERO) {
-        tokio::task::yield_now().await;
-    }
+    wait::until_async("the proxy to hold a request", async || {
+        proxy.wait_held(1, Duration::ZERO)
+    })
+    .await;
     let claimed = claim("t");
-    while lead.store().await.unwrap().state().await.unwrap().counts.task_waiters < 2 {}
+    wait::until_async("two waiting claims", async || {
+        lead.store().await.unwrap().state().await.unwrap().counts.task_waiters >= 2
+    })
+    .await;
 
     let task = NewTask {
         tags: vec!["t".to_owned()],

@@ -13,7 +13,7 @@ use serde_json::json;
 use tokio::sync::{Barrier, Notify, mpsc, oneshot};
 
 use crate::child::Process;
-use crate::support::show_task;
+use crate::support::{show_task, wait_for_claimant};
 use crate::test_env::TestEnv;
 
 on_both_backends!(
@@ -251,7 +251,7 @@ async fn until_empty_stops_when_another_agent_claims_the_retry(env: &TestEnv) {
         let other = Arc::clone(&other);
         async move {
             started_tx.expect("the other one gets the retry").send(()).unwrap();
-            while other.store().await?.now().await?.0.task_waiters == 0 {}
+            wait_for_claimant(&other).await;
             Err::<(), _>(Failure::retry("no luck"))
         }
     });

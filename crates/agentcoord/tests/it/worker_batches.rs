@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use agentcoord::core::agent::EvictAgent;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::op::{Actor, Verb};
 use agentcoord::core::task::{TaskDetail, TaskStatus, TurnTasks};
 use agentcoord::{CoordinationClient, Error, NewTask, Result, WorkerSummary};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::wait;
 use tokio::sync::Barrier;
 
 use crate::support::show_task;
@@ -80,8 +80,9 @@ impl Fixture {
                 let position = positions.fetch_add(1, Ordering::SeqCst);
                 async move {
                     barrier.wait().await;
+                    let deadline = wait::Deadline::new("the earlier slots");
                     while (position > 0 && proxy.held() == 0) || (position > 1 && finished.load(Ordering::SeqCst) < 2) {
-                        tokio::task::yield_now().await;
+                        deadline.pause(position).await;
                     }
                     if position > 1 {
                         yield_to_slots().await;
@@ -105,9 +106,10 @@ impl Fixture {
 
     /// Waits until every handler has returned, and its slot is waiting for a response.
     async fn wait_until_slots_block(&self) {
-        while self.proxy.held() == 0 || self.finished.load(Ordering::SeqCst) < SLOTS {
-            tokio::task::yield_now().await;
-        }
+        wait::until_async("all slots to block", async || {
+            self.proxy.held() > 0 && self.finished.load(Ordering::SeqCst) >= SLOTS
+        })
+        .await;
         yield_to_slots().await;
     }
 }
@@ -155,8 +157,7 @@ async fn dropped_worker_records_completions_in_flight_and_releases_the_rest() {
     }
     fixture.proxy.release_requests();
 
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    loop {
+    wait::until_ok_async("the unsent tasks to be released", async || {
         let mut tasks = Vec::new();
         for key in &fixture.keys {
             let task = fixture.show(key).await.task;
@@ -167,10 +168,12 @@ async fn dropped_worker_records_completions_in_flight_and_releases_the_rest() {
         if tasks[..SLOTS - 2] == [(TaskStatus::Pending, 0); SLOTS - 2]
             && tasks[SLOTS - 2..] == [(TaskStatus::Completed, 1); 2]
         {
-            break;
+            Ok(())
+        } else {
+            Err(tasks)
         }
-        assert!(Instant::now() < deadline, "{tasks:?}");
-    }
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use agentcoord::{Failure, NewTask};
 use tokio::sync::Barrier;
 
 use crate::log::Log;
-use crate::support::show_task;
+use crate::support::{show_task, wait_for_claimant};
 use crate::test_env::TestEnv;
 use crate::worker::create_tasks;
 
@@ -74,7 +74,7 @@ async fn until_empty_runs_the_subtasks_that_a_running_task_waits_for(env: &TestE
         let client = client.clone();
         async move {
             if task.title() == "parent" {
-                while client.store().await?.now().await?.0.task_waiters == 0 {}
+                wait_for_claimant(&client).await;
                 let child = client.create_task("child").await?;
                 client.wait_task(&child.key).await?;
             }
@@ -97,7 +97,7 @@ async fn until_done_waits_for_another_workers_task_but_not_for_a_dead_one(env: &
 
     let worker = tester.worker("test").until_done().run(|_| async { Ok(()) });
     let building = async {
-        while builder.store().await.unwrap().now().await.unwrap().0.task_waiters == 0 {}
+        wait_for_claimant(&builder).await;
         builds[1].fail(Failure::fatal("broken")).await.unwrap();
         builds[0].complete(()).await.unwrap();
     };

@@ -76,7 +76,7 @@ fn coding_agent_gets_a_persons_message_with_its_next_prompt() {
 }
 
 #[test]
-fn evicting_an_agent_stops_its_process() {
+fn journey_evicting_an_agent_stops_its_process() {
     let repository = Repository::new();
     let person = repository.terminal();
 
@@ -169,5 +169,5 @@ fn evict_kills_processes_that_ignore_sigterm() {
     }
 
     assert_eq!(evicting.finish().exit, 0);
-    running.child().wait().unwrap();
+    running.wait();
 }

@@ -234,7 +234,7 @@ fn a_commit_that_was_killed_stops_no_other_and_is_never_made_later() {
     std::fs::read(&gates[0]).unwrap();
     running.signal(rustix::process::Signal::KILL);
     // Until it has exited, its worktree still looks as if it's in use.
-    running.child().wait().unwrap();
+    running.wait();
     std::fs::write(root.join(".git/hooks/pre-commit"), "#!/bin/sh\n").unwrap();
     let said = terminal.run(&["commit", "-m", "next", "b.rs"]);
     assert_eq!(said.exit, 0, "{}", said.stderr);

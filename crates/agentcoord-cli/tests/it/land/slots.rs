@@ -110,7 +110,7 @@ fn try_that_waits_for_a_slot_can_be_interrupted() {
     wait_until_someone_queues_for_the_slot(&project);
     waiter.signal(Signal::TERM);
 
-    assert!(!waiter.child().wait().unwrap().success());
+    assert!(!waiter.wait().success());
     gate.open();
     expect_exit(holder, 0);
     assert_eq!(project.count_lines("checks"), 0);

@@ -4,9 +4,9 @@ mod ntfy;
 
 use std::os::unix::fs::PermissionsExt;
 
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use serde_json::{Value, json};
 
 use self::ntfy::{Ntfy, text_shown_on_phone};
@@ -25,7 +25,7 @@ fn request_approval(terminal: &Terminal, summary: &str, flags: &[&str]) -> Runni
 }
 
 #[test]
-fn approval_is_decided_with_a_button_on_the_phone() {
+fn journey_approval_is_decided_with_a_button_on_the_phone() {
     let repository = Repository::new();
     let ntfy = Ntfy::start("127.0.0.1:0");
     let terminal = repository.terminal();
@@ -438,13 +438,14 @@ fn desktop_shows_messages_as_plain_text() {
 
     let _notify = terminal.start(&["notify", "--desktop"]);
     let _request = request_approval(&terminal, "<b>version</b> 9", &[]);
-    let text = loop {
+    let text = wait::until_ok("the notification", || {
         let text = std::fs::read_to_string(&log).unwrap_or_default();
         if text.contains("approvals show") {
-            break text;
+            Ok(text)
+        } else {
+            Err(text)
         }
-        std::thread::sleep(std::time::Duration::from_millis(20));
-    };
+    });
 
     assert!(
         text.contains("ann needs approval: deploy (repo)\n&lt;b&gt;version&lt;/b&gt; 9"),

@@ -1,10 +1,10 @@
 //! `/metrics` and `/healthz`, as Prometheus and a container platform use them.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::wait;
 
 use crate::http::{Server, bearer};
 use crate::terminal::{Repository, Terminal};
@@ -34,14 +34,6 @@ fn run_task(terminal: &Terminal, id: &str, ending: &[&str]) {
     let worker = terminal.agent("ann");
     worker.data(&["tasks", "claim", id]);
     worker.data(&[&["tasks"], ending, &[id]].concat());
-}
-
-fn wait_until(condition: impl Fn() -> bool) {
-    let started = Instant::now();
-    while !condition() {
-        assert!(started.elapsed() < TEST_TIMEOUT);
-        std::thread::sleep(Duration::from_millis(50));
-    }
 }
 
 #[test]
@@ -113,7 +105,7 @@ fn age_counts_from_when_a_task_became_ready() {
     let first = add_task(&terminal, &[]);
     let second = add_task(&terminal, &["--depends-on", &first, "--priority", "1"]);
     let early_server = Server::start(&terminal, &[]);
-    wait_until(|| read_metric(&early_server, AGE) > 0.3);
+    wait::until("the task to age", || read_metric(&early_server, AGE) > 0.3);
 
     let before = Instant::now();
     run_task(&terminal, &first, &["done"]);
@@ -153,10 +145,10 @@ fn monitoring_reports_an_outage_and_the_events_that_it_missed() {
     run_task(&terminal, &missed, &["done"]);
     let trim = "return redis.call('XTRIM', redis.call('KEYS', '*:events')[1], 'MAXLEN', 0)";
     assert!(redis.command(&["EVAL", trim, "0"]).starts_with(':'));
-    wait_until(|| has_health(503, "unavailable\n"));
+    wait::until("an unhealthy status", || has_health(503, "unavailable\n"));
 
     proxy.heal();
-    wait_until(|| has_health(200, "ok\n"));
+    wait::until("a healthy status", || has_health(200, "ok\n"));
     run_task(&terminal, &add_task(&terminal, &[]), &["done"]);
 
     assert_eq!(read_metric(&server, "tasks_completed_total"), 2.0);

@@ -4,6 +4,7 @@ use std::io::BufRead;
 use std::net::TcpListener;
 
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::wait;
 use serde_json::{Value, json};
 
 use crate::crowd;
@@ -211,7 +212,7 @@ fn responses_forbid_third_party_scripts_and_caching() {
 }
 
 #[test]
-fn vote_must_match_the_action_that_was_shown() {
+fn journey_vote_must_match_the_action_that_was_shown() {
     let repository = Repository::new();
     let terminal = repository.terminal().variable("LOGNAME", "eve");
     let (id, digest) = request_approval(&terminal, "v2");
@@ -445,13 +446,14 @@ fn outage_is_shown_above_the_last_known_state() {
     let mut page = server.get("/agents").body;
 
     redis.kill9();
-    while !page.contains("role=\"alert\"") {
+    wait::until("an alert on the page", || {
         let if_none_match = format!("If-None-Match: {}", find_etag(&page));
         let next = server.send("GET /agents", &[&server.host(), &bearer(), &if_none_match], "");
         if next.status != 304 {
             page = next.body;
         }
-    }
+        page.contains("role=\"alert\"")
+    });
 
     assert!(page.contains("ann</span>"), "{page}");
 }

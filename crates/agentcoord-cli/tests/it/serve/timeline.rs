@@ -3,6 +3,7 @@
 use agentcoord::BackendChoice;
 use agentcoord::outcome::Outcome;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::wait;
 
 use crate::http::{Server, bearer};
 use crate::recorder::Recorder;
@@ -19,14 +20,19 @@ fn build(command: &str) -> Outcome {
 fn wait_for_timeline(server: &Server, text: &str) {
     let mut page = server.get("/timeline").body;
 
-    while !page.contains(text) {
+    wait::until(&format!("`{text}` on the timeline"), || {
+        if page.contains(text) {
+            return true;
+        }
+
         let etag = page.split_once("data-shown=\"").unwrap().1.split_once('"').unwrap().0;
         let if_none_match = format!("If-None-Match: {etag}");
         let next = server.send("GET /timeline", &[&server.host(), &bearer(), &if_none_match], "");
         if next.status != 304 {
             page = next.body;
         }
-    }
+        false
+    });
 }
 
 #[test]

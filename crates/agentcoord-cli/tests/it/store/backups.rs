@@ -43,7 +43,7 @@ fn remove_files(files: &[PathBuf]) {
 }
 
 #[test]
-fn backup_can_be_restored_even_if_old_database_files_remain() {
+fn journey_backup_can_be_restored_even_if_old_database_files_remain() {
     for (removed, runs_before_restore) in [(0..3, false), (0..3, true), (0..1, true)] {
         let repository = Repository::new();
         let terminal = repository.terminal();

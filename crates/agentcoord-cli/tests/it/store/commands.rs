@@ -3,6 +3,7 @@
 use std::process::Command;
 
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::wait;
 use serde_json::json;
 
 use crate::terminal::{Repository, configure};
@@ -83,9 +84,7 @@ fn asynchronous_replicas_get_a_warning() {
     assert!(!has_warning());
 
     drop(replica.command(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]));
-    while !has_warning() {
-        std::thread::sleep(std::time::Duration::from_millis(20));
-    }
+    wait::until("the warning", has_warning);
 
     drop(primary.command(&["CONFIG", "SET", "min-replicas-to-write", "1"]));
     assert!(!has_warning());
@@ -138,7 +137,7 @@ fn redis_only_workspace_cannot_move_while_a_session_is_live() {
 }
 
 #[test]
-fn one_shot_commands_fail_over_and_back_without_losing_data() {
+fn journey_one_shot_commands_fail_over_and_back_without_losing_data() {
     let mut server = RedisServer::start();
     let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());

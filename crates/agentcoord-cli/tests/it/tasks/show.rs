@@ -3,7 +3,7 @@
 use agentcoord::core::op::Actor;
 use agentcoord::outcome::{self, Evidence, Landing, LandingResult, Outcome};
 use agentcoord::{BackendChoice, CoordinationClient, NewTask};
-use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use crate::http::{Server, send};
 use crate::land::fixture::{Gate, Project};
@@ -117,9 +117,10 @@ async fn history_is_whole_if_a_worker_was_waiting_for_the_task() {
     let (lead, worker) = (open("lead").await.unwrap(), open("worker").await.unwrap());
 
     let add = async {
-        while lead.store().await?.now().await?.0.task_waiters == 0 {
-            tokio::task::yield_now().await;
-        }
+        wait::until_async("a waiting claim", async || {
+            lead.store().await.unwrap().now().await.unwrap().0.task_waiters > 0
+        })
+        .await;
         lead.create_task(NewTask::titled("T1 One")).await
     };
     let (_claim, _) = tokio::try_join!(worker.claim_task([]).wait(TEST_TIMEOUT).into_future(), add).unwrap();

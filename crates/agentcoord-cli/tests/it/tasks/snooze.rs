@@ -98,7 +98,7 @@ fn slots_limit_commands_and_a_killed_one_frees_its_slot() {
 
     let mut waiter = start_holder(&terminal, "raven");
     heron.signal(Signal::KILL);
-    heron.child().wait().unwrap();
+    heron.wait();
     assert_eq!(read_permit(&mut waiter), "2");
 
     for holder in [amber, waiter] {

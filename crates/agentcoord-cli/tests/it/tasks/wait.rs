@@ -130,7 +130,7 @@ fn check_wait_notices_dead_workers(person: &Terminal) {
     };
     let kill = |mut worker: Running| {
         worker.signal(Signal::KILL);
-        worker.child().wait().unwrap();
+        worker.wait();
     };
 
     for _ in 0..2 {

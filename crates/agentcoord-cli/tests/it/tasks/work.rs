@@ -2,10 +2,9 @@
 
 use std::io::{BufRead, BufReader, Lines};
 use std::process::ChildStdout;
-use std::time::Instant;
 
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::wait;
 use rustix::process::{Pid, Signal, test_kill_process};
 use serde_json::{Value, json};
 
@@ -37,11 +36,7 @@ pub(crate) fn lines(running: &mut Running) -> Lines<BufReader<ChildStdout>> {
 /// Waits until a process has exited.
 pub(crate) fn until_gone(pid: &str) {
     let pid = Pid::from_raw(pid.trim().parse().unwrap()).unwrap();
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    while test_kill_process(pid).is_ok() {
-        assert!(Instant::now() < deadline, "process {pid:?} is still running");
-        std::thread::yield_now();
-    }
+    wait::until(&format!("process {pid:?} to exit"), || test_kill_process(pid).is_err());
 }
 
 fn check_exit_codes_settle_tasks(terminal: &Terminal) {

@@ -2,6 +2,7 @@
 
 use std::io::Read;
 
+use agentcoord_testkit::wait;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
@@ -327,13 +328,14 @@ fn worker_continues_after_a_task_is_pruned_under_its_command() {
     let mut lines = lines(&mut worker);
     lines.next().unwrap().unwrap();
 
-    while terminal.data(&["tasks", "list"])["total"] == 2 {
+    wait::until("a task to be pruned", || {
         terminal.data(&["store", "prune", "--older-than", "0s"]);
-    }
+        terminal.data(&["tasks", "list"])["total"] != 2
+    });
     std::fs::write(repository.root().join("go"), "").unwrap();
 
     assert_eq!(lines.next().unwrap().unwrap(), "ran");
-    assert!(worker.child().wait().unwrap().success());
+    assert!(worker.wait().success());
 }
 
 #[test]
@@ -343,7 +345,7 @@ fn worker_exits_with_8_when_it_finds_that_a_task_has_lost_its_last_worker() {
     add(&terminal, "poison");
     for _ in 0..3 {
         let mut killed = work(&terminal, &[], "kill -9 $PPID");
-        killed.child().wait().unwrap();
+        killed.wait();
     }
 
     let output = work(&terminal, &["--until-done"], "true").finish();
@@ -365,7 +367,7 @@ fn detached_process_can_keep_writing_after_the_worker_has_exited() {
     let script = format!(r#"python3 -c "{server}" 2> /dev/null & until [ -e on ]; do sleep 0.01; done"#);
     let mut worker = work(&terminal, &["--until-empty"], &script);
 
-    assert!(worker.child().wait().unwrap().success());
+    assert!(worker.wait().success());
     std::fs::write(repository.root().join("go"), "").unwrap();
 
     assert_eq!(lines(&mut worker).next().unwrap().unwrap(), "alive");
@@ -389,7 +391,7 @@ fn worker_stops_without_failing_tasks_if_its_stdout_is_closed_or_stalled() {
             worker.signal(Signal::TERM);
         }
 
-        let code = worker.child().wait().unwrap().code();
+        let code = worker.wait().code();
         assert_eq!(code, Some(if is_closed { 141 } else { 143 }));
         assert_eq!(show(&terminal, &id)["status"], "pending");
     }

@@ -6,7 +6,7 @@ use crate::readme::code_blocks;
 const GUIDE: &str = "docs/guides/team.md";
 
 #[test]
-fn plan_from_the_guide_ends_up_on_main() {
+fn journey_plan_from_the_guide_ends_up_on_main() {
     let [settings, plan] = ["toml", "markdown"].map(|language| code_blocks(GUIDE, language).concat());
     let [
         trust,

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
-use agentcoord_testkit::size;
+use agentcoord_testkit::{size, wait};
 
 use super::fixture::{PERSON, TEAM, project, tasks};
 use crate::land::fixture::Project;
@@ -113,7 +113,9 @@ fn promises_hold_whatever_agents_and_runners_do() {
             let said = project.sh("repo", &script);
             // What's still on its way was sent before the end, but it's only accepted after that.
             let accepted = read(project, "accepted");
-            project.sh("repo", "while [ -n \"$(ls $TOP/sending)\" ]; do sleep 0.1; done");
+            wait::until("all messages to be sent", || {
+                project.sh("repo", "ls $TOP/sending").is_empty()
+            });
             writeln!(journal, "{said}").unwrap();
             check_git(project, &journal);
 

@@ -58,7 +58,7 @@ fn live_row_and_tasks_show_say_what_an_agent_is_doing() {
     assert!(rest.ends_with("\n  claude --resume T1 --fork-session\n"), "{rest}");
     follower.finish().expect_success();
     assert!(!screen.drain().contains("make dry"));
-    assert!(team.child().wait().unwrap().success());
+    assert!(team.wait().success());
 
     let transcript = person.data(&["tasks", "show", "T1"])["transcript"].take();
     assert_eq!(transcript["session_command"], "claude --resume T1 --fork-session");

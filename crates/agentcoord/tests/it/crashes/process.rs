@@ -5,11 +5,11 @@ use std::fs;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use agentcoord::SessionBuilder;
 use agentcoord::core::lock::LockPath;
-use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use serde::{Deserialize, Serialize};
 
@@ -149,7 +149,7 @@ impl Process {
     pub(super) async fn make_idle(&mut self) {
         let confirmation = self.file(IDLE_ACK);
         fs::write(self.file(IDLE_REQUEST), "").unwrap();
-        self.wait("going idle", |_| confirmation.exists()).await;
+        self.wait("to go idle", |_| confirmation.exists()).await;
     }
 
     /// Suspends the process while it's idle, so that no other process waits for it.
@@ -192,11 +192,11 @@ impl Process {
 
     pub(super) async fn wait_until_ready(&mut self) {
         let ready = self.file(READY);
-        self.wait("becoming ready", |_| ready.exists()).await;
+        self.wait("to become ready", |_| ready.exists()).await;
     }
 
     pub(super) async fn wait_for_exit(&mut self) -> ExitStatus {
-        self.wait("exiting", |process| process.child.try_wait().unwrap().is_some())
+        self.wait("to exit", |process| process.child.try_wait().unwrap().is_some())
             .await;
         self.child.wait().unwrap()
     }
@@ -225,13 +225,13 @@ impl Process {
             FaultKind::Suspend => {
                 let pid = Pid::from_child(&self.child);
                 let stopped = || waitpid(Some(pid), WaitOptions::UNTRACED | WaitOptions::NOHANG).unwrap();
-                self.wait("being suspended", |_| {
+                self.wait("to be suspended", |_| {
                     stopped().is_some_and(|(_, status)| status.stopped())
                 })
                 .await;
             }
             FaultKind::BlockThread => {
-                self.wait("reaching its failpoint", |_| {
+                self.wait("to reach its failpoint", |_| {
                     fs::read_to_string(&reached).is_ok_and(|text| text == fault.failpoint)
                 })
                 .await;
@@ -253,20 +253,15 @@ impl Process {
 
     /// Waits until at least this many of its tasks have been acknowledged.
     pub(super) async fn wait_for_tasks(&mut self, tasks: usize) {
-        self.wait("creating more tasks", |process| process.tasks().1.len() >= tasks)
+        self.wait("to create more tasks", |process| process.tasks().1.len() >= tasks)
             .await;
     }
 
     async fn wait(&mut self, what: &str, condition: impl Fn(&mut Self) -> bool) {
-        let deadline = Instant::now() + TEST_TIMEOUT;
+        let what = format!("process {} {what}", self.config.process);
+        let deadline = wait::Deadline::new(&what);
         while !condition(self) {
-            let process = self.config.process;
-            assert!(
-                Instant::now() < deadline,
-                "process {process}: timed out before {what}\n{}",
-                self.stderr()
-            );
-            tokio::time::sleep(Duration::from_millis(5)).await;
+            deadline.pause(self.stderr()).await;
         }
     }
 

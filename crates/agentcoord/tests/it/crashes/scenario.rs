@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use agentcoord::core::agent::Tick;
 use agentcoord::core::engine::EngineKind;
@@ -10,10 +10,10 @@ use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{TaskFilter, TaskQueue};
 use agentcoord::{Condition, Connection, CoordinationClient, Error, ProcessLifetime};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::history::locks::{Call, Outcome, check};
 use agentcoord_testkit::history::{self, Recorder};
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::wait;
 
 use super::process::{
     ChildConfig, Fault, Process, history_dir, own_lock_path, start_all, stop_all, with_test_timeouts, write_redis_pid,
@@ -26,7 +26,6 @@ const VICTIM: u32 = 1;
 const TEST: u32 = 2;
 const SURVIVOR: u32 = 3;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Long enough for many rounds of work.
 const SETTLE_TIME: Duration = Duration::from_millis(200);
 
@@ -49,10 +48,10 @@ fn connect_observer(env: &TestEnv) -> Connection {
 
 /// Switches to Redis as a person would, who tries again if a busy machine makes the connection time out.
 pub(super) async fn switch_to_redis(operator: &Connection) {
-    let deadline = Instant::now() + TEST_TIMEOUT;
+    let deadline = wait::Deadline::new("the switch to Redis");
     while let Err(error) = operator.switch(EngineKind::Redis, "human:eve").await {
-        let is_unavailable = matches!(error, Error::Unavailable { .. });
-        assert!(is_unavailable && Instant::now() < deadline, "{error:?}");
+        assert!(matches!(error, Error::Unavailable { .. }), "{error:?}");
+        deadline.pause(error).await;
     }
 }
 
@@ -158,7 +157,7 @@ impl Scenario {
 
     /// Waits until a backend is active.
     pub(super) async fn wait_for_backend(&self, backend: &str) {
-        let deadline = Instant::now() + TEST_TIMEOUT;
+        let deadline = wait::Deadline::new("the backend to become active");
         loop {
             let condition = self.observer.condition().await.unwrap();
             if condition
@@ -167,11 +166,7 @@ impl Scenario {
             {
                 return;
             }
-            assert!(
-                Instant::now() < deadline,
-                "{backend} never became active: {condition:?}"
-            );
-            tokio::time::sleep(POLL_INTERVAL).await;
+            deadline.pause((backend, condition)).await;
         }
     }
 
@@ -281,10 +276,9 @@ impl Scenario {
     }
 
     async fn wait_until_protected(&self) {
-        let deadline = Instant::now() + TEST_TIMEOUT;
+        let deadline = wait::Deadline::new("a complete replica");
         while !self.condition().await.protected {
-            assert!(Instant::now() < deadline, "the replica never became complete");
-            tokio::time::sleep(POLL_INTERVAL).await;
+            deadline.pause("unprotected").await;
         }
     }
 

@@ -13,7 +13,7 @@ use agentcoord::core::task::NewTask;
 use agentcoord::{CoordinationClient, FileLock};
 use agentcoord_testkit::history::Recorder;
 use agentcoord_testkit::history::locks::{Call, Outcome};
-use agentcoord_testkit::{TEST_TIMEOUT, disturbance};
+use agentcoord_testkit::{TEST_TIMEOUT, disturbance, wait};
 use rustix::process::{Pid, Signal, getpid, kill_process};
 
 use super::process::{
@@ -72,9 +72,7 @@ fn on_failpoint(failpoint: &'static str) {
             kill_process(getpid(), Signal::STOP).unwrap();
         }
         // The signal may stop another thread first, so this one has to wait explicitly.
-        while !signal_file(config, RESUME).exists() {
-            std::thread::sleep(Duration::from_millis(1));
-        }
+        wait::until("the signal to resume", || signal_file(config, RESUME).exists());
         return;
     }
 
@@ -143,9 +141,7 @@ impl Worker {
         let claimed = self.session.claim_task(tag).await.unwrap().unwrap();
 
         fs::write(signal_file(&self.config, READY), "").unwrap();
-        while !self.config.dir.join("go").exists() {
-            tokio::time::sleep(ROUND_INTERVAL).await;
-        }
+        wait::until_async("the signal to start", async || self.config.dir.join("go").exists()).await;
         on_failpoint(READY);
 
         if self.config.switches_manually {

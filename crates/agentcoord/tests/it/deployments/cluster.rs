@@ -1,10 +1,10 @@
 //! Redis Cluster, where all of a workspace's keys live on one node.
 
 use std::process::Command;
-use std::time::Duration;
 
 use agentcoord::StreamItem;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::wait;
 use redis::FromRedisValue;
 
 use crate::failover::hosts::{assert_locks_survive, open_session};
@@ -35,12 +35,9 @@ fn query<T: FromRedisValue>(node: &RedisServer, args: &[&str]) -> redis::RedisRe
 /// Returns the index of the node that owns the shared workspace, waiting for a new cluster to come up.
 fn find_owner(nodes: &[RedisServer]) -> usize {
     let has_key = |node| query::<bool>(node, &["EXISTS", &format!("ac:{{{SHARED}}}:meta")]).is_ok();
-    loop {
-        match nodes.iter().position(has_key) {
-            Some(owner) => return owner,
-            None => std::thread::sleep(Duration::from_millis(5)),
-        }
-    }
+    wait::until_ok("a node to own the workspace", || {
+        nodes.iter().position(has_key).ok_or("no owner")
+    })
 }
 
 /// Moves the slot of the shared workspace to another node.
@@ -86,9 +83,9 @@ fn promote_replica(nodes: &mut [RedisServer]) {
         .expect("each node has a replica");
 
     let sent = replication_info(&nodes[owner], "master_repl_offset:");
-    while replication_info(&nodes[replica], "slave_repl_offset:") < sent {
-        std::thread::sleep(Duration::from_millis(5));
-    }
+    wait::until("the replica to catch up", || {
+        replication_info(&nodes[replica], "slave_repl_offset:") >= sent
+    });
 
     nodes[owner].kill9();
     query::<()>(&nodes[replica], &["CLUSTER", "FAILOVER", "TAKEOVER"]).unwrap();
@@ -123,7 +120,10 @@ async fn agents_follow_a_promoted_replica_even_if_their_url_names_the_dead_prima
     assert_locks_survive([&other_url, &url, &url], true, async || promote_replica(&mut nodes)).await;
 
     watcher.create_task("after the failover").await.unwrap();
-    while !matches!(events.next().await.unwrap(), StreamItem::Event(event) if event.verb == "task/create") {}
+    wait::for_future("the new task's event", async {
+        while !matches!(events.next().await.unwrap(), StreamItem::Event(event) if event.verb == "task/create") {}
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

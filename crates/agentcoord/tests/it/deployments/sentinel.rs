@@ -1,7 +1,6 @@
 //! Redis Sentinel, which locates the primary and promotes a replica when the primary is lost.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use agentcoord::NewTask;
 use agentcoord::core::ids::Csn;
@@ -10,6 +9,7 @@ use agentcoord::core::record::{Event, TaskRecord};
 use agentcoord::core::table::Table;
 use agentcoord::core::task::TaskStatus;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::wait;
 
 use super::misconfiguration::assert_refused;
 use crate::failover::hosts::{assert_locks_survive, open_session, restart_entries};
@@ -19,17 +19,19 @@ use crate::test_env::TestEnv;
 /// Waits until the replica has caught up with the primary.
 async fn wait_for_replica(primary: &RedisServer, replica: &RedisServer) {
     drop(primary.command(&["SET", "last", "1"]));
-    while replica.command(&["GET", "last"]) != "$1" {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    wait::until_async("the replica to catch up", async || {
+        replica.command(&["GET", "last"]) == "$1"
+    })
+    .await;
 }
 
 /// Kills the primary, and lets its replica take its place.
 async fn promote(primary: &mut RedisServer, sentinel: &RedisServer) {
     primary.kill9();
-    while sentinel.command(&["SENTINEL", "FAILOVER", "main"]) != "+OK" {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    wait::until_async("Sentinel to start a failover", async || {
+        sentinel.command(&["SENTINEL", "FAILOVER", "main"]) == "+OK"
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -59,14 +61,10 @@ async fn ten_hosts_complete_every_task_once_when_the_primary_is_killed() {
 
     let completed = async || lead.store().await.unwrap().now().await.unwrap().0.completed;
     wait_for_replica(&primary, &replica).await;
-    while completed().await < TASKS / 3 {
-        tokio::task::yield_now().await;
-    }
+    wait::until_async("a third of the tasks", async || completed().await >= TASKS / 3).await;
     promote(&mut primary, &sentinel).await;
 
-    while completed().await < TASKS {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    wait::until_async("all tasks", async || completed().await >= TASKS).await;
     stop_tx.send_replace(true);
     while let Some(summary) = workers.join_next().await {
         summary.unwrap().unwrap();

@@ -1,8 +1,8 @@
 //! Redis behind TLS, with a certificate authority that the system doesn't trust.
 
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::authority::Authority;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use super::misconfiguration::assert_refused;
 use crate::support::lock_and_release;
@@ -29,9 +29,10 @@ async fn locks_and_wake_ups_work_with_a_private_authority() {
     let held = one.lock_file("a.rs").await.unwrap();
     let wait = tokio::spawn(two.lock_file("a.rs").wait(TEST_TIMEOUT).into_future());
     // There are no channels until the waiter has subscribed.
-    while server.command(&["PUBSUB", "CHANNELS", "ac:*"]) == "*0" {
-        tokio::task::yield_now().await;
-    }
+    wait::until_async("the waiter to subscribe", async || {
+        server.command(&["PUBSUB", "CHANNELS", "ac:*"]) != "*0"
+    })
+    .await;
     held.release().await.unwrap();
     wait.await.unwrap().unwrap().release().await.unwrap();
 

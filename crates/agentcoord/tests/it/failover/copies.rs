@@ -1,7 +1,5 @@
 //! Both backends hold the same data: SQLite replicates Redis, and a failback copies SQLite to Redis.
 
-use std::time::{Duration, Instant};
-
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::Actor;
@@ -11,8 +9,8 @@ use agentcoord::core::task::{CreateTasks, NewTask};
 use agentcoord::{Connection, CoordinationClient, ProcessLifetime};
 use agentcoord_fs::{Namespace, StateDir};
 use agentcoord_redis::{Deadlines, RedisUrl, read_snapshot};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::wait;
 use serde_json::json;
 
 use super::{wait_for_backend, with_short_timeouts};
@@ -106,16 +104,12 @@ async fn journal_is_truncated_without_a_session() {
     };
 
     while create().await <= MAX_JOURNAL_BYTES {}
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    while create().await > MAX_JOURNAL_BYTES {
-        assert!(Instant::now() < deadline, "{:?}", connection.condition().await);
-    }
+    wait::until_async("the journal to shrink", async || create().await <= MAX_JOURNAL_BYTES).await;
 }
 
 /// Waits until the replica has caught up with Redis, and compares the two.
 async fn assert_backends_match(server: &RedisServer, namespace: &Namespace) {
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    loop {
+    wait::until_ok_async("the backends to match", async || {
         let row = namespace.mode_row().unwrap().unwrap();
         let url = RedisUrl::parse(&server.url()).unwrap();
         let redis = read_snapshot(
@@ -136,15 +130,9 @@ async fn assert_backends_match(server: &RedisServer, namespace: &Namespace) {
             assert_eq!(redis.derive().unwrap().counts, sqlite.derive().unwrap().counts);
             // Heartbeats advance the token in Redis without logging an event.
             assert!(redis.state.token >= sqlite.state.token);
-            return;
+            return Ok(());
         }
-
-        assert!(
-            Instant::now() < deadline,
-            "{:?} and {:?}",
-            redis.state.csn,
-            sqlite.state.csn
-        );
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+        Err((redis.state.csn, sqlite.state.csn))
+    })
+    .await;
 }

@@ -8,9 +8,9 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, NewTask};
 use agentcoord::{Config, Connection, CoordinationClient, Error, ProcessLifetime, process};
 use agentcoord_fs::{ModeEngine, ModeLock, ModeRow, Namespace};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use super::{
     RETURN_AFTER, active_backend, mark_replica_incomplete, open_namespace, task_titles, wait_for_backend,
@@ -121,11 +121,10 @@ async fn replica_older_than_the_log_is_resynced() {
 
 /// Waits until losing Redis wouldn't lose any data.
 async fn wait_until_protected(client: &CoordinationClient) {
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    while !client.connection().condition().await.unwrap().unwrap().protected {
-        assert!(Instant::now() < deadline, "SQLite was never resynced");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    wait::until_async("SQLite to be resynced", async || {
+        client.connection().condition().await.unwrap().unwrap().protected
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

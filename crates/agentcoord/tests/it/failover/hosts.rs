@@ -5,8 +5,8 @@ use std::time::Duration;
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::ids::Epoch;
 use agentcoord::{CoordinationClient, Error, FileLock};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use crate::test_env::{SHARED, TestEnv};
 
@@ -86,9 +86,10 @@ pub(crate) async fn assert_locks_survive(urls: [&str; 3], in_new_epoch: bool, ch
 
     let held = one.lock_file("a.rs").await.unwrap();
     let waiting = tokio::spawn(two.lock_file("a.rs").wait(TEST_TIMEOUT).into_future());
-    while one.store().await.unwrap().now().await.unwrap().0.lock_waiters == 0 {
-        tokio::task::yield_now().await;
-    }
+    wait::until_async("a lock waiter", async || {
+        one.store().await.unwrap().now().await.unwrap().0.lock_waiters > 0
+    })
+    .await;
 
     change().await;
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use agentcoord::core::ids::Ticket;
 use agentcoord::core::table::Table;
 use agentcoord::{CoordinationClient, NewTask, StreamItem, Updates};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use tokio::sync::Barrier;
 use tokio::time::{Instant, timeout_at};
 
@@ -15,13 +15,16 @@ use crate::test_env::TestEnv;
 
 async fn wait_for_tickets(events: &mut Updates<StreamItem>, count: usize) {
     let mut tickets = std::collections::HashSet::new();
-    while tickets.len() < count {
-        if let StreamItem::Event(event) = events.next().await.unwrap() {
-            let images = event.images.into_iter();
-            let queued = images.filter(|image| matches!(image.table, Table::TaskTicket | Table::LockTicket));
-            tickets.extend(queued.map(|image| image.key));
+    wait::for_future(&format!("{count} tickets"), async {
+        while tickets.len() < count {
+            if let StreamItem::Event(event) = events.next().await.unwrap() {
+                let images = event.images.into_iter();
+                let queued = images.filter(|image| matches!(image.table, Table::TaskTicket | Table::LockTicket));
+                tickets.extend(queued.map(|image| image.key));
+            }
         }
-    }
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

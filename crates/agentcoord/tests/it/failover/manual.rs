@@ -1,7 +1,5 @@
 //! Manually switching a workspace to SQLite, even after an incomplete failover.
 
-use std::time::{Duration, Instant};
-
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Csn;
@@ -10,9 +8,9 @@ use agentcoord::core::task::NewTask;
 use agentcoord::{Config, Connection, Durability, Error, ProcessLifetime, Switched};
 use agentcoord_fs::{Journal, ModeLock, Namespace};
 use agentcoord_redis::{Deadlines, RedisUrl, read_snapshot};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use super::{
     RETURN_AFTER, mark_replica_incomplete, open_namespace, task_titles, wait_for_leader_exit, with_short_timeouts,
@@ -116,11 +114,10 @@ async fn redis_csn(server: &RedisServer, namespace: &Namespace) -> Csn {
 
 /// Waits until SQLite has every change up to `csn`.
 async fn wait_for_replica(namespace: &Namespace, csn: Csn) {
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    while namespace.csn().unwrap() < csn {
-        assert!(Instant::now() < deadline, "SQLite never reached {csn}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    wait::until_async(&format!("SQLite to reach {csn}"), async || {
+        namespace.csn().unwrap() >= csn
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -11,7 +11,7 @@ mod shared;
 mod task_waits;
 mod trims;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Csn;
@@ -22,7 +22,7 @@ use agentcoord::core::task::{TaskFilter, TaskQueue};
 use agentcoord::{Connection, CoordinationClient, SessionBuilder};
 use agentcoord_fs::sessions::LeaderLock;
 use agentcoord_fs::{ModeLock, ModeRow, Namespace, StateDir};
-use agentcoord_testkit::TEST_TIMEOUT;
+use agentcoord_testkit::wait;
 
 use crate::test_env::TestEnv;
 
@@ -44,34 +44,28 @@ async fn active_backend(client: &CoordinationClient) -> EngineKind {
 }
 
 async fn wait_for_backend(client: &CoordinationClient, wanted: EngineKind) {
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    while active_backend(client).await != wanted {
-        assert!(
-            Instant::now() < deadline,
-            "{wanted:?} never became active: {:?}",
-            client.connection().condition().await
-        );
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    wait::until_ok_async(&format!("{wanted:?} to become active"), async || {
+        if active_backend(client).await == wanted {
+            Ok(())
+        } else {
+            Err(client.connection().condition().await)
+        }
+    })
+    .await;
 }
 
 /// Waits until the log after `since` shows that one of `client`'s in-doubt requests was voided.
 pub(crate) async fn wait_until_voided(session: &CoordinationClient, since: Csn, client: &str) {
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    loop {
+    wait::until_async("the request to be voided", async || {
         let store = session.store().await.unwrap();
         let events = store.engine().events(since, 500).await.unwrap();
         let voids = events.iter().filter(|event| event.verb == VoidRequest::NAME);
         let mut slots = voids
             .flat_map(|event| &event.images)
             .filter(|image| image.table == Table::Ring);
-        if slots.any(|slot| slot.key.starts_with(client)) {
-            return;
-        }
-
-        assert!(Instant::now() < deadline, "the request was not settled");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+        slots.any(|slot| slot.key.starts_with(client))
+    })
+    .await;
 }
 
 /// Opens a workspace's local state directly.
@@ -91,11 +85,7 @@ fn mark_replica_incomplete(namespace: &Namespace) {
 
 /// Waits until there's no leader that could still write.
 async fn wait_for_leader_exit(namespace: &Namespace) {
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    while LeaderLock::try_take(namespace).is_none() {
-        assert!(Instant::now() < deadline, "the leader never exited");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    wait::until_async("the leader to exit", async || LeaderLock::try_take(namespace).is_some()).await;
 }
 
 /// Returns the titles of all tasks, sorted.

@@ -1,15 +1,13 @@
 //! However Redis fails, agents continue without an error and no data is lost.
 
-use std::time::{Duration, Instant};
-
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::task::{NewTask, TaskQueue};
 use agentcoord::{CoordinationClient, Error};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use super::{active_backend, task_titles, wait_for_backend, with_short_timeouts};
 use crate::test_env::TestEnv;
@@ -95,17 +93,17 @@ impl Fixture {
         assert_eq!(pending.len(), 1, "the approval is still pending");
         approval.cancel().await.unwrap();
 
-        let deadline = Instant::now() + TEST_TIMEOUT;
-        loop {
+        wait::until_ok_async("both switches to be audited", async || {
             let log = AuditLog::read(&store, 0, 100).await.unwrap().items;
             // The failback is audited shortly afterwards. On a busy machine, there may also be another failover.
             let has = |switch: &str| log.iter().any(|entry| entry.entry.contains(switch));
             if has("\"redis to files, epoch ") && has("\"files to redis, epoch ") {
-                break;
+                Ok(())
+            } else {
+                Err(log)
             }
-            assert!(Instant::now() < deadline, "each switch is audited: {log:?}");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        })
+        .await;
 
         for client in [first, second, newcomer] {
             client.close().await.unwrap();
@@ -212,14 +210,11 @@ async fn agents_continue_when_redis_cannot_save() {
     let fail = |server: &mut RedisServer| {
         save(server, "1 1");
         drop(server.command(&["BGSAVE"]));
-        let deadline = Instant::now() + TEST_TIMEOUT;
-        while !server
-            .command(&["SET", "somebody:elses", "refused"])
-            .starts_with("-MISCONF")
-        {
-            assert!(Instant::now() < deadline, "Redis never started refusing writes");
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        wait::until("Redis to refuse writes", || {
+            server
+                .command(&["SET", "somebody:elses", "refused"])
+                .starts_with("-MISCONF")
+        });
     };
 
     // The dump's path is a directory, so saving fails.
@@ -242,9 +237,10 @@ async fn waiters_survive_a_failover_and_a_failback() {
     let worker = two.claim_task(["t"]).wait(TEST_TIMEOUT);
 
     let fail_over = async {
-        while one.store().await.unwrap().now().await.unwrap().0.lock_waiters == 0 {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        wait::until_async("a lock waiter", async || {
+            one.store().await.unwrap().now().await.unwrap().0.lock_waiters > 0
+        })
+        .await;
         server.kill9();
         lock.release().await.unwrap();
     };
@@ -258,9 +254,10 @@ async fn waiters_survive_a_failover_and_a_failback() {
 
     let claiming = async { worker.await.unwrap().expect("a task") };
     let fail_back = async {
-        while one.store().await.unwrap().now().await.unwrap().0.task_waiters == 0 {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        wait::until_async("a waiting claim", async || {
+            one.store().await.unwrap().now().await.unwrap().0.task_waiters > 0
+        })
+        .await;
         server.restart();
         wait_for_backend(&one, EngineKind::Redis).await;
         let mut task = NewTask::titled("late");

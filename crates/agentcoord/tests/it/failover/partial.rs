@@ -1,13 +1,13 @@
 //! Outages that only some processes see. They all end up on the same backend, without flapping.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::task::{NewTask, TaskStatus};
 use agentcoord::{BackendChoice, CoordinationClient, Error, SessionBuilder};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use super::{RETURN_AFTER, active_backend, task_titles, wait_for_backend, wait_until_voided, with_short_timeouts};
 use crate::support::find_task;
@@ -101,7 +101,7 @@ async fn response_lost_with_redis_is_recovered_from_sqlite() {
         (proxied, created)
     });
     assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
-    while task_titles(&direct).await.is_empty() {}
+    wait::until_async("the task to be stored", async || !task_titles(&direct).await.is_empty()).await;
     server.kill9();
 
     let (proxied, created) = request.await.unwrap();
@@ -130,13 +130,11 @@ async fn black_hole_causes_a_failover_after_the_detection_window() {
 /// Waits until the replica is complete.
 async fn wait_for_replica(client: &CoordinationClient) {
     let replica = async || client.connection().condition().await.unwrap().unwrap().replica.unwrap();
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    while let (known, replica) = replica().await
-        && replica < known
-    {
-        assert!(Instant::now() < deadline, "{replica} of {known}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    wait::until_async("a complete replica", async || {
+        let (known, replica) = replica().await;
+        replica >= known
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -150,7 +148,7 @@ async fn abandoned_request_is_voided_and_does_not_pin_the_journal() {
     proxy.hold_requests(Requests::containing("given up"));
     tokio::select! {
         created = proxied.create_task(NewTask::titled("given up")) => panic!("{created:?}"),
-        () = async { while proxy.held() == 0 { tokio::task::yield_now().await } } => {}
+        () = wait::until_async("a held request", async || proxy.held() > 0) => {}
     }
     wait_until_voided(&direct, since, proxied.connection().client().as_str()).await;
 
@@ -237,12 +235,15 @@ async fn in_doubt_claim_is_withdrawn_when_redis_is_back() {
         .await
         .unwrap();
 
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    let mut task = find_task(&direct, &second).await;
-    while task.status != TaskStatus::Pending {
-        assert!(Instant::now() < deadline, "it stays claimed: {task:?}");
-        task = find_task(&direct, &second).await;
-    }
+    let task = wait::until_ok_async("the claim to be withdrawn", async || {
+        let task = find_task(&direct, &second).await;
+        if task.status == TaskStatus::Pending {
+            Ok(task)
+        } else {
+            Err(task.status)
+        }
+    })
+    .await;
     assert_eq!(
         (task.attempt, task.crashes),
         (0, 0),

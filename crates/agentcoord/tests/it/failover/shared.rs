@@ -10,9 +10,9 @@ use agentcoord::core::task::{NewTask, TaskStatus};
 use agentcoord::{
     BackendChoice, Ballot, Connection, CoordinationClient, Decision, Error, ProcessLifetime, Standing, WorkerSummary,
 };
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -135,8 +135,14 @@ async fn waits_outlast_an_outage_and_keep_their_place() {
 
     let outage = async {
         let store = lead.store().await.unwrap();
-        while store.state().await.unwrap().counts.lock_waiters == 0 {}
-        while store.state().await.unwrap().counts.task_waiters == 0 {}
+        wait::until_async("a lock waiter", async || {
+            store.state().await.unwrap().counts.lock_waiters > 0
+        })
+        .await;
+        wait::until_async("a waiting claim", async || {
+            store.state().await.unwrap().counts.task_waiters > 0
+        })
+        .await;
 
         proxy.refuse();
         let refused = agent.lock_file("b").await;
