@@ -44,6 +44,13 @@ agentcoord locks run "$path" -- sh -c '
 """
 
 
+@pytest.fixture(scope="module", autouse=True)
+def rust_workers():
+    """Builds the Rust workers. Selecting the whole workspace reuses the build of the Rust tests."""
+    examples = ["--example", "restarted_worker", "--example", "unruly_worker"]
+    subprocess.run(["cargo", "build", "--workspace", *examples], cwd=Path(__file__).parents[2], check=True)
+
+
 class Crew:
     """One running worker of each kind."""
 

@@ -3,10 +3,10 @@
 
 use anyhow::Result;
 
-use crate::{command, dist, setup};
+use crate::{command, dist, prerequisites};
 
 pub(crate) fn run(arguments: &[&str]) -> Result<()> {
-    setup::require_redis()?;
+    prerequisites::provide()?;
     let mut bench = command::cargo(&["bench", "--package", "agentcoord-cli", "--bench", "compare", "--"]);
 
     // Published figures should come from the binary that users get, which is static, half the size and quicker to start.

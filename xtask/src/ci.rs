@@ -5,7 +5,7 @@ mod summary;
 
 use std::time::Instant;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 
 use self::stages::{STAGES, Stage, Tier};
 use self::summary::{Outcome, Summary};
@@ -108,9 +108,13 @@ fn execute(plan: &Plan) -> Result<()> {
     result
 }
 
-/// Runs the stages in order, stopping at the first failure.
+/// Runs the stages in order, and returns the first failure, which is often the cause of any others.
 fn run_stages(plan: &Plan, summary: &mut Summary) -> Result<()> {
+    let mut failure = None;
     for stage in &plan.stages {
+        if failure.as_ref().is_some_and(|(tier, _)| stage.tier != *tier) {
+            break;
+        }
         report::stage(stage.name);
         let started = Instant::now();
 
@@ -122,9 +126,15 @@ fn run_stages(plan: &Plan, summary: &mut Summary) -> Result<()> {
 
         let outcome = result.as_ref().map_or(Outcome::Failed, Outcome::clone);
         summary.record(stage.name, started.elapsed(), outcome);
-        result.with_context(|| format!("stage `{0}` failed (rerun it with `cargo xtask ci {0}`)", stage.name))?;
+        if let Err(error) = result {
+            let advice = format!("stage `{0}` failed (rerun it with `cargo xtask ci {0}`)", stage.name);
+            failure.get_or_insert((stage.tier, error.context(advice)));
+            if !stage.keeps_going {
+                break;
+            }
+        }
     }
-    Ok(())
+    failure.map_or(Ok(()), |(_, error)| Err(error))
 }
 
 #[cfg(test)]
@@ -139,12 +149,14 @@ mod tests {
         tier: Tier::Check,
         prepare: || bail!("no such tool"),
         run: || Ok(()),
+        keeps_going: false,
     };
     static BROKEN: Stage = Stage {
         name: "broken",
         tier: Tier::Check,
         prepare: || Ok(()),
         run: || bail!("a bug"),
+        keeps_going: false,
     };
 
     fn names(stages: &[&'static Stage]) -> Vec<&'static str> {
@@ -202,6 +214,29 @@ mod tests {
     fn a_failing_stage_fails_every_tier() {
         let (result, _) = run_under(plan(&[]), &BROKEN);
         assert!(format!("{:#}", result.expect_err("the stage fails")).contains("cargo xtask ci broken"));
+    }
+
+    #[test]
+    fn without_redis_the_rest_of_the_tier_runs_and_the_error_says_what_is_missing() {
+        let replace = |name, run| {
+            &*Box::leak(Box::new(Stage {
+                run,
+                ..*find_stage(name).expect("a stage")
+            }))
+        };
+        let stages = vec![
+            replace("setup", || bail!("no Redis")),
+            replace("tests", || bail!("some failed")),
+            replace("doctests", || Ok(())),
+            &BROKEN,
+        ];
+
+        let mut summary = Summary::default();
+        let error = run_stages(&Plan { stages, ..plan(&[]) }, &mut summary).expect_err("the run fails");
+
+        let summary = summary.render(&[]);
+        assert!(format!("{error:#}").ends_with("no Redis"), "{error:#}");
+        assert!(summary.contains("doctests") && !summary.contains("broken"), "{summary}");
     }
 
     #[test]

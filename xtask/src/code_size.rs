@@ -48,9 +48,7 @@ pub(crate) fn check() -> Result<()> {
 
 /// Finds the rlib of a crate in cargo's JSON messages.
 fn find_library(messages: &str, name: &str) -> Result<PathBuf> {
-    let artifacts = messages
-        .lines()
-        .filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let artifacts = command::parse_artifacts(messages).into_iter();
     for artifact in artifacts.filter(|artifact| artifact["target"]["name"] == name) {
         let mut files = artifact["filenames"]
             .as_array()

@@ -1,10 +1,14 @@
 //! Helpers for running other programs, with errors that name the command, and for finding the repository root.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
+use serde_json::Value;
+
+/// Where the tests' own Redis goes, on a machine that has no suitable one.
+pub(crate) const PRIVATE_REDIS: &str = "target/redis";
 
 pub(crate) fn root() -> PathBuf {
     let manifest = Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -14,7 +18,7 @@ pub(crate) fn root() -> PathBuf {
 /// Returns the directory that cargo builds into.
 pub(crate) fn target_dir() -> Result<PathBuf> {
     let metadata = output(&mut cargo(&["metadata", "--no-deps", "--format-version", "1"]))?;
-    let metadata: serde_json::Value = serde_json::from_str(&metadata)?;
+    let metadata: Value = serde_json::from_str(&metadata)?;
     metadata["target_directory"]
         .as_str()
         .map(PathBuf::from)
@@ -41,7 +45,7 @@ pub(crate) fn cargo(arguments: &[&str]) -> Command {
 
 /// Runs a command to completion, and fails if its exit status isn't zero.
 pub(crate) fn run(command: &mut Command) -> Result<()> {
-    let status = without_package(command)
+    let status = adjust_environment(command)
         .status()
         .with_context(|| format!("could not run {}", spelled(command)))?;
     if !status.success() {
@@ -52,19 +56,52 @@ pub(crate) fn run(command: &mut Command) -> Result<()> {
 
 /// Runs a command to completion and returns its stdout.
 pub(crate) fn output(command: &mut Command) -> Result<String> {
-    let output = without_package(command)
-        .output()
-        .with_context(|| format!("could not run {}", spelled(command)))?;
-    if !output.status.success() {
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        bail!("{}: {}: {}", spelled(command), output.status, stderr.trim());
-    }
-    String::from_utf8(output.stdout).with_context(|| format!("{} printed invalid UTF-8", spelled(command)))
+    outputs(command).map(|(stdout, _)| stdout)
 }
 
-/// Removes the variables that cargo sets to describe the xtask package. Some build scripts watch them, so they'd rerun,
-/// and everything that depends on them would be rebuilt.
-fn without_package(command: &mut Command) -> &mut Command {
+/// Runs a command to completion and returns its stdout and stderr.
+pub(crate) fn outputs(command: &mut Command) -> Result<(String, String)> {
+    let output = adjust_environment(command)
+        .output()
+        .with_context(|| format!("could not run {}", spelled(command)))?;
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    if !output.status.success() {
+        bail!("{}: {}: {}", spelled(command), output.status, stderr.trim());
+    }
+    let stdout =
+        String::from_utf8(output.stdout).with_context(|| format!("{} printed invalid UTF-8", spelled(command)))?;
+    Ok((stdout, stderr))
+}
+
+/// Returns those of cargo's JSON messages that describe something it has compiled or reused.
+pub(crate) fn parse_artifacts(messages: &str) -> Vec<Value> {
+    // Macros can print lines of their own.
+    let messages = messages
+        .lines()
+        .filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    messages
+        .filter(|message| message["reason"] == "compiler-artifact")
+        .collect()
+}
+
+/// Returns the `PATH` for other programs, which starts with [`PRIVATE_REDIS`] if that exists.
+pub(crate) fn path() -> OsString {
+    let inherited = std::env::var_os("PATH").unwrap_or_default();
+    let private = root().join(PRIVATE_REDIS);
+    if private.exists() {
+        [private.into_os_string(), inherited].join(OsStr::new(":"))
+    } else {
+        inherited
+    }
+}
+
+fn adjust_environment(command: &mut Command) -> &mut Command {
+    if command.get_envs().all(|(name, _)| name != "PATH") {
+        command.env("PATH", path());
+    }
+
+    // These variables describe the xtask package. Some build scripts watch them, so they'd rerun, and everything that
+    // depends on them would be rebuilt.
     for (name, _) in std::env::vars_os() {
         if ["CARGO_PKG_", "CARGO_MANIFEST_"]
             .iter()
@@ -93,8 +130,7 @@ pub(crate) fn installed(program: &str) -> bool {
 
 /// Looks for a program on the `PATH`. An absolute path is returned if it exists.
 pub(crate) fn find(program: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path)
+    std::env::split_paths(&path())
         .map(|directory| directory.join(program))
         .find(|file| file.is_file())
 }

@@ -17,7 +17,7 @@ pub(crate) fn clippy() -> Result<()> {
     command::run(&mut clippy_command(&["--workspace", "--test", "*"])?)
 }
 
-/// Lints the CLI as `cargo demo` builds it. Its dependencies have other features then, so they're checked again.
+/// Lints the CLI without its optional features. Its dependencies have other features then, so they're checked again.
 pub(crate) fn clippy_without_features() -> Result<()> {
     let arguments = ["--package", "agentcoord-cli", "--no-default-features"];
     command::run(&mut clippy_command(&arguments)?)

@@ -18,12 +18,14 @@ mod lint;
 mod lua;
 mod macos;
 mod msrv;
+mod prerequisites;
 mod promtool;
 mod python;
 mod report;
 mod semver;
 mod servers;
 mod setup;
+mod shared_build;
 mod soak;
 mod test;
 mod tidy;
@@ -37,9 +39,9 @@ use anyhow::{Result, bail};
 use crate::agents::Which;
 
 const USAGE: &str = "\
-cargo xtask test                       installs redis-server if it's missing, and runs the Rust tests
-cargo xtask test ARG...                does the same, but passes ARGs to `cargo test --workspace`
-cargo xtask check                      checks formatting, clippy, docs, the dashboard, pull requests and Python
+cargo xtask test                       installs redis-server if it's missing, and runs the quick Rust tests
+cargo xtask test ARG...                runs any of the Rust tests, passing ARGs to `cargo test --workspace`
+cargo xtask check                      checks formatting, clippy and docs, and runs the end-to-end and Python tests
 cargo xtask ci                         runs `test`, then `check`; every change has to pass this
 cargo xtask ci --all                   adds the macOS and Windows code, API compatibility, the oldest Rust, full-size
                                        tests, other Redis versions, tests that need root, the packages, agent frameworks
@@ -97,7 +99,7 @@ fn run(arguments: &[String]) -> Result<()> {
         ("agents", ["--all"]) => agents::run(Which::All),
         ("browser", rest) => browser::run(rest),
         ("pictures", []) => browser::take_pictures(),
-        ("setup", []) => setup::for_tests().and_then(|()| browser::prepare()),
+        ("setup", []) => prerequisites::provide().and_then(|()| browser::prepare()),
         ("tidy", []) => tidy::run(),
         ("lua", []) => lua::run(),
         ("macos", []) => macos::run(),

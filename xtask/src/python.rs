@@ -8,10 +8,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-use crate::{command, report, setup};
-
-/// The packages that the tests themselves use.
-const TEST_TOOLS: [&str; 4] = ["gevent", "mcp", "pytest", "ruff"];
+use crate::{command, prerequisites, report};
 
 /// The packages that build the wheel and check types.
 const BUILD_TOOLS: [&str; 3] = ["maturin", "mypy", "pyright"];
@@ -65,6 +62,13 @@ pub(crate) fn supported() -> bool {
         .is_ok_and(|output| output.status.success())
 }
 
+/// Reads the `test` dependency group, which pip can only do itself from version 25.1.
+fn list_test_packages() -> Result<Vec<&'static str>> {
+    let project = include_str!("../../pyproject.toml");
+    let group = project.lines().find_map(|line| line.strip_prefix("test = "));
+    serde_json::from_str(group.unwrap_or_default()).context("pyproject.toml should have `test = [...]` on one line")
+}
+
 impl Suite {
     /// Runs the tests in a virtual environment, passing `arguments` on to pytest.
     pub(crate) fn run(&self, arguments: &[&str]) -> Result<()> {
@@ -77,10 +81,13 @@ impl Suite {
     /// # Errors
     /// Fails if something is missing from this machine. That doesn't indicate a problem with AgentCoord.
     pub(crate) fn prepare(&self) -> Result<()> {
-        setup::for_tests()?;
+        prerequisites::provide()?;
         // Large packages are added to the existing environment.
         let is_new = self.packages.is_empty();
-        environment().install(is_new, &[&TEST_TOOLS[..], &BUILD_TOOLS, self.packages].concat())
+        environment().install(
+            is_new,
+            &[&list_test_packages()?[..], &BUILD_TOOLS, self.packages].concat(),
+        )
     }
 
     /// Lints the Python files, installs the package, checks its types and runs its tests.
@@ -157,8 +164,6 @@ fn build_workspace() -> Result<()> {
     command::run(&mut command::cargo(&[
         "build",
         "--workspace",
-        "--profile",
-        "test",
         "--lib",
         "--bins",
         "--examples",
@@ -213,7 +218,7 @@ impl Environment {
     pub(crate) fn path(&self) -> String {
         [
             self.0.join("bin").display().to_string(),
-            std::env::var("PATH").unwrap_or_default(),
+            command::path().display().to_string(),
         ]
         .join(":")
     }

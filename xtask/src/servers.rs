@@ -51,12 +51,6 @@ pub(crate) fn run(directory: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Installs the system's Redis, and unpacks the other servers unless [`VARIABLE`] already names some.
-pub(crate) fn prepare() -> Result<()> {
-    setup::for_tests()?;
-    list().map(drop)
-}
-
 /// Returns the servers that [`VARIABLE`] names, or else the unpacked ones.
 pub(crate) fn list() -> Result<String> {
     std::env::var(VARIABLE).or_else(|_| unpack(&command::root().join("target/servers")))
@@ -69,13 +63,13 @@ pub(crate) fn put_on_path(server: &str) -> Result<OsString> {
     let directory = command::empty("target/servers/selected")?;
     std::os::unix::fs::symlink(program, directory.join(setup::SERVER))?;
 
-    let path = std::env::var_os("PATH").unwrap_or_default();
+    let path = command::path();
     let directories = std::iter::once(directory).chain(std::env::split_paths(&path));
     Ok(std::env::join_paths(directories)?)
 }
 
 /// Unpacks the servers if necessary, and returns the value for [`VARIABLE`].
-fn unpack(directory: &Path) -> Result<String> {
+pub(crate) fn unpack(directory: &Path) -> Result<String> {
     fs::create_dir_all(directory)?;
     let directory = directory.canonicalize()?;
     let servers: Vec<PathBuf> = PROGRAMS
@@ -142,7 +136,9 @@ pub(crate) fn fetch(directory: &Path, packages: &[&str]) -> Result<()> {
 
 /// Returns the Debian mirror that apt is configured for on this machine.
 fn mirror() -> Result<String> {
-    let sites = command::output(Command::new("apt-get").args(["indextargets", "--format", "$(SITE)"]))?;
+    // There's no release info until root has run `apt-get update`.
+    let arguments = ["indextargets", "--no-release-info", "--format", "$(SITE)"];
+    let sites = command::output(Command::new("apt-get").args(arguments))?;
     let debian = sites
         .lines()
         .find(|site| site.trim_end_matches('/').ends_with("/debian"));

@@ -13,15 +13,12 @@ pub(crate) const SERVER: &str = "redis-server";
 /// The oldest major version that supports every command the scripts use.
 const OLDEST: u32 = 7;
 
-/// Other programs that the tests run. Nearly every development machine has them, so they're never installed.
-const TOOLS: [&str; 5] = ["bash", "git", "openssl", "python3", "ssh-keygen"];
-
 /// A package manager: its program, the arguments that refresh its lists and install packages, and the packages.
 pub(crate) struct Manager {
     program: &'static str,
     refresh: &'static [&'static str],
     install: &'static [&'static str],
-    server: &'static [&'static str],
+    pub(crate) server: &'static [&'static str],
     pub(crate) lua: &'static [&'static str],
     pub(crate) browser: &'static [&'static str],
     /// Wine, and the C compiler for Windows.
@@ -85,25 +82,6 @@ const MANAGERS: [Manager; 5] = [
     },
 ];
 
-/// Installs `redis-server`, and checks for the other programs that the Rust tests need.
-pub(crate) fn for_tests() -> Result<()> {
-    let missing: Vec<&str> = TOOLS.into_iter().filter(|tool| !command::installed(tool)).collect();
-    if !missing.is_empty() {
-        bail!(
-            "the tests need programs that aren't on the PATH; install them and try again: {}",
-            missing.join(", ")
-        );
-    }
-
-    program(SERVER, |manager| manager.server)?;
-    ensure!(
-        command::installed("redis-cli"),
-        "the tests need redis-cli, which normally comes with {SERVER}"
-    );
-    // A distribution's package can be older than the tests need.
-    require_redis()
-}
-
 /// Installs the packages that provide a program, unless it's on the `PATH`.
 pub(crate) fn program(name: &str, packages: Packages) -> Result<()> {
     if command::installed(name) {
@@ -133,10 +111,10 @@ pub(crate) fn rust_target(target: &str) -> Result<()> {
         .with_context(|| format!("could not install Rust's standard library for {target}"))
 }
 
-/// Fails with installation advice if there's no server that the tests can use.
+/// Fails if there's no server that the tests can use.
 pub(crate) fn require_redis() -> Result<()> {
     if !command::installed(SERVER) {
-        bail!("{SERVER} is not installed; the tests need version {OLDEST}.0 or newer. Try: cargo xtask setup");
+        bail!("{SERVER} is not installed; the tests need version {OLDEST}.0 or newer");
     }
     let version = command::output(Command::new(SERVER).arg("--version"))?;
     match major(&version) {

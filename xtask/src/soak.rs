@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result, bail};
 
-use crate::{command, report, setup, test};
+use crate::{command, prerequisites, report, test};
 
 /// A test that can run for longer than it does in the regular test suite.
 struct Soak {
@@ -113,15 +113,15 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
         .find(|soak| soak.name == *name)
         .with_context(|| format!("unknown soak test; expected one of: {names}"))?;
     let settings = soak.settings(options)?;
-    setup::require_redis()?;
+    prerequisites::provide()?;
     for (package, test) in soak.tests {
         let words: Vec<String> = settings
             .iter()
             .map(|(option, _, value)| format!("{option} {value}"))
             .collect();
         report::stage(&format!("{test} {}", words.join(" ")));
-        let mut cargo = command::cargo(&["test", "--quiet", "--package", package, "--test", "it", "--"]);
-        cargo.args([test, "--exact", "--nocapture"]);
+        let mut cargo = command::cargo(&["test", "--quiet", "--package", package, "--test", "it"]);
+        cargo.args(test::OPTIMIZED).args(["--", test, "--exact", "--nocapture"]);
         cargo.envs([test::FULL_SIZE]);
         cargo.envs(
             settings

@@ -3,15 +3,21 @@
 //! Every test command selects the whole workspace. Cargo unifies features across the selected packages, so selecting
 //! fewer would rebuild most dependencies.
 
+mod runner;
+
 use std::process::Command;
 
 use anyhow::{Context, Result};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::{command, lint, report, servers, setup};
+use self::runner::{Filter, Runner};
+use crate::{command, lint, prerequisites, report, servers, setup};
 
 /// Runs the models and randomized tests at full size; see `size.rs` in the testkit.
 pub(crate) const FULL_SIZE: (&str, &str) = ("AGENTCOORD_TEST_SIZE", "full");
+
+/// Cargo's options for tests at full size, which spend most of their time in the rules.
+pub(crate) const OPTIMIZED: [&str; 1] = ["--config=profile.test.package.agentcoord-core.opt-level=1"];
 
 /// Matches the model tests. At full size, [`models`] runs these and [`at_full_size`] runs the [`SIZED`] ones.
 const MODELS: &str = "_model::";
@@ -36,49 +42,12 @@ const SIZED: [&str; 16] = [
     "weeks::",
 ];
 
-/// The slowest tests, which the README's command leaves to the check tier. It still runs others of each kind.
-const SLOW: [&str; 40] = [
-    "commits::authorship::",
-    "crashes::matrix::",
-    "crashes::stopped::",
-    "demo_serve::",
-    "hooks::every_edit_tool",
-    "key_types::",
-    "land::dependencies::",
-    "land::git_settings::",
-    "land::history::",
-    "land::main_branch::",
-    "land::no_wait::",
-    "land::queue::",
-    "land::scratch_worktree::",
-    "land::setup::",
-    "land::task_branches::",
-    "land::undoing::",
-    "land::waits::",
-    "land::while_queued::",
-    "land_histories::a_killed_landing",
-    "land_histories::tasks::",
-    "races::tasks::",
-    "released::scripts::",
-    "team::agents::",
-    "team::closing::",
-    "team::dropping::",
-    "team::editing::",
-    "team::feedback::",
-    "team::first_run::",
-    "team::machines::",
-    "team::outages::",
-    "team::records::",
-    "team::report::",
-    "team::retries::",
-    "team::reviewing::",
-    "team::runs::",
-    "team::simulation::",
-    "team::splitting::",
-    "team::submodules::",
-    "team::tasks::",
-    "untrusted::named_pipes",
-];
+/// The CLI's end-to-end tests that the first tier runs: the documentation's commands, and a journey through each feature
+/// that those leave out.
+const JOURNEYS: [&str; 2] = ["readme::", "::journey_"];
+
+/// The only other tests that it leaves to the check tier, which race and crash many processes.
+const STRESS: [&str; 2] = ["crashes::", "races::"];
 
 /// The tests whose results depend on the Redis server.
 const REDIS: [&str; 19] = [
@@ -114,14 +83,20 @@ pub(crate) fn build() -> Result<()> {
     command::run(&mut command::cargo(&["test", "--workspace", "--no-run"]))
 }
 
-/// Runs the tests that aren't [`SLOW`], at the quick size unless the environment selects another.
+/// Runs the first tier's tests, at the quick size unless the environment selects another.
 pub(crate) fn quick() -> Result<()> {
-    command::run(&mut runner(SLOW.map(|filter| ["--skip", filter]).as_flattened())?)
+    let mut tests = runner(Filter::except(&STRESS))?.for_cli(Filter::only(&JOURNEYS));
+    if command::installed(setup::SERVER) && setup::require_redis().is_err() {
+        // With a server that's too old, many tests would wait for their deadlines. Without one, they fail at once.
+        tests = tests.env("PATH", servers::put_on_path("false")?);
+    }
+    tests.run()
 }
 
 /// Runs the rest.
 pub(crate) fn slow() -> Result<()> {
-    command::run(&mut runner(&SLOW)?)
+    prerequisites::require_tools(&["pgrep"])?;
+    runner(Filter::only(&STRESS))?.for_cli(Filter::except(&JOURNEYS)).run()
 }
 
 pub(crate) fn doctests() -> Result<()> {
@@ -130,24 +105,35 @@ pub(crate) fn doctests() -> Result<()> {
 
 /// Checks the models exhaustively.
 pub(crate) fn models() -> Result<()> {
-    command::run(runner(&[MODELS])?.envs([FULL_SIZE]))
+    run_at_full_size(&[MODELS])
 }
 
 /// Runs the [`SIZED`] tests at full size, which gives the randomized tests many more seeds.
 pub(crate) fn at_full_size() -> Result<()> {
-    command::run(runner(&SIZED)?.envs([FULL_SIZE]).env("NEXTEST_PROFILE", "full"))
+    run_at_full_size(&SIZED)
+}
+
+fn run_at_full_size(modules: &'static [&'static str]) -> Result<()> {
+    runner(Filter::only(modules))?
+        .built_with(&OPTIMIZED)
+        .env(FULL_SIZE.0, FULL_SIZE.1)
+        .env("NEXTEST_PROFILE", "full")
+        .run()
 }
 
 /// Runs the [`REDIS`] tests once for each of the other servers. The first two tiers run them on the system's Redis.
 pub(crate) fn on_each_server() -> Result<()> {
-    let filters = [&REDIS[..], &["--skip", "::sqlite::", "--skip", MODELS]].concat();
+    let filter = Filter {
+        only: &REDIS,
+        except: &["::sqlite::", MODELS],
+    };
 
     for server in servers::list()?.split(',') {
         let path = servers::put_on_path(server.trim())?;
         let version = command::output(Command::new(setup::SERVER).arg("--version").env("PATH", &path))?;
         report::stage(version.trim());
 
-        command::run(runner(&filters)?.env("PATH", &path).env_remove(servers::VARIABLE))?;
+        runner(filter)?.env("PATH", path).env(servers::VARIABLE, "").run()?;
     }
     Ok(())
 }
@@ -157,7 +143,7 @@ pub(crate) fn privileged() -> Result<()> {
     with_arguments(&["--test", "privileged"])
 }
 
-/// Lints and runs the README's first command, which has a build of its own.
+/// Lints the smallest build of the CLI, and runs the README's first command.
 pub(crate) fn demo() -> Result<()> {
     lint::clippy_without_features()?;
     command::run(&mut command::cargo(&["demo"]))
@@ -165,34 +151,20 @@ pub(crate) fn demo() -> Result<()> {
 
 /// Runs `cargo test` with the caller's arguments.
 pub(crate) fn with_arguments(arguments: &[&str]) -> Result<()> {
-    setup::for_tests()?;
+    // The selected tests may not need what's missing.
+    let prerequisites = prerequisites::provide();
     raise_open_file_limit()?;
-    command::run(command::cargo(&["test", "--workspace"]).args(arguments))
+
+    let result = command::run(command::cargo(&["test", "--workspace"]).args(arguments));
+    if result.is_err() {
+        prerequisites?;
+    }
+    result
 }
 
-/// Returns the command that runs the tests matching libtest-style `filters`.
-///
-/// nextest runs tests from all binaries at once. Plain `cargo test` is a little slower, because it finishes one binary
-/// before it starts the next.
-fn runner(filters: &[&str]) -> Result<Command> {
+fn runner(filter: Filter) -> Result<Runner> {
     raise_open_file_limit()?;
-
-    let threads = format!("--test-threads={}", parallel_tests());
-    let mut runner = if command::installed("cargo-nextest") {
-        command::cargo(&["nextest", "run", "--workspace", "--no-fail-fast", &threads, "--"])
-    } else {
-        command::cargo(&[
-            "test",
-            "--workspace",
-            "--tests",
-            "--no-fail-fast",
-            "--",
-            "--quiet",
-            &threads,
-        ])
-    };
-    runner.args(filters);
-    Ok(runner)
+    Ok(Runner::new(filter))
 }
 
 /// Lets this process and its children open [`OPEN_FILES`] files, or as many as the hard limit allows.
@@ -212,12 +184,6 @@ fn raise_open_file_limit() -> Result<()> {
         .context("could not raise the open file limit")?;
     }
     Ok(())
-}
-
-/// Returns how many tests run at once. Many of them wait for a lease or a timeout, so it's more than one per core.
-fn parallel_tests() -> usize {
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    (4 * cores).min(cores + 16)
 }
 
 #[cfg(test)]

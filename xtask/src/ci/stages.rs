@@ -5,14 +5,14 @@ use anyhow::Result;
 use crate::agents::{self, Which};
 use crate::python::{DEPLOYMENT, FRAMEWORKS, Install, PACKAGE, versions};
 use crate::{
-    api, browser, code_size, dist, docs, github, installers, lint, lua, macos, msrv, promtool, semver, servers, setup,
-    test, tidy, windows,
+    api, browser, code_size, dist, docs, github, installers, lint, lua, macos, msrv, prerequisites, promtool, semver,
+    servers, shared_build, test, tidy, windows,
 };
 
 /// How thorough a run is. Each tier builds on the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Tier {
-    /// What anyone who clones the project can run, given `redis-server`.
+    /// What anyone who clones the project can run.
     Test,
     /// What every change has to pass.
     Check,
@@ -37,6 +37,8 @@ pub(super) struct Stage {
     /// Installs third-party tools. An error here is a problem with the machine, never with AgentCoord.
     pub(super) prepare: fn() -> Result<()>,
     pub(super) run: fn() -> Result<()>,
+    /// Whether the rest of its tier still runs if it fails.
+    pub(super) keeps_going: bool,
 }
 
 impl Stage {
@@ -46,6 +48,14 @@ impl Stage {
             tier,
             prepare: || Ok(()),
             run,
+            keeps_going: false,
+        }
+    }
+
+    const fn keep_going(self) -> Self {
+        Self {
+            keeps_going: true,
+            ..self
         }
     }
 
@@ -56,9 +66,9 @@ impl Stage {
 }
 
 pub(super) static STAGES: &[Stage] = &[
-    Stage::new(Tier::Test, "setup", setup::for_tests),
+    Stage::new(Tier::Test, "setup", prerequisites::provide).keep_going(),
     Stage::new(Tier::Test, "build", test::build),
-    Stage::new(Tier::Test, "tests", test::quick),
+    Stage::new(Tier::Test, "tests", test::quick).keep_going(),
     Stage::new(Tier::Test, "doctests", test::doctests),
     Stage::new(Tier::Check, "fmt", lint::format),
     Stage::new(Tier::Check, "tidy", tidy::run),
@@ -67,7 +77,8 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Check, "clippy", lint::clippy),
     Stage::new(Tier::Check, "api", api::check),
     Stage::new(Tier::Check, "code-size", code_size::check),
-    Stage::new(Tier::Check, "slow-tests", test::slow).after(setup::for_tests),
+    Stage::new(Tier::Check, "shared-build", shared_build::check),
+    Stage::new(Tier::Check, "slow-tests", test::slow).after(prerequisites::provide),
     Stage::new(Tier::Check, "browser", || browser::test(&[])).after(browser::prepare),
     Stage::new(Tier::Check, "github", github::test).after(github::prepare),
     Stage::new(Tier::Check, "python", || PACKAGE.test(Install::Workspace, &[])).after(|| PACKAGE.prepare()),
@@ -76,8 +87,9 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Full, "semver", semver::check).after(semver::prepare),
     Stage::new(Tier::Full, "msrv", msrv::check).after(msrv::prepare),
     Stage::new(Tier::Full, "models", test::models),
-    Stage::new(Tier::Full, "random", test::at_full_size).after(setup::for_tests),
-    Stage::new(Tier::Full, "servers", test::on_each_server).after(servers::prepare),
+    Stage::new(Tier::Full, "random", test::at_full_size).after(prerequisites::provide),
+    Stage::new(Tier::Full, "servers", test::on_each_server)
+        .after(|| prerequisites::provide().and_then(|()| servers::list().map(drop))),
     Stage::new(Tier::Full, "privileged", test::privileged),
     Stage::new(Tier::Full, "installers", installers::test).after(installers::prepare),
     Stage::new(Tier::Full, "promtool", promtool::test).after(promtool::prepare),

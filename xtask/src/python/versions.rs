@@ -5,8 +5,8 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{Environment, TEST_TOOLS, install_from_workspace};
-use crate::{command, report, setup};
+use super::{Environment, install_from_workspace, list_test_packages};
+use crate::{command, prerequisites, report, setup};
 
 /// Python 3.14 changed how daemon threads are stopped at exit, so the version before it is tested too.
 const VERSIONS: [&str; 3] = ["3.10", "3.13", "3.14"];
@@ -14,10 +14,10 @@ const VERSIONS: [&str; 3] = ["3.10", "3.13", "3.14"];
 /// Creates a virtual environment for each version.
 pub(crate) fn prepare() -> Result<()> {
     ensure!(cfg!(target_os = "linux"), "these tests only run on Linux");
-    setup::for_tests()?;
+    prerequisites::provide()?;
 
     for version in VERSIONS {
-        environment(version).create(&find_interpreter(version)?, true, &TEST_TOOLS)?;
+        environment(version).create(&find_interpreter(version)?, true, &list_test_packages()?)?;
     }
     Ok(())
 }

@@ -1,0 +1,153 @@
+//! Runs a selection of the workspace's tests, with nextest if it's installed.
+//!
+//! nextest runs tests from all binaries at once. Without it, the binaries run one after another, which is a little
+//! slower. `cargo test` can't do that for us, because it passes the same filters to every binary.
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+
+use crate::{command, report};
+
+/// Selects tests by parts of their names.
+#[derive(Clone, Copy)]
+pub(super) struct Filter {
+    /// If this is empty, every test matches.
+    pub(super) only: &'static [&'static str],
+    pub(super) except: &'static [&'static str],
+}
+
+impl Filter {
+    pub(super) fn only(only: &'static [&'static str]) -> Self {
+        Self { only, except: &[] }
+    }
+
+    pub(super) fn except(except: &'static [&'static str]) -> Self {
+        Self { only: &[], except }
+    }
+
+    fn for_libtest(self) -> Vec<&'static str> {
+        let skipped = self.except.iter().flat_map(|part| ["--skip", part]);
+        self.only.iter().copied().chain(skipped).collect()
+    }
+
+    fn for_nextest(self) -> String {
+        let mut terms: Vec<String> = self.except.iter().map(|part| format!("not test({part})")).collect();
+        if !self.only.is_empty() {
+            terms.push(format!("test(/{}/)", self.only.join("|")));
+        }
+        terms.join(" and ")
+    }
+}
+
+/// Which tests to run, and how.
+pub(super) struct Runner {
+    /// The filter for the CLI's `it` binary.
+    cli: Filter,
+    /// The filter for all other binaries.
+    others: Filter,
+    build_options: &'static [&'static str],
+    variables: Vec<(&'static str, OsString)>,
+}
+
+impl Runner {
+    pub(super) fn new(filter: Filter) -> Self {
+        Self {
+            cli: filter,
+            others: filter,
+            build_options: &[],
+            variables: Vec::new(),
+        }
+    }
+
+    pub(super) fn for_cli(self, cli: Filter) -> Self {
+        Self { cli, ..self }
+    }
+
+    pub(super) fn built_with(self, build_options: &'static [&'static str]) -> Self {
+        Self { build_options, ..self }
+    }
+
+    pub(super) fn env(mut self, name: &'static str, value: impl Into<OsString>) -> Self {
+        self.variables.push((name, value.into()));
+        self
+    }
+
+    pub(super) fn run(self) -> Result<()> {
+        if command::installed("cargo-nextest") {
+            self.run_with_nextest()
+        } else {
+            self.run_each_binary()
+        }
+    }
+
+    fn run_with_nextest(self) -> Result<()> {
+        let is_cli = "binary_id(=agentcoord-cli::it)";
+        let mut nextest = command::cargo(&["nextest", "run", "--workspace", "--no-fail-fast", &threads_option()]);
+        nextest.args(["-E", &format!("{is_cli} and {}", self.cli.for_nextest())]);
+        nextest.args(["-E", &format!("not {is_cli} and {}", self.others.for_nextest())]);
+        command::run(nextest.args(self.build_options).envs(self.variables))
+    }
+
+    fn run_each_binary(self) -> Result<()> {
+        let mut build = command::cargo(&[
+            "test",
+            "--workspace",
+            "--no-run",
+            "--message-format=json-render-diagnostics",
+        ]);
+        let artifacts = command::parse_artifacts(&command::output(build.args(self.build_options))?);
+        let binaries: Vec<&Value> = artifacts
+            .iter()
+            .filter(|artifact| artifact["profile"]["test"] == true)
+            .collect();
+        ensure!(!binaries.is_empty(), "cargo built no tests");
+
+        let mut failed = Vec::new();
+        for binary in binaries {
+            let source = read_path(&binary["target"]["src_path"])?;
+            let name = source.strip_prefix(command::root()).unwrap_or(source).to_string_lossy();
+            let package = read_path(&binary["manifest_path"])?.with_file_name("");
+            let is_cli = source.ends_with("agentcoord-cli/tests/it/main.rs");
+            let filter = if is_cli { self.cli } else { self.others };
+
+            report::line(&format!("Running {name}"));
+            let mut tests = Command::new(read_path(&binary["executable"])?);
+            tests.args(["--quiet", &threads_option()]).args(filter.for_libtest());
+            if let Err(error) = command::run(tests.current_dir(package).envs(self.variables.clone())) {
+                report::error(&error);
+                failed.push(name);
+            }
+        }
+        ensure!(failed.is_empty(), "tests failed in {}", failed.join(", "));
+        Ok(())
+    }
+}
+
+fn read_path(value: &Value) -> Result<&Path> {
+    value.as_str().map(Path::new).context("cargo left out a test's path")
+}
+
+/// Says how many tests run at once. Many of them wait for a lease or a timeout, so it's more than one per core.
+fn threads_option() -> String {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    format!("--test-threads={}", (4 * cores).min(cores + 16))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_runners_get_the_same_filter() {
+        let filter = Filter {
+            only: &["a::", "b"],
+            except: &["c"],
+        };
+        assert_eq!(filter.for_libtest(), ["a::", "b", "--skip", "c"]);
+        assert_eq!(filter.for_nextest(), "not test(c) and test(/a::|b/)");
+    }
+}
