@@ -46,8 +46,8 @@ const SIZED: [&str; 16] = [
 /// that those leave out.
 const JOURNEYS: [&str; 2] = ["readme::", "::journey_"];
 
-/// The only other tests that it leaves to the check tier, which race and crash many processes.
-const STRESS: [&str; 2] = ["crashes::", "races::"];
+/// The other kinds of test that it leaves to the check tier: searches for rare failures, and the house rules.
+const SLOW: [&str; 6] = ["_model", "crashes::", "differential::", "fuzz::", "races::", "tidy::"];
 
 /// The tests whose results depend on the Redis server.
 const REDIS: [&str; 19] = [
@@ -85,7 +85,7 @@ pub(crate) fn build() -> Result<()> {
 
 /// Runs the first tier's tests, at the quick size unless the environment selects another.
 pub(crate) fn quick() -> Result<()> {
-    let mut tests = runner(Filter::except(&STRESS))?.for_cli(Filter::only(&JOURNEYS));
+    let mut tests = runner(Filter::except(&SLOW))?.for_cli(Filter::only(&JOURNEYS));
     if command::installed(setup::SERVER) && setup::require_redis().is_err() {
         // With a server that's too old, many tests would wait for their deadlines. Without one, they fail at once.
         tests = tests.env("PATH", servers::put_on_path("false")?);
@@ -96,11 +96,12 @@ pub(crate) fn quick() -> Result<()> {
 /// Runs the rest.
 pub(crate) fn slow() -> Result<()> {
     prerequisites::require_tools(&["pgrep"])?;
-    runner(Filter::only(&STRESS))?.for_cli(Filter::except(&JOURNEYS)).run()
+    runner(Filter::only(&SLOW))?.for_cli(Filter::except(&JOURNEYS)).run()
 }
 
 pub(crate) fn doctests() -> Result<()> {
-    command::run(&mut command::cargo(&["test", "--workspace", "--doc"]))
+    // Cargo would warn that a `cdylib` can't have documentation tests.
+    command::run(command::cargo(&["test", "--workspace", "--doc"]).arg("--exclude=agentcoord-python"))
 }
 
 /// Checks the models exhaustively.
