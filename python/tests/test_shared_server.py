@@ -52,7 +52,7 @@ def test_risky_server_is_reported_once(home, port, caplog):
     for _ in range(2):
         CoordinationClient.session("api", redis_url=remote_url(port)).close()
 
-    for text in ("namespace `default`", "maxmemory-policy noeviction", "appendonly yes"):
+    for text in ("namespace `default`", "maxmemory-policy noeviction", "CONFIG SET appendonly yes"):
         assert caplog.text.count(text) == 1
 
 

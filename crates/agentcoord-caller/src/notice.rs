@@ -74,7 +74,7 @@ impl fmt::Display for Notice {
             Self::NotShared(text) => f.write_str(text),
             // News is stored as a sentence, which may include a task's title or a path.
             Self::News(text) => write!(f, "since your last command: {}", quote(text)),
-            Self::RedisRisk(risk) => write!(f, "{risk}; set `{}` there", risk.fix()),
+            Self::RedisRisk(risk) => write!(f, "{risk}; {}", risk.advice("the server")),
             Self::SharedNamespace {
                 namespace,
                 first_commit,

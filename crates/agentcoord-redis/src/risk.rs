@@ -53,6 +53,20 @@ impl Risk {
             Self::Splits => "min-replicas-to-write 1",
         }
     }
+
+    /// Says how to apply [`Risk::fix`] to `server` safely. Show people this, rather than the setting alone.
+    #[must_use]
+    pub fn advice(self, server: impl fmt::Display) -> String {
+        let setting = self.fix();
+        match self {
+            // A server that starts with this setting ignores its snapshot, so the log has to exist by then.
+            Self::Unsaved => format!(
+                "run `CONFIG SET {setting}` on {server}, wait until `INFO persistence` shows no AOF rewrite in progress \
+                 or scheduled, and only then add `{setting}` to its configuration, or it will restart empty"
+            ),
+            Self::Evicts | Self::Splits => format!("set `{setting}` on {server}"),
+        }
+    }
 }
 
 impl fmt::Display for Risk {
@@ -60,7 +74,7 @@ impl fmt::Display for Risk {
         f.write_str(match self {
             Self::Evicts => "this Redis server may delete locks and tasks if it runs out of memory",
             Self::Unsaved => {
-                "this Redis server will lose locks and tasks when it restarts, because its append-only file is disabled"
+                "this Redis server can lose locks and tasks when it restarts, because its append-only file is disabled"
             }
             Self::Splits => {
                 "two agents can get the same lock if this Redis server is cut off from its replicas and one is promoted"

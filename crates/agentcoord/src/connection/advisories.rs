@@ -124,7 +124,7 @@ impl Connection {
         let mut warnings: Vec<String> = advisories.map(|advisory| advisory.to_string()).collect();
         if let Ok(opened) = self.opened().await {
             for risk in opened.risks() {
-                warnings.push(format!("{risk}; set `{}` on {}", risk.fix(), self.shown_redis_url()));
+                warnings.push(format!("{risk}; {}", risk.advice(self.shown_redis_url())));
             }
         }
 

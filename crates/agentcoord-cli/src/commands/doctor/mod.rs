@@ -85,10 +85,7 @@ async fn check_backend(context: &Context) -> Vec<Check> {
 
     let mut checks = vec![check_health(&connection, &condition).await];
     for risk in &condition.risks {
-        checks.push(
-            Check::warning("store", risk.to_string())
-                .with_next_step(format!("set `{}` on the Redis server", risk.fix())),
-        );
+        checks.push(Check::warning("store", risk.to_string()).with_next_step(risk.advice("the Redis server")));
     }
     checks
 }

@@ -40,6 +40,8 @@ struct RiskView {
     what: String,
     /// The setting that fixes it.
     fix: &'static str,
+    /// How to apply that setting safely.
+    advice: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -106,7 +108,7 @@ impl Render for View {
         let risks: Vec<String> = self
             .risks
             .iter()
-            .map(|risk| format!("{}; set `{}`", risk.what, risk.fix))
+            .map(|risk| format!("{}; {}", risk.what, risk.advice))
             .collect();
 
         page.fields([
@@ -190,6 +192,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
             .map(|risk| RiskView {
                 what: risk.to_string(),
                 fix: risk.fix(),
+                advice: risk.advice("the server"),
             })
             .collect(),
     })

@@ -60,7 +60,8 @@ fn redis_settings_that_can_lose_locks_get_a_warning() {
         .variable("AGENTCOORD_BACKEND", "redis")
         .variable("AGENTCOORD_NAMESPACE", "risky");
     let has_warning = |text: &str| {
-        let settings = ["`maxmemory-policy noeviction`", "`appendonly yes`"].map(|setting| text.contains(setting));
+        let settings =
+            ["`maxmemory-policy noeviction`", "`CONFIG SET appendonly yes`"].map(|setting| text.contains(setting));
         assert_eq!(settings[0], settings[1], "{text}");
         settings[0]
     };
