@@ -204,6 +204,15 @@ impl RedisUrl {
         }
     }
 
+    /// Returns the URL without the database.
+    pub(crate) fn without_database(&self) -> Self {
+        let settings = self.info.redis_settings().clone().set_db(0);
+        Self {
+            info: self.info.clone().set_redis_settings(settings),
+            ..self.clone()
+        }
+    }
+
     /// Returns the sentinels and their primary's name, or `None` if the URL points directly at a server.
     pub(crate) fn sentinels(&self) -> Option<(Vec<Self>, &str)> {
         self.sentinels

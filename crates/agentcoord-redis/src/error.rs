@@ -141,7 +141,10 @@ impl Fault {
                 );
             }
             // Hitting the client limit is usually temporary.
-            (ErrorKind::Server(ServerErrorKind::ResponseError), _) if !detail.starts_with("max number of clients") => {
+            (ErrorKind::Server(ServerErrorKind::ResponseError), _) if detail.starts_with("max number of clients") => {
+                format!("{url} is out of connections (stop some of its clients, or raise its `maxclients`)")
+            }
+            (ErrorKind::Server(ServerErrorKind::ResponseError), _) => {
                 return unusable(SERVER_POLICY, &format!("rejected the connection: {detail}"));
             }
             _ if error.is_connection_refusal() => {
@@ -325,6 +328,7 @@ mod tests {
 
         let too_many_clients = fault_for(b"-ERR max number of clients reached\r\n");
         assert!(matches!(too_many_clients, Fault::Unconnected(..)));
+        assert!(too_many_clients.to_string().contains("is out of connections"));
         assert!(matches!(fault_for(b"-ERR unknown command\r\n"), Fault::Unusable { .. }));
     }
 }

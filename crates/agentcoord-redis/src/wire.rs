@@ -170,7 +170,7 @@ async fn query_sentinel(sentinel: RedisUrl, name: String, deadlines: Deadlines) 
     let conn = match open_at(&sentinel.without_login(), deadlines, None).await {
         Err(Fault::Unusable {
             policy: LOGIN_POLICY, ..
-        }) => open_at(&sentinel, deadlines, None).await?,
+        }) => open_at(&sentinel.without_database(), deadlines, None).await?,
         result => result?,
     };
 

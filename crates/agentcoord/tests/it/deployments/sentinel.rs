@@ -140,7 +140,7 @@ async fn sentinel_can_require_the_servers_password() {
     }
 
     let env = TestEnv::shared_at(&format!(
-        "redis+sentinel://bob:secret@127.0.0.1:{}/main",
+        "redis+sentinel://bob:secret@127.0.0.1:{}/main/1",
         sentinel.port()
     ));
     lock_and_release(&open_session(&env, "one").await, "a.rs").await;
