@@ -114,7 +114,7 @@ fn assert_contains(output: &str, expected: &[&str]) {
 }
 
 #[test]
-fn person_follows_a_report_through_each_kind_of_wait() {
+fn journey_of_a_report_through_each_kind_of_wait() {
     let service = Service::start();
     let person = &service.person;
     let id = service.add_report("1");

@@ -181,7 +181,8 @@ fn require_same_action(stored: &ApprovalDetail, request: &RequestApproval) -> Re
     Err(Error::Refused {
         policy: "digest_mismatch",
         reason: format!(
-            "its {difference} differs from the one in approval {}; make it in a step, so that it's the same on every run",
+            "its {difference} differs from the one in approval {}; make it in a step so that it's the same on every \
+             run, and retry the task to ask again",
             approval.key
         ),
     })

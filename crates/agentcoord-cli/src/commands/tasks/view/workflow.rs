@@ -157,8 +157,8 @@ impl StepView {
 }
 
 async fn read_request(store: &Store, id: String) -> Result<RequestView> {
-    let status = match store.approvals().show(&IdPrefix::parse("approval", &id)?).await {
-        Ok(detail) => Some(detail.approval.status),
+    let status = match store.approvals().find(&IdPrefix::parse("approval", &id)?).await {
+        Ok(approval) => Some(approval.status),
         Err(Error::NotFound { .. }) => None,
         Err(error) => return Err(error),
     };
