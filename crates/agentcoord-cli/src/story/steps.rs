@@ -50,13 +50,13 @@ impl LatestSteps {
 
     pub(crate) fn print(&self, id: &str, is_over: bool, page: &mut Page) {
         page.gap();
-        page.line("latest steps");
+        page.line("latest actions");
         for step in &self.steps {
             print_step(step, MAX_MESSAGE_LINES, page);
         }
 
         page.gap();
-        let purpose = if is_over { "To see every step" } else { "To watch it" };
+        let purpose = if is_over { "To see every action" } else { "To watch it" };
         page.line(format!("{purpose}: agentcoord tasks show {id} --follow"));
         if !is_over {
             page.line(format!("To redirect it: agentcoord tell {id} MESSAGE"));

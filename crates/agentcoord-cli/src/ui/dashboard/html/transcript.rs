@@ -83,7 +83,7 @@ fn render_steps(task: &Task, reader: &StepReader) -> Markup {
     html! {
         ol {
             @if skipped > 0 {
-                li.faint { "For the earlier steps, run " code.inline { "agentcoord tasks show " (task.key) " --follow" } }
+                li.faint { "For the earlier actions, run " code.inline { "agentcoord tasks show " (task.key) " --follow" } }
             }
             // A step that has a cause, such as the output of a command, is shown inside the step that caused it.
             @for step in steps.iter().filter(|step| step.cause.is_none()) {
