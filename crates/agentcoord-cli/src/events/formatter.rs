@@ -147,7 +147,7 @@ impl<'a> EventFormatter<'a> {
 /// Returns what a verb is about, such as `lock` for `lock/acquire`.
 fn noun_of_verb(verb: &str) -> &str {
     match verb.split('/').next().unwrap_or_default() {
-        // Whoever watches approvals or tasks wants those of workflows too.
+        // Whoever watches approvals or tasks also wants the ones that workflows create.
         "workflow" if verb == "workflow/ask" => "approval",
         "workflow" => "task",
         noun => noun,

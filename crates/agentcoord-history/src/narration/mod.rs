@@ -5,7 +5,6 @@ mod name_cache;
 mod outcomes;
 mod sentences;
 mod subjects;
-mod workflows;
 
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::Event;

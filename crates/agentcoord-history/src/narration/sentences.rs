@@ -19,8 +19,10 @@ use agentcoord_util::text::shorten_title;
 use super::detail::Detail;
 use super::name_cache::{NameCache, join_paths};
 use super::outcomes::describe_outcome;
-use super::subjects::{find_subject_approval, find_subject_session, find_subject_tasks};
-use super::workflows::describe_workflow_event;
+use super::subjects::{
+    find_new_subtasks, find_saving_task, find_subject_approval, find_subject_session, find_subject_tasks,
+    find_workflow_task,
+};
 use crate::records::{reply, written_records};
 
 /// If a worker completes or claims more tasks than this at once, they're counted instead of named.
@@ -245,7 +247,36 @@ fn describe_failure(task: &Keyed<TaskRecord>, status: TaskStatus) -> String {
     with_reason(sentence, task.error.as_deref())
 }
 
-pub(super) fn label_task(task: &Keyed<TaskRecord>) -> String {
+fn describe_workflow_event(event: &Event, verb: &str, who: &str) -> Option<String> {
+    Some(match verb {
+        "save" => {
+            let task = find_saving_task(event)?;
+            format!("{who} saved step {} of {}", task.note.as_deref()?, label_task(&task))
+        }
+        "ask" => {
+            let request = describe_approval_event(event, "request", who)?;
+            format!("{request} (task {})", find_workflow_task(event)?)
+        }
+        "spawn" => {
+            let parent = find_workflow_task(event)?;
+            match &find_new_subtasks(event)[..] {
+                [subtask] => format!("{who} added {} as a subtask of {parent}", label_task(subtask)),
+                subtasks => format!("{who} added {} subtasks to {parent}", subtasks.len()),
+            }
+        }
+        "park" => {
+            let task = find_subject_tasks(event, verb).pop()?;
+            format!("{who} left {} {}", label_task(&task), task.wait()?)
+        }
+        "restart" => {
+            let task = find_subject_tasks(event, verb).pop()?;
+            format!("{who} retried {} from the start", label_task(&task))
+        }
+        _ => return None,
+    })
+}
+
+fn label_task(task: &Keyed<TaskRecord>) -> String {
     format!("{} {}", task.key, shorten_title(&task.title))
 }
 
@@ -304,7 +335,7 @@ fn describe_board_event(event: &Event, verb: &str, who: &str) -> Option<String> 
     })
 }
 
-pub(super) fn describe_approval_event(event: &Event, verb: &str, who: &str) -> Option<String> {
+fn describe_approval_event(event: &Event, verb: &str, who: &str) -> Option<String> {
     let approval = find_subject_approval(event).or_else(|| written_records::<ApprovalRecord>(event).next())?;
     let label = format!("{} {}: {}", approval.key, approval.action_type, approval.description);
 

@@ -8,13 +8,13 @@ use agentcoord::core::lock::RevokeLock;
 use agentcoord::core::op::Actor;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::{
-    ApprovalRecord, Event, FailedAttemptRecord, LockRecord, MessageRecord, SessionRecord, TaskRecord,
+    ApprovalRecord, Event, FailedAttemptRecord, KeyRecord, LockRecord, MessageRecord, SessionRecord, TaskRecord,
 };
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{CancelTask, Claim, ClaimTask, CreateTasks, WithdrawTask};
+use agentcoord::core::workflow::{Origin, SpawnSubtasks};
 use agentcoord::outcome::{Outcome, Record};
 
-use super::workflows::find_workflow_task;
 use crate::records::{reply, written_records};
 
 /// Finds the tasks that a request was about. Only its reply tells them apart from the others.
@@ -35,6 +35,34 @@ pub(super) fn find_subject_tasks(event: &Event, verb: &str) -> Vec<Keyed<TaskRec
 
     let keys = keys.unwrap_or_default();
     written_records(event).filter(|task| keys.contains(&task.key)).collect()
+}
+
+/// Finds the short ID of the task that a `workflow/…` event is about.
+pub(super) fn find_workflow_task(event: &Event) -> Option<String> {
+    let origin = match event.verb.strip_prefix("workflow/")? {
+        "ask" => find_subject_approval(event)?.record.key,
+        "spawn" => find_new_subtasks(event).pop()?.record.key,
+        "save" => return Some(find_saving_task(event)?.key),
+        verb => return Some(find_subject_tasks(event, verb).pop()?.key),
+    };
+    Origin::from_key(origin.as_deref()).map(|origin| origin.task.to_owned())
+}
+
+/// Finds the task that has saved a function's result. Waits are saved too, but other events describe those.
+pub(super) fn find_saving_task(event: &Event) -> Option<Keyed<TaskRecord>> {
+    written_records::<TaskRecord>(event).find(|task| {
+        let prefix = format!("saved/{}/step/", task.id);
+        written_records::<KeyRecord>(event).any(|step| step.key.starts_with(&prefix))
+    })
+}
+
+pub(super) fn find_new_subtasks(event: &Event) -> Vec<Keyed<TaskRecord>> {
+    let created = reply::<SpawnSubtasks>(event)
+        .map(|created| created.items)
+        .unwrap_or_default();
+    written_records(event)
+        .filter(|task| created.iter().any(|new| new.key == task.key))
+        .collect()
 }
 
 /// Finds the approval that was requested, voted on or cancelled. Those verbs all have the same reply.

@@ -34,7 +34,7 @@ pub async fn subtasks_are_added_to_their_step_in_order(scene: Scene) {
     assert_eq!((origin.task, origin.step), (run.key(), "parts"));
 }
 
-/// Checks that a retry skips completed and running subtasks, and those of other steps and tasks.
+/// Checks that a retry skips completed and running subtasks, and any that belong to other steps and tasks.
 pub async fn a_task_only_retries_its_own_failed_subtasks(scene: Scene) {
     let ada = scene.agent("ada").await;
     let run = ada.start_workflow().await;

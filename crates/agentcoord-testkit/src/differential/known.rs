@@ -12,7 +12,7 @@ use agentcoord_core::request::Voided;
 use agentcoord_core::task::{Claim, ClaimRef, Created, TaskChanged, Turned, Withdrawn};
 use agentcoord_core::workflow::{AskApproval, StepSaved};
 
-use super::workflows::Workflows;
+use super::known_workflows::Workflows;
 use crate::random::Random;
 
 /// How many of the newest records are remembered. Older ones are mostly gone.

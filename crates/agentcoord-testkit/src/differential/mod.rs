@@ -8,6 +8,7 @@
 mod compare;
 mod history;
 mod known;
+mod known_workflows;
 mod operations;
 mod tasks;
 mod workflows;

@@ -3,108 +3,24 @@
 //! It takes several requests under one claim to reach a wait, and guesses would rarely get that far. So these
 //! operations follow the records in the oracle's events.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use agentcoord_core::approval::{ApprovalStatus, RequestApproval, Verdict};
+use agentcoord_core::approval::{RequestApproval, Verdict};
 use agentcoord_core::ids::{Id, Token};
-use agentcoord_core::op::{Actor, Verb, decode};
-use agentcoord_core::record::{ApprovalRecord, Event, Image, KeyRecord, TaskRecord};
-use agentcoord_core::table::Table;
+use agentcoord_core::op::Actor;
+use agentcoord_core::record::TaskRecord;
 use agentcoord_core::task::{
     CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, RedriveTask, SettleTask, TaskStatus, WakeTask,
 };
-use agentcoord_core::workflow::{
-    AskApproval, Awaited, Origin, ParkTask, RestartTask, SaveStep, SpawnSubtasks, StepKind, Wait,
-};
+use agentcoord_core::workflow::{AskApproval, Awaited, ParkTask, RestartTask, SaveStep, SpawnSubtasks, StepKind, Wait};
 
+use super::known_workflows::{StartedWait, TAG};
 use super::operations::{Generator, Request};
 use crate::actor::vote;
 
-/// The tag of workflows and their subtasks.
-const TAG: &str = "workflow";
 const STEP_NAMES: [&str; 3] = ["plan", "plan/2", "prüfen, 100%"];
 /// How many of the newest tasks to choose from. Spreading the requests over more would finish few fan-outs.
 const MAX_CANDIDATES: usize = 3;
-
-/// A wait that a task has saved, but hasn't parked in yet.
-#[derive(Clone, Debug)]
-struct StartedWait {
-    kind: StepKind,
-    name: String,
-    targets: Vec<String>,
-}
-
-/// The current state of the workflows.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Workflows {
-    tasks: BTreeMap<String, TaskRecord>,
-    /// By the task's full ID.
-    started_waits: BTreeMap<String, StartedWait>,
-    pending_requests: BTreeSet<String>,
-    /// How many waits each verb has ended.
-    pub(super) ended_waits: BTreeMap<String, usize>,
-    pub(super) pruned_steps: usize,
-}
-
-impl Workflows {
-    pub(super) fn observe(&mut self, event: &Event) {
-        for image in &event.images {
-            match image.table {
-                Table::Task => self.observe_task(&event.verb, image),
-                Table::Key => self.observe_step(&event.verb, image),
-                Table::Approval if !image.record.is_empty() => self.observe_request(image),
-                _ => {}
-            }
-        }
-    }
-
-    fn observe_task(&mut self, verb: &str, image: &Image) {
-        let earlier = self.tasks.remove(&image.key);
-        if image.record.is_empty() {
-            return;
-        }
-
-        let task: TaskRecord = decode(&image.record, "task").expect("a task");
-        if earlier.is_some_and(|earlier| earlier.wait().is_some()) && task.wait().is_none() {
-            *self.ended_waits.entry(verb.to_owned()).or_default() += 1;
-        }
-        if verb == ParkTask::NAME {
-            self.started_waits.remove(task.id.as_str());
-        }
-        if task.tags == [TAG] {
-            self.tasks.insert(image.key.clone(), task);
-        }
-    }
-
-    fn observe_step(&mut self, verb: &str, image: &Image) {
-        let ["saved", task, kind, name] = image.key.splitn(4, '/').collect::<Vec<_>>()[..] else {
-            return;
-        };
-        self.started_waits.remove(task);
-        if image.record.is_empty() {
-            self.pruned_steps += usize::from(verb == "history/prune");
-            return;
-        }
-
-        let record: KeyRecord = decode(&image.record, "key").expect("a key record");
-        let has_value = !record.digest.ends_with('/');
-        if !has_value && let Some(kind) = StepKind::ALL.into_iter().find(|known| known.word() == kind) {
-            let name = name.to_owned();
-            let targets = record.key.split_terminator(',').map(str::to_owned).collect();
-            self.started_waits
-                .insert(task.to_owned(), StartedWait { kind, name, targets });
-        }
-    }
-
-    fn observe_request(&mut self, image: &Image) {
-        let approval: ApprovalRecord = decode(&image.record, "approval").expect("an approval");
-        if approval.status == ApprovalStatus::Pending && Origin::from_key(approval.key.as_deref()).is_some() {
-            self.pending_requests.insert(image.key.clone());
-        } else {
-            self.pending_requests.remove(&image.key);
-        }
-    }
-}
 
 /// The claim that a handler's request is made under. It's occasionally wrong.
 struct Handler {

@@ -6,6 +6,7 @@ mod fate;
 mod idle;
 mod outcome;
 mod queue;
+mod run;
 mod tags;
 mod wait;
 mod watch;
@@ -35,12 +36,13 @@ pub use fate::Fate;
 pub use outcome::{OutcomeKind, TaskOutcome};
 pub use queue::ClaimBuilder;
 pub(crate) use queue::claim;
+pub use run::{ApprovalOutcome, Call as WorkflowCall, WorkflowError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 pub use tags::Tags;
 pub use wait::{WaitTaskBuilder, WaitTasksBuilder};
 pub use watch::TaskWatch;
-pub use workflow::{ApprovalOutcome, Call as WorkflowCall, SubtasksBuilder, TaskApprovalBuilder, WorkflowError};
+pub use workflow::{SubtasksBuilder, TaskApprovalBuilder};
 
 use crate::audit_entry::Entry;
 use crate::connection::UnreadClaim;
@@ -64,7 +66,7 @@ pub struct Task {
     releases_on_drop: bool,
     is_in_worker: AtomicBool,
     /// Set by the first step or wait.
-    run: OnceLock<Arc<workflow::Run>>,
+    run: OnceLock<Arc<run::Run>>,
 }
 
 impl fmt::Debug for Task {

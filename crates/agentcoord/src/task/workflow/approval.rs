@@ -11,11 +11,10 @@ use futures_util::future::BoxFuture;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::error::{ApprovalOutcome, WorkflowError};
-use super::run::Call;
 use crate::connection::Asked;
 use crate::task::Task;
 use crate::task::failure::{Failure, FailureCause};
+use crate::task::run::{ApprovalOutcome, Call, WorkflowError};
 
 impl Task {
     /// Asks people to approve an action, and waits for their decision, in the way that [`Task::sleep`] describes.

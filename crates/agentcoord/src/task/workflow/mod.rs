@@ -1,11 +1,9 @@
 //! Lets a handler save its steps, and wait without holding a worker.
 //!
-//! Each method opens a [`Call`] in the task's [`Run`], looks for what an earlier run has saved under the same name, and
+//! Each method opens a [`Call`] in the task's current run, looks for what an earlier run has saved under the same name, and
 //! only does what's left. The halves that take a `Call` are shared with Python.
 
 mod approval;
-mod error;
-mod run;
 mod sleep;
 mod step;
 mod subtasks;
@@ -18,20 +16,18 @@ use std::time::Duration;
 use agentcoord_core::workflow::{SaveStep, SavedStep, StepKind};
 use agentcoord_core::{Error, Noun, Result, boxed};
 pub use approval::TaskApprovalBuilder;
-pub use error::{ApprovalOutcome, WorkflowError};
-pub use run::Call;
-pub(super) use run::Run;
 pub use subtasks::SubtasksBuilder;
 
 use super::Task;
 use super::failure::{Failure, Outcome, RetryPolicy};
+use super::run::{Call, WorkflowError};
 use crate::session::CoordinationClient;
 
 /// How long a failed handler's other steps get to save their results. They may be the reason that it gave up.
 const TIME_TO_SAVE: Duration = Duration::from_secs(30);
 
 impl Task {
-    /// Opens a call. `enclosing` is the step that the caller is inside of, if any.
+    /// Opens a call. `enclosing` is the step that contains the caller, if any.
     #[doc(hidden)]
     pub fn open_call(&self, kind: StepKind, name: &str, enclosing: Option<&str>) -> Result<Call, WorkflowError> {
         self.run.get_or_init(Arc::default).open(kind, name, enclosing)

@@ -7,9 +7,8 @@ use agentcoord_core::time::millis;
 use agentcoord_core::workflow::{Awaited, SaveStep, StepKind};
 use futures_util::FutureExt;
 
-use super::error::WorkflowError;
-use super::run::Call;
 use crate::task::Task;
+use crate::task::run::{Call, WorkflowError};
 
 impl Task {
     /// Waits until `duration` has passed since the task first made this call.

@@ -6,10 +6,9 @@ use agentcoord_core::{Result, boxed, json};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::error::WorkflowError;
-use super::run::Call;
 use crate::task::Task;
 use crate::task::failure::{FailureCause, IntoFailure};
+use crate::task::run::{Call, WorkflowError};
 
 tokio::task_local! {
     /// The claim and the name of the step whose function is running.

@@ -10,11 +10,10 @@ use agentcoord_core::workflow::{Awaited, SaveStep, SavedStep, SpawnSubtasks, Ste
 use agentcoord_core::{Error, Noun, Result, boxed, json, limits};
 use futures_util::future::BoxFuture;
 
-use super::error::WorkflowError;
-use super::run::Call;
 use crate::session::timeout_millis;
 use crate::task::Task;
 use crate::task::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
+use crate::task::run::{Call, WorkflowError};
 
 /// The subtasks that hadn't completed when the wait ended, by short ID. This is the step's saved value, because those
 /// can still change. A completed task can't, so its result is read again on each replay.

@@ -7,9 +7,8 @@ use agentcoord_core::Result;
 use agentcoord_core::time::{LeaseMs, NEVER};
 use agentcoord_core::workflow::{Awaited, SavedStep, Wait};
 
-use super::error::WorkflowError;
-use super::run::Call;
 use crate::task::Task;
+use crate::task::run::{Call, WorkflowError};
 
 impl Task {
     /// Returns what has been saved for a wait. Unless the task has been past it before, this first lets the running

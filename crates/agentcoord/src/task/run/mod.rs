@@ -1,5 +1,7 @@
 //! One run of a handler: the calls that it has made, the ones in progress, and whether it has to end.
 
+mod error;
+
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fmt::{self, Display};
 use std::sync::Arc;
@@ -11,14 +13,14 @@ use agentcoord_core::{Error, Result, limits};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OnceCell};
 
-use super::error::WorkflowError;
-use crate::task::failure::{Failure, RetryPolicy};
+pub use self::error::{ApprovalOutcome, WorkflowError};
+use super::failure::{Failure, RetryPolicy};
 
 /// How long a wait is held up by running steps before it logs that.
 const NOTICE_DELAY: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
-pub(in crate::task) struct Run {
+pub(super) struct Run {
     /// What earlier runs have saved. A run uses each name once, so it never has to look up its own steps.
     saved: OnceCell<HashMap<String, SavedStep>>,
     // Never held across an await.
