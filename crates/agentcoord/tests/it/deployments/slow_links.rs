@@ -19,6 +19,8 @@ const BYTES_PER_SECOND: u32 = 350_000;
 const PATIENCE: Duration = Duration::from_millis(1500);
 
 /// Starts a slow link to a port, and returns its URL. Like a real link, it buffers little.
+///
+/// On a single-threaded runtime, the link stands still while the test encodes a large request, and can look dead.
 fn start_slow_link(port: u16) -> String {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_recv_buffer_size(32 * 1024).unwrap();
@@ -58,7 +60,7 @@ fn task_of_size(title: &str, bytes: usize) -> NewTask {
     task
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn queued_calls_neither_time_out_nor_use_up_their_patience() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
@@ -72,7 +74,7 @@ async fn queued_calls_neither_time_out_nor_use_up_their_patience() {
     assert_eq!(client.store().await.unwrap().now().await.unwrap().0.pending, 25);
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_request_or_reply_may_take_longer_than_the_timeout() {
     let server = RedisServer::start();
     let url = start_slow_link(server.port());
@@ -137,7 +139,7 @@ async fn neither_further_requests_nor_wake_ups_keep_an_unanswered_call_alive() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stopping_worker_sends_all_its_results() {
     let server = RedisServer::start();
     let (_env, client) = open_session(&start_slow_link(server.port())).await;
