@@ -139,7 +139,7 @@ async fn neither_further_requests_nor_wake_ups_keep_an_unanswered_call_alive() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn stopping_worker_sends_all_its_results() {
     let server = RedisServer::start();
     let (_env, client) = open_session(&start_slow_link(server.port())).await;
