@@ -34,7 +34,8 @@ ODD_VALUES = [
     timedelta.max,
 ]
 TIMEOUTS = {"wait", "timeout", "grace"}
-DURATIONS = TIMEOUTS | {"seconds", "ttl", "lease", "backoff", "delay", "expires_in", "threshold"}
+DURATIONS = TIMEOUTS | {"seconds", "ttl", "lease", "backoff", "delay", "expires_in", "threshold", "duration"}
+WORKFLOW_METHODS = {"step", "approval", "subtasks", "sleep"}
 # What PyO3's own errors say, or leave in their notes.
 PYO3 = re.compile("extract|while processing|argument '|not an instance of|cannot be (cast|converted|interpreted)")
 
@@ -55,24 +56,51 @@ class Api:
             for name, method in inspect.getmembers(cls, inspect.isroutine):
                 if not name.startswith("_") and getattr(method, "__module__", None):
                     for parameter in inspect.signature(method).parameters.values():
-                        if parameter.name != "self":
+                        # A step passes `args` and `kwargs` on to its function.
+                        if parameter.name not in {"self", "args", "kwargs"}:
                             yield cls.__name__, name, parameter.name
 
     def call(self, cls, name, parameter, value):
+        if cls == "Task" and name in WORKFLOW_METHODS:
+            self._call_in_worker(name, parameter, value)
+            return
+
         held = []
         try:
             method = getattr(self._instance(cls, held), name)
-            parameters = inspect.signature(method).parameters
-            arguments = {key: value for key, value in self._defaults().items() if key in parameters}
-            arguments[parameter] = value
-            paths = [arguments.pop("paths")] if "paths" in arguments else []
-
             if name in {"claim_task", "work"}:
                 self.coord.create_task("ready")
-            held.append(method(*paths, **arguments))
+            held.append(self._invoke(method, parameter, value))
+            if name == "watch_task":
+                next(held[-1])
         finally:
             for item in reversed(held):
                 self._let_go(item)
+
+    def _call_in_worker(self, name, parameter, value):
+        """Calls a task's method from a handler, where a wait doesn't block."""
+        errors = []
+
+        def handle(task):
+            try:
+                self._invoke(getattr(task, name), parameter, value)
+            except agentcoord.Suspended:
+                raise
+            except BaseException as error:
+                errors.append(error)
+
+        self.coord.create_task("workflow")
+        self.coord.work(handle, limit=1)
+        if errors:
+            raise errors[0]
+
+    def _invoke(self, method, parameter, value):
+        parameters = inspect.signature(method).parameters
+        arguments = {key: value for key, value in self._defaults().items() if key in parameters}
+        arguments[parameter] = value
+        positional = [key for key, each in parameters.items() if key == "paths" or each.kind is each.POSITIONAL_ONLY]
+        values = [arguments.pop(key) for key in positional]
+        return method(*values, **arguments)
 
     def _instance(self, cls, held):
         coord = self.coord
@@ -91,13 +119,16 @@ class Api:
         return held[-1]
 
     def _defaults(self):
-        words = "title what reason note message text context description action_type decision_type"
+        words = "title what reason note message text context description action_type decision_type by"
         return {
             **dict.fromkeys(words.split(), "text"),
-            **dict.fromkeys(["seconds", "ttl", "lease", "permits"], 60),
+            **dict.fromkeys(["seconds", "ttl", "lease", "permits", "duration"], 60),
             "name": "amber",
             "paths": "file",
             "tasks": "title",
+            "new_tasks": "title",
+            "function": lambda: None,
+            "verdict": "approve",
             "task_id": self.task_id,
             "task_ids": self.task_id,
             "thread": self.thread,
@@ -132,7 +163,9 @@ def test_every_argument_either_works_or_is_refused_clearly(api):
                 pass
             except BaseException as error:
                 text = " ".join([str(error), *getattr(error, "__notes__", [])])
-                if type(error) is not TypeError or parameter not in text or PYO3.search(text):
+                is_fatal_misuse = type(error) is agentcoord.Fatal and name in WORKFLOW_METHODS
+                is_clear = is_fatal_misuse or (type(error) is TypeError and parameter in text)
+                if not is_clear or PYO3.search(text):
                     unclear.append(f"{cls}.{name}({parameter}={value!r:.30}): {error!r}")
 
     assert not unclear, "\n".join(unclear)
