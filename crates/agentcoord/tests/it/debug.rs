@@ -7,7 +7,7 @@ use std::path::Path;
 
 use agentcoord::approver::{KeyList, Roll};
 use agentcoord::purge::Purge;
-use agentcoord::{Approvers, Asked, Config, NewTask, TempWorkspace};
+use agentcoord::{Approvers, Asked, Config, NewTask, StepKind, TempWorkspace};
 use agentcoord_testkit::redis_server::RedisServer;
 use walkdir::{DirEntry, WalkDir};
 
@@ -17,9 +17,9 @@ const PASSWORD: &str = "hunter2-correct-horse";
 const MAX_BYTES: usize = 1_000;
 
 /// The types that only hold what their caller gave them or asked for, and never see the configuration.
-const PLAIN_DATA: &str = "Advisory Anchor BackendChange BackendChoice Ballot Decision Doubt Entry Failure Fate Missing \
-    OutcomeKind ProcessLifetime Purged RedisNow Report Spelling Standing StreamItem Switched TaskOutcome WorkerSummary \
-    Workspace";
+const PLAIN_DATA: &str = "Advisory Anchor ApprovalOutcome BackendChange BackendChoice Ballot Decision Doubt Entry \
+    Failure FailureCause Fate Missing OutcomeKind ProcessLifetime Purged RedisNow Report Spelling Standing StreamItem \
+    Switched TaskOutcome WorkerSummary WorkflowError Workspace";
 
 /// The parts of `src/` that only the CLI and the Python package use.
 const INTERNAL: [&str; 9] = [
@@ -123,6 +123,12 @@ async fn debug_is_short_and_hides_the_password() {
         client.worker([])
     );
     check!(client.wait_task(&id), client.wait_tasks(vec![&id; 1_000]));
+    check!(
+        client.watch_task(id.as_ref()).await.unwrap(),
+        task.open_call(StepKind::Step, "draft", None).unwrap(),
+        task.approval("publish", "Publish the draft"),
+        task.subtasks("reviews", [NewTask::titled("Review")])
+    );
     check!(
         client.post_thread("News", "Hello"),
         client.reply("1234", "Hello"),
