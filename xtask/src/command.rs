@@ -73,7 +73,7 @@ pub(crate) fn outputs(command: &mut Command) -> Result<(String, String)> {
     Ok((stdout, stderr))
 }
 
-/// Returns those of cargo's JSON messages that describe something it has compiled or reused.
+/// Returns cargo's JSON messages about the artifacts it compiled or reused.
 pub(crate) fn parse_artifacts(messages: &str) -> Vec<Value> {
     // Macros can print lines of their own.
     let messages = messages
