@@ -3,7 +3,8 @@
 -- Records a heartbeat.
 local function record_heartbeat(session, progress)
     local last = get('pulse', session)
-    put('pulse', session, {beat = now, progress = not progress and last and last.progress or now})
+    local progress_at = not progress and last and last.progress or now
+    put('pulse', session, {beat = now, progress = progress_at, handlers = last and last.handlers or nil})
 end
 
 local function last_heartbeat(id)
@@ -68,7 +69,7 @@ local function record_actor_heartbeat(actor, progress)
         local ancestor = #part == 32 and string.find(part, '^%x+$') and get('pulse', part)
         -- An ended session's heartbeat record has been deleted, and must not be recreated.
         if ancestor then
-            put('pulse', part, {beat = now, progress = ancestor.progress})
+            put('pulse', part, {beat = now, progress = ancestor.progress, handlers = ancestor.handlers})
         end
     end
 end

@@ -1,8 +1,10 @@
 //! Requests, replies and queries for agents and their sessions.
 
+mod handlers;
 mod record;
 
 use async_trait::async_trait;
+pub use handlers::{FullPulseRecord, HandlerPulse, HandlerReport, HungTask, SendHeartbeat};
 pub use record::{AgentRecord, PulseRecord, SessionRecord};
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +15,10 @@ use crate::op::Verb;
 use crate::owner::Owner;
 use crate::time::WallMs;
 use crate::{check, limits};
+
+/// The reason that every backend records for an expired process. `session_ends_without_heartbeat` holds them to it.
+#[doc(hidden)]
+pub const EXPIRY_REASON: &str = "no heartbeat";
 
 /// What keeps a session alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -412,7 +418,7 @@ pub struct Agent {
     pub metadata: Option<String>,
     /// Milliseconds since its last heartbeat.
     pub heartbeat_age: u64,
-    /// Milliseconds since it last made progress.
+    /// Milliseconds since it last made progress. A worker is judged by its quietest handler.
     pub progress_age: u64,
     /// The time of its last heartbeat.
     pub last_heartbeat: WallMs,
@@ -478,6 +484,18 @@ pub struct Suspect {
     pub evidence: String,
 }
 
+/// A process whose session expired because its heartbeats stopped.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExpiredSession {
+    /// The agent as it was in that session, and the evidence.
+    pub suspect: Suspect,
+    /// Whether its name has passed to another session since.
+    pub is_replaced: bool,
+    /// Whether its name still stands for this session. A command that acts for another agent only borrows the name.
+    pub has_name: bool,
+}
+
 impl Suspect {
     /// Returns a suspect if the agent has gone `threshold` milliseconds without a heartbeat or without progress.
     #[must_use]
@@ -495,10 +513,7 @@ impl Suspect {
             return Some(suspect(Suspicion::Silent, evidence));
         }
 
-        // An agent with no locks or tasks has nothing to be stuck on, and isn't holding anyone up.
-        let holds_nothing = agent.locks.is_empty() && agent.tasks == 0;
-        let is_exempt = holds_nothing || agent.waiting_for.is_some() || agent.busy_for.is_some();
-        if is_exempt || agent.progress_age < threshold {
+        if !agent.is_expected_to_progress() || agent.progress_age < threshold {
             return None;
         }
 
@@ -515,12 +530,16 @@ impl Suspect {
 }
 
 impl Agent {
+    /// Returns whether the agent holds something, and is neither waiting nor busy.
+    fn is_expected_to_progress(&self) -> bool {
+        matches!(self.state, AgentState::Active | AgentState::Stuck)
+    }
+
     /// Reevaluates whether the agent is stuck, using a custom threshold in milliseconds. By default, [`Agent::state`]
     /// is based on [`limits::HUNG_THRESHOLD`].
     #[must_use]
     pub fn stuck_after(mut self, threshold: u64) -> Self {
-        // In both of these states, the agent holds something and isn't waiting.
-        if matches!(self.state, AgentState::Active | AgentState::Stuck) {
+        if self.is_expected_to_progress() {
             self.state = if self.progress_age >= threshold {
                 AgentState::Stuck
             } else {
@@ -544,5 +563,6 @@ pub trait AgentRegistry: Send + Sync {
     ///
     /// # Behavior
     /// - `hung_agents_are_silent_or_stuck`; `waiting_and_busy_are_never_stuck`.
+    /// - `waiting_for_another_task_is_no_excuse`.
     async fn hung(&self, threshold: u64) -> Result<Vec<Suspect>>;
 }

@@ -11,6 +11,8 @@ pub const SESSION_TTL: u64 = 30_000; // ms
 pub const SHELL_SESSION_TTL: u64 = 3_600_000; // ms
 /// How long an agent can hold a lock or task without progress before it counts as stuck (`stuck_after` setting).
 pub const HUNG_THRESHOLD: u64 = 300_000; // ms
+/// How long `hung` lists a process after its session has expired.
+pub const EXPIRED_LISTING: u64 = 3_600_000; // ms
 
 // Waiting
 

@@ -10,7 +10,7 @@ macro_rules! with_all_verbs {
     ($then:ident) => {
         $then! {
             agent/register: RegisterAgent,
-            agent/heartbeat: Heartbeat,
+            agent/heartbeat: SendHeartbeat,
             agent/update: UpdateAgent,
             agent/deregister: Deregister,
             agent/evict: EvictAgent,

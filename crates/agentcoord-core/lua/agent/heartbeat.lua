@@ -1,9 +1,46 @@
 -- agent/heartbeat: records a heartbeat, and progress if the caller made any. It's the only mutation with no event.
--- request {progress}
+-- request {progress, handlers, is_complete}
 -- returns {ttl}
+
+local function record_handlers(session, request)
+    local pulse = edit('pulse', session)
+    local earlier = {unpack(pulse.handlers or {})}
+
+    local handlers = {}
+    for _, report in ipairs(request.handlers or {}) do
+        local handler = {
+            token = report.token,
+            progress = math.max(0, now - report.quiet_for),
+            busy_until = report.busy_for and now + report.busy_for,
+            is_waiting = report.is_waiting,
+        }
+        -- A worker doesn't know what its commands have reported themselves.
+        for position, known in ipairs(earlier) do
+            if known.token == report.token then
+                table.remove(earlier, position)
+                handler.progress = math.max(handler.progress, known.progress)
+                handler.busy_until = handler.busy_until or known.busy_until
+                break
+            end
+        end
+        handlers[#handlers + 1] = handler
+    end
+
+    if not request.is_complete then
+        -- The worker has put its quietest handlers first, so those are the last to be cut off.
+        for _, handler in ipairs(handlers) do
+            earlier[#earlier + 1] = handler
+        end
+        handlers = earlier
+    end
+
+    pulse.handlers = #handlers > 0 and {unpack(handlers, 1, math.min(#handlers, WORK_PER_STEP))} or nil
+    put('pulse', session, pulse)
+end
 
 return run_step(function(request)
     local actor = require_actor_without_heartbeat()
     record_actor_heartbeat(actor, request.progress)
+    record_handlers(actor.id, request)
     return {ttl = actor.session.ttl}
 end)

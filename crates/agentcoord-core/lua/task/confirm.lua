@@ -3,7 +3,9 @@
 -- returns claimed {..} | queued {ticket, tick_in?} | lapsed {ticket}
 
 return run_step(function(request)
-    local actor = require_actor()
+    -- Asking again isn't progress, but getting a task is.
+    local actor = require_actor_without_heartbeat()
+    record_actor_heartbeat(actor, false)
     local ticket = request.ticket
     local waiter = edit('task_ticket', ticket)
     if not waiter or waiter.session ~= actor.id then
@@ -28,6 +30,7 @@ return run_step(function(request)
         task.begin_claim(record, waiter.session, waiter.agent, waiter.name, ticket)
     end
 
+    record_heartbeat(actor.id, true)
     delete('task_ticket', ticket)
     record.offer = nil
     record.claimed_at = wall

@@ -1,8 +1,8 @@
 //! The rules for agents and sessions.
 
 use crate::agent::{
-    Beat, Deregister, Deregistered, EvictAgent, Evicted, Heartbeat, LeaveAgent, Register, RegisterAgent, Registered,
-    SessionKind, Tick, Ticked, UpdateAgent,
+    Beat, Deregister, Deregistered, EvictAgent, Evicted, FullPulseRecord, HandlerPulse, LeaveAgent, Register,
+    RegisterAgent, Registered, SendHeartbeat, SessionKind, Tick, Ticked, UpdateAgent,
 };
 use crate::engine::LEADER;
 use crate::error::{Noun, Policy, Refusal};
@@ -297,11 +297,46 @@ pub(super) fn has_mail(step: &mut Step<'_>, name: &str) -> StepResult<bool> {
     Ok(!step.scan(&Range::under(&["inbox", &address]), 1)?.is_empty())
 }
 
-pub(super) fn heartbeat(step: &mut Step<'_>, request: Heartbeat) -> StepResult<Beat> {
+pub(super) fn heartbeat(step: &mut Step<'_>, request: SendHeartbeat) -> StepResult<Beat> {
     let actor = step.require_actor_without_heartbeat()?;
     // A heartbeat alone isn't progress, because the thread that sends it keeps running while the agent is hung.
     step.record_actor_heartbeat(&actor, request.progress)?;
+    record_handlers(step, actor.id.as_str(), &request)?;
     Ok(Beat { ttl: actor.session.ttl })
+}
+
+fn record_handlers(step: &mut Step<'_>, session: &str, request: &SendHeartbeat) -> StepResult<()> {
+    let Some(mut pulse) = step.get::<FullPulseRecord>(session)? else {
+        return Ok(());
+    };
+    let mut earlier = pulse.handlers.take().unwrap_or_default();
+
+    let mut handlers = Vec::new();
+    for report in &request.handlers {
+        let mut handler = HandlerPulse {
+            token: report.token,
+            progress: step.now.saturating_sub(report.quiet_for),
+            busy_until: report.busy_for.map(|left| step.now + left),
+            is_waiting: report.is_waiting,
+        };
+        // A worker doesn't know what its commands have reported themselves.
+        if let Some(position) = earlier.iter().position(|known| known.token == report.token) {
+            let known = earlier.remove(position);
+            handler.progress = handler.progress.max(known.progress);
+            handler.busy_until = handler.busy_until.or(known.busy_until);
+        }
+        handlers.push(handler);
+    }
+
+    if !request.is_complete {
+        // The worker has put its quietest handlers first, so those are the last to be cut off.
+        earlier.append(&mut handlers);
+        handlers = earlier;
+    }
+    handlers.truncate(limits::WORK_PER_STEP);
+
+    pulse.handlers = (!handlers.is_empty()).then_some(handlers);
+    step.put(session, &pulse)
 }
 
 pub(super) fn update(step: &mut Step<'_>, request: UpdateAgent) -> StepResult<Beat> {

@@ -1,12 +1,12 @@
 //! Ends sessions, and hands over what they held, a bounded amount per step.
 
-use crate::agent::SessionKind;
+use crate::agent::{EXPIRY_REASON, FullPulseRecord, SessionKind};
 use crate::engine::session_end_topic;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
 use crate::machine::{lock, succession, task};
 use crate::principal::Principal;
-use crate::record::{PulseRecord, SessionRecord};
+use crate::record::SessionRecord;
 use crate::table::{Table, index};
 
 /// Handles a session that's due: extends its deadline if there was a heartbeat, ends it if it has expired, or continues
@@ -26,7 +26,7 @@ pub(super) fn handle_due(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     }
 
     let reason = match session.kind {
-        SessionKind::Process => "no heartbeat",
+        SessionKind::Process => EXPIRY_REASON,
         SessionKind::Shell => "no call within its time to live",
     };
     end_session(step, key, session, reason).map(drop)
@@ -88,7 +88,7 @@ pub(super) fn release_holdings(step: &mut Step<'_>, key: &str, mut session: Sess
         // to it.
         session.settling = None;
         step.put(key, &session)?;
-        step.delete::<PulseRecord>(key)?;
+        step.delete::<FullPulseRecord>(key)?;
     }
     Ok(holdings.len() as u64)
 }

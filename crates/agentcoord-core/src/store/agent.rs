@@ -3,80 +3,26 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
-use futures_util::future::{try_join, try_join_all, try_join3, try_join4};
+use futures_util::future::{try_join, try_join3, try_join4};
 
+use super::holdings::Holdings;
 use super::{MAX_CANDIDATES, Store, record_keys};
-use crate::agent::{Agent, AgentRegistry, AgentState, Identity, SessionKind, Suspect};
+use crate::agent::{Agent, AgentRegistry, AgentState, HungTask, Identity, SessionKind, Suspect, Suspicion};
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix, Ticket};
 use crate::lock::LockPath;
-use crate::record::{
-    AgentRecord, ApprovalRecord, KeyRecord, LockRecord, LockTicketRecord, PulseRecord, SessionRecord, State, TaskRecord,
-};
-use crate::table::{Entry, Keyed, Range, Table, index};
+use crate::record::{AgentRecord, KeyRecord, PulseRecord, SessionRecord, State, TaskRecord};
+use crate::table::{Keyed, Range, Table, index};
 use crate::task::TaskStatus;
-use crate::time::{LeaseClock, LeaseMs, WallMs};
+use crate::time::{LeaseClock, LeaseMs};
 use crate::{boxed, limits};
 
-/// What an agent's sessions hold and are waiting for.
-#[derive(Clone, Debug, Default)]
-struct Holdings {
-    locks: Vec<LockRecord>,
-    tasks: Vec<TaskRecord>,
-    waits: Vec<String>,
-    /// Pending approvals, and when each was requested.
-    approvals: Vec<(String, WallMs)>,
-}
-
-impl Holdings {
-    fn add(&mut self, other: &Self) {
-        self.locks.extend(other.locks.iter().cloned());
-        self.tasks.extend(other.tasks.iter().cloned());
-        self.waits.extend(other.waits.iter().cloned());
-        self.approvals.extend(other.approvals.iter().cloned());
-    }
-
-    fn is_empty(&self) -> bool {
-        self.locks.is_empty() && self.tasks.is_empty()
-    }
-
-    /// Lists what the agent is waiting for. An approval doesn't count if the agent has taken a lock or a task since
-    /// requesting it.
-    fn describe_waits(&self) -> Vec<String> {
-        let locked_at = self.locks.iter().map(|lock| lock.since);
-        let claimed_at = self.tasks.iter().filter_map(|task| task.claimed_at);
-        let last_acquired_at = locked_at.chain(claimed_at).max();
-
-        // Each of a worker's idle slots waits for a task of its own.
-        let mut waits = self.waits.clone();
-        waits.dedup();
-        for (key, requested_at) in &self.approvals {
-            if last_acquired_at.is_none_or(|at| at <= *requested_at) {
-                waits.push(format!("approval {key}"));
-            }
-        }
-        waits
-    }
-
-    /// Describes what the agent is doing: its newest task's title, or else its own description, or else the reason for
-    /// its newest lock.
-    fn describe_activity(&self, working_on: Option<&String>) -> Option<String> {
-        let newest_task = self.tasks.iter().max_by_key(|task| task.claimed_at);
-        let locks_with_intent = self.locks.iter().filter(|lock| lock.intent.is_some());
-        let newest_lock = locks_with_intent.max_by_key(|lock| lock.since);
-
-        let title = newest_task.map(|task| &task.title);
-        let intent = newest_lock.and_then(|lock| lock.intent.as_ref());
-        title.or(working_on).or(intent).cloned()
-    }
-}
-
 /// An agent, its newest session and that session's last heartbeat.
-struct AgentRows {
-    key: String,
-    agent: AgentRecord,
-    session: SessionRecord,
-    heartbeat: Option<PulseRecord>,
+pub(super) struct AgentRows {
+    pub(super) key: String,
+    pub(super) agent: AgentRecord,
+    pub(super) session: SessionRecord,
+    pub(super) heartbeat: Option<PulseRecord>,
 }
 
 impl AgentRows {
@@ -129,75 +75,6 @@ impl Store {
             }
         }
         Ok((live, state.clock))
-    }
-
-    /// Reads an index that's keyed by session, either for the given sessions or for all of them.
-    #[boxed]
-    async fn scan_by_session(&self, index: &str, sessions: Option<&[String]>) -> Result<Vec<Entry>> {
-        let Some(sessions) = sessions else {
-            return self.scan_all(Range::under(&[index])).await;
-        };
-
-        let scans = sessions
-            .iter()
-            .map(|session| self.scan_all(Range::under(&[index, session])));
-        Ok(try_join_all(scans).await?.concat())
-    }
-
-    #[boxed]
-    async fn read_holdings(&self, sessions: Option<&[String]>) -> Result<BTreeMap<String, Holdings>> {
-        let (owned, requested) = try_join(
-            self.scan_by_session("own", sessions),
-            self.scan_by_session("asks", sessions),
-        )
-        .await?;
-
-        let mut by_session: BTreeMap<String, Holdings> = BTreeMap::new();
-        let mut lock_keys = Vec::new();
-        let mut ticket_keys = Vec::new();
-        let mut task_keys = Vec::new();
-        for entry in owned {
-            let [_, session, table, key] = entry.parts()[..] else {
-                continue;
-            };
-            match Table::parse(table) {
-                Some(Table::Lock) => lock_keys.push(key.to_owned()),
-                Some(Table::LockTicket) => ticket_keys.push(key.to_owned()),
-                Some(Table::Task) => task_keys.push(key.to_owned()),
-                Some(Table::TaskTicket) => {
-                    let holdings = by_session.entry(session.to_owned()).or_default();
-                    holdings.waits.push("a task".to_owned());
-                }
-                _ => {}
-            }
-        }
-
-        let (locks, tickets, tasks, approvals) = try_join4(
-            self.get_all::<LockRecord>(&lock_keys),
-            self.get_all::<LockTicketRecord>(&ticket_keys),
-            self.get_all::<TaskRecord>(&task_keys),
-            self.get_keyed::<ApprovalRecord>(record_keys(&requested)),
-        )
-        .await?;
-
-        for lock in locks.into_iter().flatten() {
-            by_session.entry(lock.session.to_string()).or_default().locks.push(lock);
-        }
-        for ticket in tickets.into_iter().flatten() {
-            let paths: Vec<&str> = ticket.paths.iter().map(LockPath::as_str).collect();
-            let holdings = by_session.entry(ticket.session.to_string()).or_default();
-            holdings.waits.push(paths.join(", "));
-        }
-        for task in tasks.into_iter().flatten() {
-            let Some(session) = &task.session else { continue };
-            by_session.entry(session.to_string()).or_default().tasks.push(task);
-        }
-        for Keyed { key, record } in approvals {
-            let Some(session) = &record.session else { continue };
-            let holdings = by_session.entry(session.to_string()).or_default();
-            holdings.approvals.push((key, record.requested_at));
-        }
-        Ok(by_session)
     }
 
     /// Reads sessions and their heartbeats, in the same order as `ids`.
@@ -300,6 +177,30 @@ impl Store {
             .resolve::<AgentRecord>(Noun::Agent, &typed, |agent| &agent.id)
             .await?;
         Ok(agent.key)
+    }
+
+    /// Lists a stuck worker's tasks whose handlers have gone `threshold` milliseconds without progress, quietest first.
+    pub async fn hung_tasks(&self, suspect: &Suspect, threshold: u64) -> Result<Vec<HungTask>> {
+        if suspect.verdict != Suspicion::Stuck || suspect.agent.tasks == 0 {
+            return Ok(Vec::new());
+        }
+
+        let live = self.scan_all(Range::under(&["live", &suspect.agent.key])).await?;
+        let (holdings, State { clock, .. }) =
+            try_join(self.read_holdings(Some(&record_keys(&live))), self.state()).await?;
+
+        let mut tasks: Vec<HungTask> = holdings
+            .values()
+            .flat_map(|held| held.list_active_handlers(clock.now))
+            .filter(|handler| clock.now.saturating_sub(handler.pulse.progress) >= threshold)
+            .map(|handler| HungTask {
+                key: handler.task_key.clone(),
+                title: handler.title.clone(),
+                last_progress: clock.wall_at(handler.pulse.progress),
+            })
+            .collect();
+        tasks.sort_by_key(|task| task.last_progress);
+        Ok(tasks)
     }
 
     /// Reads a session, whether live or ended. Returns `None` once it has been pruned from the history.
@@ -412,7 +313,12 @@ fn describe_agents(
     described
 }
 
-fn describe_agent(rows: AgentRows, mut held: Holdings, snoozed_until: Option<LeaseMs>, state: &State) -> Agent {
+pub(super) fn describe_agent(
+    rows: AgentRows,
+    mut held: Holdings,
+    snoozed_until: Option<LeaseMs>,
+    state: &State,
+) -> Agent {
     held.locks.sort_by_key(|lock| std::cmp::Reverse(lock.since));
     let is_live = rows.is_live(state);
     let AgentRows {
@@ -426,7 +332,19 @@ fn describe_agent(rows: AgentRows, mut held: Holdings, snoozed_until: Option<Lea
     let now = clock.now;
     let (beat, progress) = heartbeat.map_or((now, now), |heartbeat| (heartbeat.beat, heartbeat.progress));
 
-    let busy_until = session.busy_until.max(snoozed_until);
+    // A worker is judged by its quietest handler, whatever the others are doing, unless it's busy as a whole.
+    let all_busy_until = session.busy_until.max(snoozed_until).filter(|until| *until > now);
+    let quietest = match all_busy_until {
+        Some(_) => None,
+        None => held.list_active_handlers(now).first().copied(),
+    };
+    let (progress, doing) = match quietest {
+        Some(handler) => (handler.pulse.progress, Some(handler.title.clone())),
+        None => (progress, held.describe_activity(session.working_on.as_ref())),
+    };
+
+    let announced = held.handlers.iter().filter_map(|handler| handler.pulse.busy_until);
+    let busy_until = announced.max().max(all_busy_until);
     let busy_for = busy_until.filter(|until| *until > now).map(|until| until - now);
     let heartbeat_age = now.saturating_sub(beat);
     let progress_age = now.saturating_sub(progress);
@@ -434,13 +352,14 @@ fn describe_agent(rows: AgentRows, mut held: Holdings, snoozed_until: Option<Lea
     // A process sends a heartbeat every third of its TTL, so this means that it has missed one.
     let is_silent = session.kind == SessionKind::Process && heartbeat_age > session.ttl / 3 * 2;
     let waits = held.describe_waits();
+    let is_waiting = !waits.is_empty() || held.handlers.iter().any(|handler| handler.pulse.is_waiting);
     let state = if !is_live {
         AgentState::Gone
     } else if is_silent {
         AgentState::Silent
-    } else if !waits.is_empty() {
+    } else if is_waiting && quietest.is_none() {
         AgentState::Waiting
-    } else if busy_for.is_some() {
+    } else if busy_for.is_some() && quietest.is_none() {
         AgentState::Busy
     } else if held.is_empty() {
         // An agent with no locks or tasks has nothing to be stuck on, and isn't holding anyone up.
@@ -458,7 +377,7 @@ fn describe_agent(rows: AgentRows, mut held: Holdings, snoozed_until: Option<Lea
         role: agent.role,
         status: session.status,
         state,
-        doing: held.describe_activity(session.working_on.as_ref()),
+        doing,
         working_on: session.working_on,
         capabilities: agent.capabilities,
         session: agent.session,
@@ -520,9 +439,21 @@ impl AgentRegistry for Store {
 
     async fn hung(&self, threshold: u64) -> Result<Vec<Suspect>> {
         let agents = self.list(false).await?;
-        Ok(agents
-            .iter()
-            .filter_map(|agent| Suspect::detect(agent, threshold))
-            .collect())
+
+        let mut suspects = Vec::new();
+        for agent in &agents {
+            let Some(mut suspect) = Suspect::detect(agent, threshold) else {
+                continue;
+            };
+            let tasks = self.hung_tasks(&suspect, threshold).await?;
+            if let Some((quietest, others)) = tasks.split_first() {
+                suspect.evidence = match others.len() {
+                    0 => format!("{} on task {}", suspect.evidence, quietest.key),
+                    more => format!("{} on task {}, and {more} more", suspect.evidence, quietest.key),
+                };
+            }
+            suspects.push(suspect);
+        }
+        Ok(suspects)
     }
 }

@@ -14,6 +14,7 @@ pub mod edits;
 pub mod evictions;
 pub mod fences;
 pub mod history;
+pub mod hung;
 pub mod inboxes;
 pub mod issues;
 pub mod leases;

@@ -334,7 +334,8 @@ impl Generator {
                 };
                 self.encode(actor, body)
             }
-            7..12 => {
+            10..12 => self.report_handlers(),
+            7..10 => {
                 let actor = self.pick_agent();
                 let progress = self.random.one_in(3);
                 self.encode(actor, Heartbeat { progress })

@@ -1,12 +1,13 @@
 //! Which sessions are live, and which one is acting. This mirrors `lua/sessions.lua`.
 
 use super::{Step, StepResult};
+use crate::agent::FullPulseRecord;
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::Id;
 use crate::op::Actor;
 use crate::owner::session_ids;
 use crate::principal::Principal;
-use crate::record::{PulseRecord, SessionRecord};
+use crate::record::SessionRecord;
 use crate::time::LeaseMs;
 
 /// The acting session, verified to be live.
@@ -49,7 +50,7 @@ impl Step<'_> {
 
         for id in actor.session.parent.iter().flat_map(|parent| session_ids(parent)) {
             // An ended session's heartbeat record has been deleted, and must not be recreated.
-            if let Some(mut heartbeat) = self.get::<PulseRecord>(id)? {
+            if let Some(mut heartbeat) = self.get::<FullPulseRecord>(id)? {
                 heartbeat.beat = self.now;
                 self.put(id, &heartbeat)?;
             }
@@ -58,10 +59,13 @@ impl Step<'_> {
     }
 
     pub(crate) fn record_heartbeat(&mut self, session: &Id, progress: bool) -> StepResult<()> {
-        let mut heartbeat = self.get::<PulseRecord>(session.as_str())?.unwrap_or(PulseRecord {
-            beat: self.now,
-            progress: self.now,
-        });
+        let mut heartbeat = self
+            .get::<FullPulseRecord>(session.as_str())?
+            .unwrap_or(FullPulseRecord {
+                beat: self.now,
+                progress: self.now,
+                handlers: None,
+            });
 
         heartbeat.beat = self.now;
         if progress {
@@ -85,7 +89,9 @@ impl Step<'_> {
     }
 
     pub(crate) fn last_heartbeat(&mut self, session: &str) -> StepResult<LeaseMs> {
-        Ok(self.get::<PulseRecord>(session)?.map_or(0, |heartbeat| heartbeat.beat))
+        Ok(self
+            .get::<FullPulseRecord>(session)?
+            .map_or(0, |heartbeat| heartbeat.beat))
     }
 
     /// Returns the actor's name as records store it: `agent:<name>`, `human:<name>` or `system`.

@@ -367,7 +367,9 @@ pub(super) fn suspend_waiter(step: &mut Step<'_>, ticket: &str) -> StepResult<()
 }
 
 pub(in crate::machine) fn confirm(step: &mut Step<'_>, request: ConfirmTask) -> StepResult<Claim> {
-    let actor = step.require_actor()?;
+    // Asking again isn't progress, but getting a task is.
+    let actor = step.require_actor_without_heartbeat()?;
+    step.record_actor_heartbeat(&actor, false)?;
     let ticket = request.ticket;
     let waiter = step.get::<TaskTicketRecord>(ticket.as_str())?;
     let Some(mut waiter) = waiter.filter(|waiter| waiter.session == actor.id) else {
@@ -401,6 +403,7 @@ pub(in crate::machine) fn confirm(step: &mut Step<'_>, request: ConfirmTask) -> 
         (key, task)
     };
 
+    step.record_heartbeat(&actor.id, true)?;
     step.delete::<TaskTicketRecord>(ticket.as_str())?;
     task.offer = None;
     task.claimed_at = Some(step.wall);

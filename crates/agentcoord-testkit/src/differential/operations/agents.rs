@@ -1,6 +1,9 @@
 //! Random registrations and evictions.
 
-use agentcoord_core::agent::{EvictAgent, ProcessIdentity, Register, RegisterAgent, SessionKind};
+use agentcoord_core::agent::{
+    EvictAgent, HandlerReport, ProcessIdentity, Register, RegisterAgent, SendHeartbeat, SessionKind,
+};
+use agentcoord_core::ids::Token;
 use agentcoord_core::op::Actor;
 use agentcoord_core::owner::Owner;
 
@@ -9,6 +12,22 @@ use super::{CAPABILITIES, Generator, Request};
 const NAMES: [&str; 4] = ["ada", "bob", "grace hopper", "ada-2"];
 
 impl Generator {
+    pub(super) fn report_handlers(&mut self) -> Request {
+        let actor = self.pick_agent();
+        // Mostly a few handlers that keep coming up, and sometimes more than are stored.
+        let (most, tokens) = if self.random.one_in(4) { (64, 200) } else { (4, 5) };
+
+        let mut body = SendHeartbeat::default();
+        body.is_complete = self.random.one_in(3);
+        for _ in 0..self.random.below(most) {
+            let mut report = HandlerReport::new(Token(self.random.number() % tokens), self.random.number() % 60_000);
+            report.busy_for = self.random.one_in(3).then(|| self.random.number() % 60_000);
+            report.is_waiting = self.random.one_in(3);
+            body.handlers.push(report);
+        }
+        self.encode(actor, body)
+    }
+
     pub(super) fn evict(&mut self) -> Request {
         let actor = match self.random.below(4) {
             0 => self.pick_actor(),

@@ -1,0 +1,137 @@
+//! The progress of a worker's handlers. They share a session, so its own progress says nothing about any one of them.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Beat, Heartbeat};
+use crate::error::Result;
+use crate::ids::Token;
+use crate::op::Verb;
+use crate::table::{Entry, Record, Table, record};
+use crate::time::{LeaseMs, WallMs};
+use crate::{check, limits};
+
+/// Keeps a session alive, and reports on its handlers. This is the only verb that never produces an event.
+///
+/// Without any handlers, this is equivalent to a plain [`Heartbeat`].
+///
+/// # Behavior
+/// - `session_ends_without_heartbeat`; `heartbeat_is_not_progress`.
+/// - `each_handler_has_its_own_progress`; `handler_is_only_excused_by_its_own_wait_or_job`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct SendHeartbeat {
+    /// Whether the session as a whole has made progress.
+    pub progress: bool,
+    /// Up to 64 handlers.
+    pub handlers: Vec<HandlerReport>,
+    /// Whether to forget the session's other handlers.
+    pub is_complete: bool,
+}
+
+impl SendHeartbeat {
+    /// Reports on all of a session's handlers. If there are too many, this keeps those that are most likely to be hung.
+    #[must_use]
+    pub fn for_all(mut handlers: Vec<HandlerReport>) -> Self {
+        handlers.sort_by_key(|handler| {
+            let is_excused = handler.is_waiting || handler.busy_for.is_some_and(|left| left > 0);
+            (is_excused, std::cmp::Reverse(handler.quiet_for))
+        });
+        handlers.truncate(limits::WORK_PER_STEP);
+
+        Self {
+            progress: false,
+            handlers,
+            is_complete: true,
+        }
+    }
+
+    /// Reports that one handler has just made progress, and optionally that it has announced a long job.
+    #[must_use]
+    pub fn for_one(token: Token, busy_for: Option<u64>) -> Self {
+        Self {
+            progress: true,
+            handlers: vec![HandlerReport {
+                busy_for,
+                ..HandlerReport::new(token, 0)
+            }],
+            is_complete: false,
+        }
+    }
+}
+
+impl Verb for SendHeartbeat {
+    const NAME: &'static str = Heartbeat::NAME;
+    type Reply = Beat;
+
+    fn validate(&self) -> Result<()> {
+        for handler in &self.handlers {
+            check::range("busy_for", handler.busy_for.unwrap_or(0), 0, limits::DURATION)?;
+        }
+        check::range("handlers", self.handlers.len() as u64, 0, limits::WORK_PER_STEP as u64)
+    }
+}
+
+/// What a heartbeat says about one handler.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct HandlerReport {
+    /// The fencing token of its claim.
+    pub token: Token,
+    /// Milliseconds since it started or last made progress.
+    pub quiet_for: u64,
+    /// Milliseconds left in the job that it has announced. `None` changes nothing.
+    pub busy_for: Option<u64>,
+    /// Whether it's waiting, such as for a lock or an approval.
+    pub is_waiting: bool,
+}
+
+impl HandlerReport {
+    /// Reports on a handler that's neither busy nor waiting.
+    #[must_use]
+    pub fn new(token: Token, quiet_for: u64) -> Self {
+        Self {
+            token,
+            quiet_for,
+            busy_for: None,
+            is_waiting: false,
+        }
+    }
+}
+
+/// What's stored about one handler.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HandlerPulse {
+    pub(crate) token: Token,
+    pub(crate) progress: LeaseMs,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) busy_until: Option<LeaseMs>,
+    pub(crate) is_waiting: bool,
+}
+
+record! {
+    /// A [`PulseRecord`](super::PulseRecord) with all its fields. That type has been released, so it can't have more.
+    ///
+    /// It does no harm if an older release or a failover drops `handlers`, because the next heartbeat restores them.
+    #[doc(hidden)]
+    FullPulseRecord { beat: LeaseMs, progress: LeaseMs;; handlers: Vec<HandlerPulse> }
+}
+
+impl Record for FullPulseRecord {
+    const TABLE: Table = Table::Pulse;
+
+    fn entries(&self, _key: &str, _out: &mut Vec<Entry>) {}
+}
+
+/// A task whose handler has stopped making progress.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct HungTask {
+    /// The task's short ID.
+    pub key: String,
+    /// Its title.
+    pub title: String,
+    /// When its handler started or last made progress.
+    pub last_progress: WallMs,
+}
