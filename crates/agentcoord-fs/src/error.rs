@@ -24,9 +24,11 @@ pub(crate) enum Fault {
         source: Arc<io::Error>,
     },
     #[error(
-        "{resource} has been busy for {}s{}; if the process is stuck, kill it and try again",
+        "{resource} has been busy for {}s{}; if it's suspended, as after Ctrl-Z, resume it with `fg` or \
+         `kill -CONT {}`, and only kill it if it's stuck",
         waited.as_secs(),
-        pid.map(|p| format!(": process {p} is using it")).unwrap_or_default()
+        pid.map_or_else(|| ": another process is using it".to_owned(), |p| format!(": process {p} is using it")),
+        pid.map_or_else(|| "PID".to_owned(), |p| p.to_string())
     )]
     Stuck {
         resource: &'static str,

@@ -9,6 +9,7 @@ use agentcoord_core::mode::{ModeRow, ModeWord};
 use agentcoord_core::record::Event;
 use agentcoord_core::snapshot::Snapshot;
 
+use crate::error::Fault;
 use crate::ipc::fair_file_lock::FairFileLock;
 use crate::ipc::mode_word::ModeFile;
 use crate::layout::{self, Files};
@@ -201,6 +202,23 @@ impl Namespace {
         }
 
         self.write_snapshot(Snapshot::default())
+    }
+
+    /// Waits for the write lock as a writer would, without writing anything.
+    ///
+    /// # Errors
+    /// `Unavailable` if another process doesn't let go of it.
+    #[doc(hidden)]
+    pub fn probe_write_lock(&self) -> Result<()> {
+        if !self.database().exists()? {
+            return Ok(());
+        }
+
+        match self.database().lock_writes() {
+            Err(fault @ Fault::Stuck { .. }) => Err(fault.into()),
+            // Someone who may only read the workspace can't take the lock, which says nothing about its writers.
+            Ok(_) | Err(_) => Ok(()),
+        }
     }
 
     pub(crate) fn files(&self) -> &Files {
