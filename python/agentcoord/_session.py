@@ -8,6 +8,7 @@ import threading
 
 from . import _native
 from ._calls import logger, run
+from ._exits import fail_exiting_handlers
 from .errors import AgentCoordError
 
 
@@ -56,6 +57,7 @@ atexit.register(lambda: delete_temporary(*_temporary))
 
 @atexit.register
 def _end() -> None:
+    fail_exiting_handlers()
     call = _native.close_sessions()
     if call is None:
         return

@@ -13,6 +13,7 @@ from . import _native
 from ._awaiting import run
 from ._calls import log_warnings
 from ._endings import after_raise, after_return, is_interruption
+from ._exits import fail_exiting_handlers, on_event_loops
 from ._handling import handling
 from .records import Worked
 
@@ -99,6 +100,7 @@ class Pool(Generic[T]):
         running = asyncio.create_task(self._handle(task))
         self._running[task.token] = running
         self._jobs[task.token] = job
+        on_event_loops.add(task)
         # A callback runs even if the task is cancelled before it starts.
         running.add_done_callback(functools.partial(self._finish, job, task))
 
@@ -122,6 +124,7 @@ class Pool(Generic[T]):
         was_cancelled = task.token in self._cancelled
         self._cancelled.discard(task.token)
         del self._running[task.token], self._jobs[task.token]
+        on_event_loops.discard(task)
 
         try:
             ending = running.result()
@@ -140,6 +143,8 @@ class Pool(Generic[T]):
         job.finish(_native.Ending.release() if was_cancelled else ending)
 
     async def _shut_down(self) -> None:
+        if self._running:
+            fail_exiting_handlers()
         released = self._worker.shut_down()
         for token in self._running:
             self._cancel(token)

@@ -20,6 +20,7 @@ from ._async.workflow import WorkflowMethods
 from ._awaiting import lane, lock_around, pending, run
 from ._calls import call_site
 from ._endings import after_block
+from ._exits import fail_exiting_handlers
 from ._native import Ending, Message
 from ._new_task import NewTask, encode
 from ._parse import Duration, Path, Paths, Priority, Timeout, Words
@@ -67,6 +68,7 @@ class CoordinationClient:
 
     def __init__(self, session: _native.Session) -> None:
         self._session = session
+        self._has_worked = False
         self._assigned_name: str | None = None
         self.agents = AgentRegistry(session)
         self.tasks = TaskQueue(session)
@@ -140,7 +142,13 @@ class CoordinationClient:
 
     async def close(self) -> None:
         """Closes the session, and returns once it has closed. Does nothing in a process that inherited it."""
-        call = self._session.close()
+        await self._close(has_finished_block=False)
+
+    async def _close(self, *, has_finished_block: bool) -> None:
+        # The search is too slow for a session that's opened for each web request.
+        if self._has_worked:
+            fail_exiting_handlers()
+        call = self._session.close(has_finished_block=has_finished_block)
         if call:
             await run(call)
 
@@ -150,14 +158,14 @@ class CoordinationClient:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        await self.close()
+        await self._close(has_finished_block=error is None)
 
     async def working_on(self, what: str) -> None:
         """Tells other agents what this one is working on."""
         await run(self._session.working_on(parse.text("what", what)))
 
     async def busy_for(self, seconds: Duration) -> None:
-        """Announces a job that will take this long. The agent won't be reported as stuck during that time."""
+        """Announces a job that will take this long. Until then, the calling handler or agent isn't stuck."""
         await run(self._session.busy_for(parse.seconds("seconds", seconds)))
 
     @pending
@@ -350,6 +358,7 @@ class CoordinationClient:
         applies on the main thread, in a program that doesn't handle the signal itself.
         """
         check_arguments(handler, until)
+        self._has_worked = True
         is_stopped = until is not None and until.is_set()
         options = {
             "tags": parse.words("tags", tags),

@@ -21,6 +21,7 @@ from ._sync.workflow import WorkflowMethods
 from ._waiting import lane, lock_around, run
 from ._calls import call_site
 from ._endings import after_block
+from ._exits import fail_exiting_handlers
 from ._native import Ending, Message
 from ._new_task import NewTask, encode
 from ._parse import Duration, Path, Paths, Priority, Timeout, Words
@@ -68,6 +69,7 @@ class CoordinationClient:
 
     def __init__(self, session: _native.Session) -> None:
         self._session = session
+        self._has_worked = False
         self._assigned_name: str | None = None
         self.agents = AgentRegistry(session)
         self.tasks = TaskQueue(session)
@@ -140,7 +142,13 @@ class CoordinationClient:
 
     def close(self) -> None:
         """Closes the session, and returns once it has closed. Does nothing in a process that inherited it."""
-        call = self._session.close()
+        self._close(has_finished_block=False)
+
+    def _close(self, *, has_finished_block: bool) -> None:
+        # The search is too slow for a session that's opened for each web request.
+        if self._has_worked:
+            fail_exiting_handlers()
+        call = self._session.close(has_finished_block=has_finished_block)
         if call:
             run(call)
 
@@ -150,14 +158,14 @@ class CoordinationClient:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self.close()
+        self._close(has_finished_block=error is None)
 
     def working_on(self, what: str) -> None:
         """Tells other agents what this one is working on."""
         run(self._session.working_on(parse.text("what", what)))
 
     def busy_for(self, seconds: Duration) -> None:
-        """Announces a job that will take this long. The agent won't be reported as stuck during that time."""
+        """Announces a job that will take this long. Until then, the calling handler or agent isn't stuck."""
         run(self._session.busy_for(parse.seconds("seconds", seconds)))
 
     def lock_file(
@@ -349,6 +357,7 @@ class CoordinationClient:
         applies on the main thread, in a program that doesn't handle the signal itself.
         """
         check_arguments(handler, until)
+        self._has_worked = True
         is_stopped = until is not None and until.is_set()
         options = {
             "tags": parse.words("tags", tags),

@@ -143,7 +143,10 @@ impl Command {
     pub(crate) fn execute(self, context: &Context) -> Running<'_> {
         Box::pin(async move {
             match self.run(context).await {
-                Ok(answer) => Ok(answer),
+                Ok(answer) => {
+                    context.credit_task_with_writes().await;
+                    Ok(answer)
+                }
                 Err(error) => Err(add_titles(context, error).await),
             }
         })

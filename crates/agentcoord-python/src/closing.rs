@@ -1,5 +1,6 @@
 //! Closes sessions, either on request or when the program exits.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
 use agentcoord::{CoordinationClient, ReopeningClient};
@@ -32,10 +33,22 @@ impl Endings {
     }
 }
 
+/// What closes a session. That determines which of its tasks are charged with a crash.
+pub(crate) enum Closer {
+    /// The end of its `with` block, without an exception.
+    Block,
+    /// A call to `close`, an exception or the program's exit.
+    Program,
+    /// The handler that has this client.
+    Handler(CoordinationClient),
+}
+
 pub(crate) struct OpenSession {
     pub(crate) sessions: ReopeningClient,
     pub(crate) holds: Holds,
     pub(crate) endings: Endings,
+    /// Whether the program has ever claimed a task without a worker.
+    pub(crate) has_claimed: AtomicBool,
 }
 
 impl OpenSession {
@@ -45,6 +58,7 @@ impl OpenSession {
             sessions: ReopeningClient::new(client),
             holds: Holds::default(),
             endings: Endings::default(),
+            has_claimed: AtomicBool::new(false),
         });
 
         let mut sessions = lock(SESSIONS.get_or_init(Mutex::default));
@@ -53,7 +67,7 @@ impl OpenSession {
         session
     }
 
-    pub(crate) async fn close(self: Arc<Self>) -> agentcoord::Result<()> {
+    pub(crate) async fn close(self: Arc<Self>, closer: Closer) -> agentcoord::Result<()> {
         // During an outage, a worker's requests would wait indefinitely.
         let client = self.sessions.current();
         tokio::select! {
@@ -61,7 +75,12 @@ impl OpenSession {
             () = client.connection().stalled() => {}
         }
 
-        self.sessions.stop_reopening().await.close().await
+        let last = self.sessions.stop_reopening().await;
+        match closer {
+            Closer::Block if self.has_claimed.load(Ordering::Relaxed) => last.close_releasing_all().await,
+            Closer::Handler(client) if client.session_id() == last.session_id() => client.close().await,
+            _ => last.close().await,
+        }
     }
 }
 
@@ -71,7 +90,10 @@ pub(crate) fn close_sessions() -> Option<Call> {
     let sessions: Vec<_> = lock(SESSIONS.get()?).iter().filter_map(Weak::upgrade).collect();
 
     Some(Call::new(async move {
-        let closing: JoinSet<_> = sessions.into_iter().map(OpenSession::close).collect();
+        let closing: JoinSet<_> = sessions
+            .into_iter()
+            .map(|session| session.close(Closer::Program))
+            .collect();
         // A session that can't be closed will expire.
         closing.join_all().await;
         Ok(())

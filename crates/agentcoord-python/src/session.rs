@@ -14,7 +14,7 @@ use pyo3::prelude::*;
 
 use crate::approval::{Approval, read_approvers};
 use crate::call::Call;
-use crate::closing::OpenSession;
+use crate::closing::{Closer, OpenSession};
 use crate::convert::{self, in_range, moment, not_negative, seconds, time_limit};
 use crate::directory::CurrentDirectory;
 use crate::error::{CallError, ended};
@@ -170,9 +170,17 @@ impl Session {
     }
 
     /// Closes the session. Returns `None` in a forked process, which doesn't own it.
-    fn close(&self, py: Python<'_>) -> Option<Call> {
-        let open = Arc::clone(self.open.get(py).ok()?);
-        Some(Call::new(async move { Ok(open.close().await?) }).shielded())
+    #[pyo3(signature = (*, has_finished_block))]
+    fn close(&self, py: Python<'_>, has_finished_block: bool) -> PyResult<Option<Call>> {
+        let Ok(open) = self.open.get(py) else { return Ok(None) };
+        let Writer { open, handler_claim } = Writer::new(py, open)?;
+
+        let closer = match handler_claim {
+            Some(claim) => Closer::Handler(claim.client().clone()),
+            None if has_finished_block => Closer::Block,
+            None => Closer::Program,
+        };
+        Ok(Some(Call::new(async move { Ok(open.close(closer).await?) }).shielded()))
     }
 
     fn working_on(&self, py: Python<'_>, what: String) -> PyResult<Call> {

@@ -189,6 +189,7 @@ impl Task {
     pub(crate) fn watched(task: agentcoord::Task, open: &OpenSession, holder: Holder) -> Self {
         let claim = Claim::new(Arc::new(task), open);
         claim.take_hold(holder);
+        open.has_claimed.store(true, Ordering::Relaxed);
 
         let mut watcher = JoinSet::new();
         watcher.spawn(Arc::clone(&claim).watch());

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use agentcoord::Task;
 use agentcoord::core::json::JsonText;
 use agentcoord::core::limits;
 use tokio::io::{AsyncRead, AsyncReadExt};
-use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::front_end::{FrontEnd, Stream};
@@ -71,13 +71,13 @@ impl Capture {
         }
     }
 
-    /// Reads `pipe` until it closes, or until shortly after `exited` resolves. Any output notifies `progress`.
+    /// Reads `pipe` until it closes, or until shortly after `exited` resolves. Any output is progress on `task`.
     /// Returns the pipe if some process still has it open.
     pub(crate) async fn read<P: AsyncRead + Unpin>(
         &mut self,
         pipe: Option<P>,
         exited: impl Future<Output = ()>,
-        progress: &Notify,
+        task: &Task,
         front_end: &impl FrontEnd,
     ) -> Option<P> {
         let mut pipe = pipe?;
@@ -104,7 +104,7 @@ impl Capture {
             };
 
             if !chunk.is_empty() {
-                progress.notify_one();
+                task.record_progress();
                 self.keep_tail(&chunk);
             }
 

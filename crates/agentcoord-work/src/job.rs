@@ -57,8 +57,6 @@ pub struct Job<F> {
     pub shutdown: Shutdown,
     /// Keeps the commands from outliving this process.
     pub supervisor: Supervisor,
-    /// Notified whenever a command writes anything.
-    pub progress: Notify,
     /// Shows the commands' output.
     pub front_end: F,
 }
@@ -93,8 +91,8 @@ impl<F: FrontEnd> Job<F> {
                 exited.notify_waiters();
                 ended
             },
-            stdout.read(stdout_pipe, stdout_ends, &self.progress, &self.front_end),
-            stderr.read(stderr_pipe, stderr_ends, &self.progress, &self.front_end),
+            stdout.read(stdout_pipe, stdout_ends, task, &self.front_end),
+            stderr.read(stderr_pipe, stderr_ends, task, &self.front_end),
         );
 
         // A process that the command has detached may still be writing. That's only shown if stdout isn't the result.

@@ -1,19 +1,15 @@
 //! Connects a worker to the commands that it runs.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord::core::agent::Heartbeat;
-use agentcoord::{Failure, ReopeningClient, Worker, WorkerSummary};
+use agentcoord::{Failure, Worker, WorkerSummary};
 use tokio::sync::watch;
 
 use crate::front_end::FrontEnd;
 use crate::job::Job;
 use crate::shutdown::Stage;
 
-/// How often the commands' output is reported as progress, at most.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 /// How long an exiting worker waits for its reader to take the last output of the commands that it has stopped.
 const LAST_OUTPUT_WAIT: Duration = Duration::from_secs(2);
 
@@ -50,17 +46,5 @@ impl<F: FrontEnd> Job<F> {
             .await
             .unwrap_or(());
         outcome
-    }
-
-    /// Reports progress whenever a command has written something, so that a busy worker isn't flagged as stuck.
-    pub async fn report_progress(&self, sessions: &ReopeningClient) -> Infallible {
-        loop {
-            self.progress.notified().await;
-            tokio::time::sleep(PROGRESS_INTERVAL).await;
-
-            if let Err(error) = sessions.current().run(Heartbeat { progress: true }).await {
-                tracing::debug!(%error, "could not report progress");
-            }
-        }
     }
 }

@@ -163,6 +163,7 @@ impl<'a> IntoFuture for ApprovalBuilder<'a> {
         let Self { client, request } = self;
 
         Box::pin(async move {
+            let _call = client.begin_call();
             let asked = client.connection().request_approval(client.actor(), request).await?;
             Ok(Approval {
                 client: client.clone(),
@@ -259,6 +260,7 @@ impl Approval {
         let connection = self.client.connection();
         let mut closing = self.client.close_signal();
 
+        let _call = self.client.begin_call();
         let verdict = connection.unreported_verdict(self.client.actor(), &self.asked, deadline);
         closing
             .run_until_closed(verdict)

@@ -104,12 +104,15 @@ mod trim;
 mod updates;
 mod worker;
 mod workspace;
+mod writes;
 
 // Shared with the CLI and the Python package, which depend on this exact version. They aren't part of the stable API.
 #[doc(hidden)]
 pub mod activity;
 #[doc(hidden)]
 pub mod attention;
+#[doc(hidden)]
+pub mod expired;
 #[doc(hidden)]
 pub mod location;
 #[doc(hidden)]

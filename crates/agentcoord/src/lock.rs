@@ -221,6 +221,7 @@ impl LockBuilder {
     pub async fn until_free(self) -> Result<()> {
         let request = self.build_request()?;
         let connection = self.client.connection();
+        let _call = self.client.begin_call();
         let reply = connection.wait_free(self.client.actor(), request.clone().into());
 
         match self.warn_about_own_locks(&request.paths, reply).await? {
@@ -268,6 +269,7 @@ impl LockBuilder {
 
         // Start the clock before sending the request, so that our deadline is never later than the backend's.
         let sent_at = Instant::now();
+        let _call = self.client.begin_call();
         let reply = connection.acquire(self.client.actor(), request.clone());
         let grant = match self.warn_about_own_locks(&request.paths, reply).await? {
             Acquire::Granted(grant) => grant,
@@ -457,6 +459,7 @@ impl FileLock {
     /// The same as [`CoordinationClient::run`].
     pub async fn run<V: Verb>(&self, request: V) -> Result<V::Reply> {
         let connection = self.client.connection().under(self.grant.number);
+        let _call = self.client.begin_call();
         connection.run(self.client.actor(), request).await
     }
 

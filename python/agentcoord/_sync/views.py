@@ -48,8 +48,8 @@ class AgentRegistry:
     def hung(self, threshold: Duration = 300) -> builtins.list[HungAgent]:
         """Lists the agents that seem to have stopped working.
 
-        An agent is listed if it has stopped sending heartbeats, or if it holds locks or tasks but has stopped making
-        progress. In either case, that must have lasted for at least `threshold`.
+        That takes `threshold` without a heartbeat, or without progress on a lock or task. Once its session has expired,
+        a process is only listed if it's still running on this machine.
         """
         return run(self._agents.hung(parse.seconds("threshold", threshold)))
 

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use agentcoord::activity::WaitingFor;
-use agentcoord::core::agent::{Suspect, Suspicion};
+use agentcoord::core::agent::{HungTask, Suspect, Suspicion};
+use agentcoord::expired::list_expired;
 use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord_util::duration;
 use serde::Serialize;
 
-use super::agents::view::AgentView;
+use super::agents::view::{AgentView, ExpiredView, ProcessState};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -21,7 +22,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "DURATION", value_parser = duration::parse_positive)]
     #[arg(allow_hyphen_values = true)]
     threshold: Option<Duration>,
-    /// Exit with code 8 if an agent is silent or stuck
+    /// Exit with code 8 if an agent is silent or stuck, or has expired but is known to be still running
     #[arg(long)]
     check: bool,
 }
@@ -29,6 +30,8 @@ pub(crate) struct Args {
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
     items: Vec<SuspectView>,
+    /// The processes that have recently lost their sessions.
+    expired: Vec<ExpiredView>,
     threshold_s: u64,
     #[serde(skip)]
     check: bool,
@@ -41,10 +44,29 @@ pub(crate) struct SuspectView {
     pub(crate) last_heartbeat: Stamp,
     pub(crate) last_progress: Stamp,
     pub(crate) evidence: String,
+    /// The tasks whose handlers are hung, quietest first.
+    tasks: Vec<HungTaskView>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+struct HungTaskView {
+    id: String,
+    title: String,
+    last_progress: Stamp,
+}
+
+impl From<HungTask> for HungTaskView {
+    fn from(task: HungTask) -> Self {
+        Self {
+            id: task.key,
+            title: task.title,
+            last_progress: Stamp(task.last_progress),
+        }
+    }
 }
 
 impl SuspectView {
-    fn new(suspect: Suspect, threshold: Duration) -> Self {
+    fn new(suspect: Suspect, tasks: Vec<HungTask>, threshold: Duration) -> Self {
         let agent = AgentView::new(suspect.agent, threshold);
         Self {
             last_heartbeat: agent.last_heartbeat,
@@ -52,11 +74,12 @@ impl SuspectView {
             agent,
             verdict: suspect.verdict,
             evidence: suspect.evidence,
+            tasks: tasks.into_iter().map(HungTaskView::from).collect(),
         }
     }
 }
 
-fn build_grid(items: &[SuspectView]) -> Grid {
+fn build_grid(items: &[SuspectView], expired: &[ExpiredView]) -> Grid {
     let header = ["NAME", "VERDICT", "LOCKS", "TASKS", "EVIDENCE", "DOING"];
     let mut grid = Grid::new(header).prose(["EVIDENCE", "DOING"]);
 
@@ -65,18 +88,28 @@ fn build_grid(items: &[SuspectView]) -> Grid {
             Suspicion::Silent => "silent",
             Suspicion::Stuck => "stuck",
         };
-        let cells = [
-            item.agent.name.clone(),
-            verdict.to_owned(),
-            item.agent.locks.len().to_string(),
-            item.agent.tasks.to_string(),
-            item.evidence.clone(),
-            item.agent.doing.clone().unwrap_or_default(),
-        ];
-        grid.row(Tone::Bad, cells)
-            .about("agents show", &item.agent.name, verdict);
+        add_row(&mut grid, Tone::Bad, &item.agent, verdict, &item.evidence);
+    }
+    for item in expired {
+        let tone = match item.process {
+            ProcessState::Running => Tone::Bad,
+            ProcessState::Exited | ProcessState::Unknown => Tone::Warn,
+        };
+        add_row(&mut grid, tone, &item.agent, "expired", &item.evidence);
     }
     grid
+}
+
+fn add_row(grid: &mut Grid, tone: Tone, agent: &AgentView, verdict: &'static str, evidence: &str) {
+    let cells = [
+        agent.name.clone(),
+        verdict.to_owned(),
+        agent.locks.len().to_string(),
+        agent.tasks.to_string(),
+        evidence.to_owned(),
+        agent.doing.clone().unwrap_or_default(),
+    ];
+    grid.row(tone, cells).about("agents show", &agent.name, verdict);
 }
 
 impl Render for View {
@@ -86,7 +119,7 @@ impl Render for View {
             duration::format_short(self.threshold_s * 1_000)
         );
         page.grid(
-            build_grid(&self.items).or_line(none),
+            build_grid(&self.items, &self.expired).or_line(none),
             page.rows(),
             "agentcoord hung | less",
         );
@@ -95,7 +128,9 @@ impl Render for View {
     items!(|item| item.agent.id.clone());
 
     fn exit(&self) -> Exit {
-        if self.check && !self.items.is_empty() {
+        // Nobody could clear an alert about a process that's gone, or that may be.
+        let has_frozen_process = self.expired.iter().any(|item| item.process == ProcessState::Running);
+        if self.check && (has_frozen_process || !self.items.is_empty()) {
             Exit::CheckFailed
         } else {
             Exit::Done
@@ -110,16 +145,22 @@ impl Render for View {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let threshold = args.threshold.unwrap_or(context.settings().duration(STUCK_AFTER));
     let store = context.store().await?;
-    let suspects = store.agents().hung(duration::millis(threshold)).await?;
+    let threshold_ms = duration::millis(threshold);
+    let (suspects, expired) = tokio::try_join!(biased; store.agents().hung(threshold_ms), list_expired(&store))?;
 
     // An agent that's waiting for a person can't make progress, so it doesn't count as hung.
     let hung = suspects
         .into_iter()
         .filter(|suspect| WaitingFor::from_agent(&suspect.agent).is_none());
-    let items = hung.map(|suspect| SuspectView::new(suspect, threshold)).collect();
+    let mut items = Vec::new();
+    for suspect in hung {
+        let tasks = store.hung_tasks(&suspect, threshold_ms).await?;
+        items.push(SuspectView::new(suspect, tasks, threshold));
+    }
 
     Ok(View {
         items,
+        expired: expired.into_iter().map(ExpiredView::from).collect(),
         threshold_s: threshold.as_secs(),
         check: args.check,
     })

@@ -20,7 +20,7 @@ use agentcoord_team::RunStanding;
 use indexmap::IndexMap;
 use serde::Serialize;
 
-use super::agents::view::{self, AgentView};
+use super::agents::view::{self, AgentView, ExpiredView};
 use super::land::listing::{Landing, list_landings};
 use super::tasks::view::WaitView;
 use crate::backend_name::display_name;
@@ -63,6 +63,11 @@ pub(crate) struct View {
     #[serde(skip_serializing_if = "needs::is_complete")]
     omitted: Omitted,
     agents: Vec<AgentView>,
+    /// The processes that have recently lost their sessions.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    expired: Vec<ExpiredView>,
+    #[serde(skip)]
+    expired_summary: Option<String>,
     locks: Locks,
     /// The number of tasks in each state, in lifecycle order.
     tasks: IndexMap<&'static str, i64>,
@@ -174,11 +179,21 @@ impl View {
         let guard_rows = usize::from(!self.unprotected.is_empty());
         // A run that has stopped takes a second row, for the command that continues it.
         let run_rows = 2 * self.runs.len();
-        RESERVED_ROWS + run_rows + self.waits.len() + self.branches.len() + self.machine.len() + guard_rows
+        let expired_rows = usize::from(self.expired_summary.is_some());
+        RESERVED_ROWS
+            + expired_rows
+            + run_rows
+            + self.waits.len()
+            + self.branches.len()
+            + self.machine.len()
+            + guard_rows
     }
 
     /// Adds the labelled lines at the bottom: locks, tasks, teams, landings, build slots, the backend and any warning.
     fn render_totals(&self, page: &mut Page) {
+        if let Some(summary) = &self.expired_summary {
+            page.toned(Tone::Warn, format!("expired {summary}"));
+        }
         page.line(format!("locks   {}", self.locks.summarize()));
         let parts = self.progress.parts().into_iter();
         let tasks: Vec<String> = parts.map(|(word, number, _)| format!("{number} {word}")).collect();
@@ -349,6 +364,7 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
     landing.retain(|landing| !landing.is_reported);
 
     let stuck_after = context.settings().duration(STUCK_AFTER);
+    let expired = backlog.expired().to_vec();
     let omitted = backlog.omitted();
     let (needs, reviews) = settle_reviews(context, backlog.into_needs(&store, &agents, stuck_after).await?).await?;
     let blocks = find_blocks(&store, &agents).await?;
@@ -376,6 +392,8 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
         needs: view_needs(&needs, &blocks, &reviews),
         omitted,
         locks,
+        expired_summary: view::summarize_expired(&expired),
+        expired: expired.into_iter().map(ExpiredView::from).collect(),
         agents: view::sort_by_urgency(agents),
         tasks: TaskStatus::ALL
             .map(|status| (status.word(), *status.counter(&mut state.counts)))

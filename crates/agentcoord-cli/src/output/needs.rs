@@ -410,7 +410,12 @@ fn with_dependents(summary: String, dependents: &[BlockedTask]) -> String {
 }
 
 fn describe_hung_agent(symptom: &str, agent: &HungAgent) -> String {
-    let mut parts = vec![with_detail(symptom, agent.doing.as_deref())];
+    let symptom = match &agent.tasks[..] {
+        [] => symptom.to_owned(),
+        [task] => format!("{symptom} on task {task}"),
+        tasks => format!("{symptom} on tasks {}", brief(tasks)),
+    };
+    let mut parts = vec![with_detail(&symptom, agent.doing.as_deref())];
 
     if !agent.locks.is_empty() {
         let paths: Vec<&str> = agent.locks.iter().map(LockPath::as_str).collect();

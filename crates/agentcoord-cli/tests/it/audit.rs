@@ -16,7 +16,7 @@ fn add_entries(terminal: &Terminal, count: usize) {
     }
 }
 
-fn open_database(repository: &Repository) -> rusqlite::Connection {
+pub(crate) fn open_database(repository: &Repository) -> rusqlite::Connection {
     let namespaces = repository.root().join(".git/agentcoord/namespaces");
     let namespace = std::fs::read_dir(namespaces).unwrap().next().unwrap().unwrap().path();
     rusqlite::Connection::open(namespace.join("agentcoord.db")).unwrap()

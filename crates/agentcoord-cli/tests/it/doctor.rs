@@ -3,6 +3,8 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use agentcoord_testkit::wait;
+use rustix::process::Signal;
 use serde_json::json;
 
 use crate::terminal::{Repository, Said, Terminal, hook};
@@ -366,4 +368,36 @@ fn command_that_only_npx_finds_is_not_on_the_path() {
             .stdout
             .contains("guard   off for all hooks; run `agentcoord doctor` to see why")
     );
+}
+
+#[test]
+fn suspended_writer_is_named_until_it_is_resumed() {
+    let (repository, terminal) = set_up();
+    terminal.run(&["tasks", "add", "Create the database"]).expect_success();
+    let check_backend = || {
+        let checks = terminal.run(&["doctor"]).stdout;
+        checks.lines().find(|line| line.contains("backend")).unwrap().to_owned()
+    };
+
+    // While SQLite's own lock is taken, a writer waits for it with ours in hand.
+    let database = crate::audit::open_database(&repository);
+    database.execute_batch("BEGIN IMMEDIATE").unwrap();
+    let mut writer = terminal.start(&["tasks", "add", "Gets suspended"]);
+    let pid = writer.0.id().to_string();
+    let lock_file = Path::new(database.path().unwrap()).with_file_name("writer.lock");
+    wait::until("the write lock", || {
+        std::fs::read_to_string(&lock_file).unwrap().trim() == pid
+    });
+    writer.signal(Signal::STOP);
+    drop(database);
+
+    let line = check_backend();
+    assert!(
+        line.contains(&format!("resume it with `fg` or `kill -CONT {pid}`")),
+        "{line}"
+    );
+
+    writer.signal(Signal::CONT);
+    writer.wait();
+    assert!(check_backend().starts_with("ok"));
 }

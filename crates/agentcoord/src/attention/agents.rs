@@ -3,14 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use agentcoord_core::agent::{Agent, Suspect, Suspicion};
+use agentcoord_core::agent::{Agent, AgentState, HungTask, Suspect, Suspicion};
 use agentcoord_core::lock::{LockPath, PathState};
 use agentcoord_core::time::WallMs;
 use agentcoord_core::{Result, Store};
+use agentcoord_fs::process::Liveness;
 use agentcoord_util::duration;
 
 use super::need::{HungAgent, Need, Reason};
 use crate::activity::WaitingFor;
+use crate::expired::ExpiredProcess;
 use crate::location::AgentLocation;
 
 /// The holders and waiters of each path.
@@ -18,32 +20,50 @@ type LockTable = BTreeMap<LockPath, PathState>;
 
 /// Reports the agents that are waiting in their terminal or hung.
 ///
-/// `requesters` names the agents with an open approval or question. They're waiting for a reply, so they aren't hung.
+/// `requesters` names the agents with an open approval or question. They're waiting for a reply, so they aren't stuck.
 pub(super) async fn find_needs(
     store: &Store,
     agents: &[Agent],
     requesters: &BTreeSet<&str>,
     stuck_after: Duration,
 ) -> Result<Vec<Need>> {
+    let threshold = duration::millis(stuck_after);
     let mut needs = Vec::new();
     let mut suspects = Vec::new();
     for agent in agents {
         if let Some(waiting_for) = WaitingFor::from_agent(agent) {
             needs.push(terminal_need(agent, waiting_for));
-        } else if !requesters.contains(agent.name.as_str()) {
-            suspects.extend(Suspect::detect(agent, duration::millis(stuck_after)));
+        } else if let Some(suspect) = Suspect::detect(agent, threshold) {
+            let tasks = store.hung_tasks(&suspect, threshold).await?;
+
+            // A request explains neither missed heartbeats nor a handler that isn't waiting for it.
+            let has_missed_heartbeats = matches!(agent.state, AgentState::Silent | AgentState::Gone);
+            if !requesters.contains(agent.name.as_str()) || has_missed_heartbeats || !tasks.is_empty() {
+                suspects.push((suspect, tasks));
+            }
         }
     }
 
     // Reading the locks costs extra round trips, so skip it in the usual case where no hung agent holds any.
-    let locks = if suspects.iter().any(|suspect| !suspect.agent.locks.is_empty()) {
+    let locks = if suspects.iter().any(|(suspect, _)| !suspect.agent.locks.is_empty()) {
         store.locks().list().await?.into_iter().collect()
     } else {
         LockTable::new()
     };
 
-    needs.extend(suspects.iter().map(|suspect| hung_need(suspect, agents, &locks)));
+    needs.extend(
+        suspects
+            .iter()
+            .map(|(suspect, tasks)| hung_need(suspect, tasks, agents, &locks)),
+    );
     Ok(needs)
+}
+
+/// Reports an expired process if a person can deal with it from here. If its name stands for another process, evicting
+/// it would kill the wrong one.
+pub(super) fn expired_need(process: &ExpiredProcess) -> Option<Need> {
+    let can_be_evicted = process.liveness == Liveness::Alive && process.has_name;
+    can_be_evicted.then(|| hung_need(&process.suspect, &[], &[], &LockTable::new()))
 }
 
 fn terminal_need(agent: &Agent, waiting_for: WaitingFor) -> Need {
@@ -59,8 +79,14 @@ fn terminal_need(agent: &Agent, waiting_for: WaitingFor) -> Need {
     agent_need(agent, agent.last_progress, reason)
 }
 
-fn hung_need(Suspect { agent, verdict, .. }: &Suspect, agents: &[Agent], locks: &LockTable) -> Need {
+fn hung_need(
+    Suspect { agent, verdict, .. }: &Suspect,
+    tasks: &[HungTask],
+    agents: &[Agent],
+    locks: &LockTable,
+) -> Need {
     let hung = HungAgent {
+        tasks: tasks.iter().map(|task| task.key.clone()).collect(),
         doing: agent.doing.clone(),
         locks: agent.locks.clone(),
         waiters: find_waiters(&agent.locks, agents, locks),

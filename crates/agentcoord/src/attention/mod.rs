@@ -17,6 +17,7 @@ use serde::Serialize;
 
 pub use self::landings::{FAILED_LANDING_TAG, report_failed_landing};
 pub use self::need::{BlockedTask, HungAgent, Need, NeedKind, Reason, UnfinishedTask};
+use crate::expired::{ExpiredProcess, list_expired};
 
 /// The tag of a thread in which a team's agent asks a question.
 pub const QUESTION_TAG: &str = "team-question";
@@ -40,7 +41,7 @@ pub struct Omitted {
     pub failures: usize,
 }
 
-/// The approvals, questions and tasks that need a person.
+/// The approvals, questions, tasks and expired processes that need a person.
 ///
 /// This is the first half of [`list_needs`], for callers that already have the agents or want to report what was left
 /// out.
@@ -52,6 +53,7 @@ pub struct Backlog {
     failed_landings: Vec<Need>,
     /// Tasks that failed recently, or that block other tasks.
     tasks: Vec<Need>,
+    expired: Vec<ExpiredProcess>,
     omitted: Omitted,
 }
 
@@ -59,11 +61,12 @@ impl Backlog {
     /// Reads the backlog from the backend.
     pub async fn read(store: &Store) -> Result<Self> {
         // Send the reads together, so that they share round trips to a Redis server that may be far away.
-        let (mut requests, questions, (tasks, omitted_failures)) = tokio::try_join!(
+        let (mut requests, questions, (tasks, omitted_failures), expired) = tokio::try_join!(
             biased;
             approvals::find_needs(store),
             store.questions(),
             tasks::find_needs(store),
+            list_expired(store),
         )?;
 
         let (failed_landings, questions) = landings::split_off_landings(questions);
@@ -77,8 +80,15 @@ impl Backlog {
             requests,
             failed_landings,
             tasks,
+            expired,
             omitted,
         })
+    }
+
+    /// Lists the processes that have recently lost their sessions. Only some of them need a person.
+    #[must_use]
+    pub fn expired(&self) -> &[ExpiredProcess] {
+        &self.expired
     }
 
     /// Counts what was left out.
@@ -89,7 +99,7 @@ impl Backlog {
 
     /// Adds the agents that are waiting or hung, and returns the whole list in the order of [`NeedKind`].
     ///
-    /// This only queries the backend if a hung agent holds a lock.
+    /// This only queries the backend if a hung agent holds a lock or a task.
     pub async fn into_needs(self, store: &Store, agents: &[Agent], stuck_after: Duration) -> Result<Vec<Need>> {
         // A task's request doesn't hold up the worker that made it, so it's no excuse for being hung.
         let is_from_agent = |need: &&Need| !matches!(need.reason, Reason::Approval { task: Some(_), .. });
@@ -105,6 +115,7 @@ impl Backlog {
         needs.extend(landings::find_abandoned(self.failed_landings, agents, stuck_after));
         needs.extend(self.tasks);
         needs.extend(agent_needs);
+        needs.extend(self.expired.iter().filter_map(agents::expired_need));
 
         // The sort is stable, so each kind keeps its own order.
         needs.sort_by_key(Need::kind);

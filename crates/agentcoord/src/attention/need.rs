@@ -115,6 +115,8 @@ impl From<&Keyed<TaskRecord>> for BlockedTask {
 /// What a hung agent is holding up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HungAgent {
+    /// The short IDs of the tasks whose handlers are hung, quietest first.
+    pub tasks: Vec<String>,
     /// What it was working on. This may quote a prompt.
     pub doing: Option<String>,
     /// The paths that it has locked, newest first.

@@ -320,6 +320,7 @@ impl CoordinationClient {
             standing,
             heartbeat,
             is_closing: watch::Sender::new(false),
+            stop_workers: watch::Sender::new(false),
             held_locks: HeldLocks::default(),
             cwd,
             temporary,
@@ -327,6 +328,7 @@ impl CoordinationClient {
         Ok(Self {
             connection,
             session: Arc::new(session),
+            claim: None,
         })
     }
 }

@@ -4,9 +4,10 @@
 //! Nothing here runs on the agent's executor, so an agent keeps its locks even if it blocks that executor for minutes.
 //! A heartbeat only shows that the process is alive. Progress is reported by the agent's own calls.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord_core::agent::{Deregister, Heartbeat};
+use agentcoord_core::agent::Deregister;
 use agentcoord_core::engine::session_end_topic;
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::op::Actor;
@@ -15,6 +16,7 @@ use agentcoord_fs::sessions::SessionLock;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
+use super::handlers::Handlers;
 use super::lost_releases::LostReleases;
 use super::standing::Standing;
 use crate::connection::Connection;
@@ -24,9 +26,10 @@ use crate::leader;
 type CloseRequest = oneshot::Sender<Result<()>>;
 
 /// The client's handle to the task. Dropping it closes the channel, which closes the session in the background.
-#[derive(Debug)]
 pub(crate) struct Heartbeats {
     close_requests: mpsc::UnboundedSender<CloseRequest>,
+    /// The handlers that the heartbeats report on.
+    pub(super) handlers: Arc<Handlers>,
 }
 
 impl Heartbeats {
@@ -43,6 +46,8 @@ impl Heartbeats {
         let actor = Actor::Session(session.clone());
         let topic = session_end_topic(session.as_str(), connection.client());
         let lost_releases = LostReleases::new(session.clone(), epoch);
+        let handlers = Arc::<Handlers>::default();
+        let reported = Arc::clone(&handlers);
         let candidacy = leader::join(connection);
 
         connection.spawn_background(|connection| {
@@ -50,22 +55,39 @@ impl Heartbeats {
                 connection,
                 actor,
                 standing,
+                handlers: reported,
             };
             Box::pin(async move {
                 task.run(&topic, lost_releases, inbox).await;
                 drop((session_lock, candidacy));
             })
         })?;
-        Ok(Self { close_requests })
+        Ok(Self {
+            close_requests,
+            handlers,
+        })
     }
 
-    pub(crate) async fn close(&self) -> Result<()> {
+    /// Closes the session once `preparation` has finished, or this future is dropped.
+    pub(crate) async fn close_after(&self, preparation: impl Future<Output = ()>) -> Result<()> {
         let (reply, outcome) = oneshot::channel();
-        if self.close_requests.send(reply).is_err() {
-            // The task has ended, so the session is already over.
-            return Ok(());
-        }
+        let request = SendOnDrop(&self.close_requests, Some(reply));
+        preparation.await;
+        drop(request);
+
+        // If the task has ended, the session is already over.
         outcome.await.unwrap_or(Ok(()))
+    }
+}
+
+struct SendOnDrop<'a>(&'a mpsc::UnboundedSender<CloseRequest>, Option<CloseRequest>);
+
+impl Drop for SendOnDrop<'_> {
+    fn drop(&mut self) {
+        if let Some(request) = self.1.take() {
+            // If this fails, the request's own channel is closed, which tells the caller.
+            drop(self.0.send(request));
+        }
     }
 }
 
@@ -73,6 +95,7 @@ impl Heartbeats {
 struct HeartbeatTask {
     connection: Connection,
     actor: Actor,
+    handlers: Arc<Handlers>,
     standing: watch::Sender<Standing>,
 }
 
@@ -115,6 +138,7 @@ impl HeartbeatTask {
                 () = notifications.changed() => schedule.next_heartbeat = Instant::now(),
                 // The backend has changed. Send a heartbeat to confirm the session there and resubscribe to wake-ups.
                 _ = switches.changed() => schedule.next_heartbeat = Instant::now(),
+                () = self.handlers.wait_for_news() => self.renew_session(&mut schedule, &mut lost_releases).await,
                 () = tokio::time::sleep_until(schedule.next_heartbeat) => {
                     self.renew_session(&mut schedule, &mut lost_releases).await;
                 }
@@ -158,7 +182,7 @@ impl HeartbeatTask {
                 tracing::debug!(%error, "could not subscribe to session notifications; relying on heartbeats");
             }
             self.connection
-                .run_upkeep(&self.actor, Heartbeat { progress: false })
+                .run_upkeep(&self.actor, self.handlers.take_heartbeat())
                 .await?;
             Ok(())
         };

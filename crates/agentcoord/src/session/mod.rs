@@ -2,6 +2,8 @@
 
 mod builder;
 mod close_signal;
+mod closing;
+mod handlers;
 mod heartbeat;
 mod held_locks;
 mod lost_releases;
@@ -17,7 +19,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use agentcoord_core::agent::{Register, Registered, UpdateAgent};
+use agentcoord_core::agent::{Register, Registered, SendHeartbeat, UpdateAgent};
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::op::{Actor, Verb};
@@ -27,6 +29,7 @@ use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Noun, Result, Store};
 pub use builder::SessionBuilder;
 pub(crate) use close_signal::CloseSignal;
+use handlers::{Handler, Handlers, OpenCall};
 use heartbeat::Heartbeats;
 use held_locks::HeldLocks;
 pub(crate) use held_locks::{CallSite, HeldLockEntry};
@@ -67,6 +70,8 @@ pub(crate) type BuilderFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + 
 pub struct CoordinationClient {
     connection: Connection,
     session: Arc<Session>,
+    /// Set in a task's own copy of the client.
+    claim: Option<Token>,
 }
 
 impl fmt::Debug for CoordinationClient {
@@ -88,6 +93,8 @@ struct Session {
     heartbeat: Heartbeats,
     /// Whether `close` has been called.
     is_closing: watch::Sender<bool>,
+    /// Whether the workers have to release their tasks. Each one holds a receiver until it has.
+    stop_workers: watch::Sender<bool>,
     held_locks: HeldLocks,
     /// The directory that relative paths are resolved against.
     cwd: Box<Path>,
@@ -182,6 +189,7 @@ impl CoordinationClient {
     /// If you drop the future, the request may or may not happen. The same goes for every call that changes something,
     /// unless its documentation says otherwise.
     pub async fn run<V: Verb>(&self, body: V) -> Result<V::Reply> {
+        let _call = self.begin_call();
         self.connection.run(self.actor(), body).await
     }
 
@@ -202,11 +210,18 @@ impl CoordinationClient {
     }
 
     /// Declares that the agent will be busy for `duration`, so that it isn't flagged as stuck if it reports no progress
-    /// during that time.
+    /// during that time. In a worker's handler, this only covers that handler.
     ///
     /// # Errors
     /// `Stale` if the session has ended.
     pub async fn busy_for(&self, duration: Duration) -> Result<()> {
+        if let Some(handler) = self.calling_handler() {
+            self.run(SendHeartbeat::for_one(handler.token, Some(millis(duration))))
+                .await?;
+            handler.announce_job(duration);
+            return Ok(());
+        }
+
         let update = UpdateAgent {
             busy_for: Some(millis(duration)),
             ..UpdateAgent::default()
@@ -306,6 +321,7 @@ impl CoordinationClient {
         Self {
             connection: self.connection.under(lock),
             session: Arc::clone(&self.session),
+            claim: self.claim,
         }
     }
 
@@ -314,21 +330,31 @@ impl CoordinationClient {
         Self {
             connection: self.connection.waiting_until(None),
             session: Arc::clone(&self.session),
+            claim: self.claim,
         }
     }
 
-    /// Closes the session for all clones and waits for confirmation. This releases its locks and returns its tasks to
-    /// the queue. Calls that are waiting, or would have to wait, fail with `Stale`.
-    ///
-    /// # Errors
-    /// `Unavailable` or `OutcomeUnknown` if the backend is unreachable. In that case, the session will expire after its
-    /// TTL.
-    ///
-    /// # Cancel safety
-    /// Once the future has been polled, the session is closed even if you drop it.
-    pub async fn close(&self) -> Result<()> {
-        self.session.is_closing.send_replace(true);
-        self.session.heartbeat.close().await
+    /// Returns a client whose calls count for the handler of this claim, whichever thread or Tokio task makes them.
+    pub(crate) fn for_claim(self, token: Token) -> Self {
+        Self {
+            claim: Some(token),
+            ..self
+        }
+    }
+
+    pub(crate) fn handlers(&self) -> &Arc<Handlers> {
+        &self.session.heartbeat.handlers
+    }
+
+    pub(crate) fn calling_handler(&self) -> Option<Handler> {
+        self.handlers().find_caller(self.claim)
+    }
+
+    /// Marks a write or a wait. If a handler is calling, it counts as waiting until the result is dropped, and then as
+    /// having made progress.
+    #[must_use]
+    pub(crate) fn begin_call(&self) -> Option<OpenCall> {
+        self.calling_handler().map(Handler::begin_call)
     }
 }
 

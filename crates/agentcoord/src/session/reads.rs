@@ -7,8 +7,10 @@ use agentcoord_core::agent::{Agent, Suspect};
 use agentcoord_core::lock::{LockPath, PathState};
 use agentcoord_core::task::{Task, TaskFilter};
 use agentcoord_core::time::millis;
+use agentcoord_fs::process::Liveness;
 
 use super::CoordinationClient;
+use crate::expired::list_expired;
 
 /// The maximum number of tasks that one call returns.
 const MAX_TASKS: usize = 1_000;
@@ -43,10 +45,19 @@ impl CoordinationClient {
     }
 
     /// Lists the agents that have gone `threshold` without a heartbeat or without progress, along with the evidence.
+    /// That includes a process on this machine that's still running, although its session expired within the last hour.
     ///
     /// # Errors
     /// `Unavailable` if the backend is unreachable.
     pub async fn hung(&self, threshold: Duration) -> Result<Vec<Suspect>> {
-        self.store().await?.agents().hung(millis(threshold)).await
+        let store = self.store().await?;
+        let mut suspects = store.agents().hung(millis(threshold)).await?;
+
+        for process in list_expired(&store).await? {
+            if process.liveness == Liveness::Alive {
+                suspects.push(process.suspect);
+            }
+        }
+        Ok(suspects)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::UNIX_EPOCH;
 
-use agentcoord_core::agent::{Heartbeat, Register, RegisterAgent};
+use agentcoord_core::agent::{EXPIRY_REASON, Heartbeat, Register, RegisterAgent};
 use agentcoord_core::audit::label::Sought;
 use agentcoord_core::ids::Id;
 use agentcoord_core::time::millis;
@@ -11,9 +11,6 @@ use agentcoord_core::{Result, Store, boxed, limits};
 use super::CoordinationClient;
 use crate::audit_entry::{EVICTION, Entry};
 use crate::connection::Connection;
-
-/// The reason that every backend records for an expired process. `session_ends_without_heartbeat` holds them to it.
-const EXPIRY_REASON: &str = "no heartbeat";
 
 impl CoordinationClient {
     /// Opens a new session in place of this one, if it has expired or Redis has lost it. If it's still alive, this

@@ -92,13 +92,14 @@ impl Task {
     /// Fetches a newly claimed task. If that fails, the task is returned to the queue.
     pub(crate) async fn read(client: CoordinationClient, claimed: UnreadClaim) -> Result<Self> {
         let detail = claimed.read().await?;
+        let claim = claimed.keep();
 
         Ok(Self {
+            client: client.for_claim(claim.token),
             claim: ClaimRef {
                 claimed_task: None,
-                ..claimed.keep()
+                ..claim
             },
-            client,
             detail,
             last_valid_csn: AtomicU64::new(0),
             is_completed: AtomicBool::new(false),
@@ -270,6 +271,14 @@ impl Task {
             percent,
         };
         self.update(request).await.map(drop)
+    }
+
+    /// Records that the task's handler has made progress. The next heartbeat reports it.
+    #[doc(hidden)]
+    pub fn record_progress(&self) {
+        if let Some(handler) = self.client.calling_handler() {
+            handler.record_progress();
+        }
     }
 
     /// Renews the claim, so that it expires `lease` from now.

@@ -294,6 +294,7 @@ impl<'a> IntoFuture for ClaimBuilder<'a> {
 
 #[boxed]
 pub(crate) async fn claim(client: &CoordinationClient, request: ClaimTask) -> Result<Option<Task>> {
+    let _call = client.begin_call();
     match client.connection().claim(client.actor(), request).await? {
         Claim::Claimed(claim) => {
             let claimed = UnreadClaim::new(client.connection().clone(), client.actor().clone(), claim);

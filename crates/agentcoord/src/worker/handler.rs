@@ -53,7 +53,8 @@ impl Handler {
             handler_task.let_steps_save(&returned).await;
             returned
         };
-        running.spawn(handle.in_current_span());
+        let tracked = task.client().handlers().start(task.token());
+        running.spawn(tracked.scope(handle).in_current_span());
 
         let mut notify_lost = Some(notify_lost);
         // This is set if the claim ends while the handler is still running, and then takes precedence over its result.

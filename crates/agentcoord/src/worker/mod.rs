@@ -32,6 +32,7 @@ use succession::Succession;
 #[allow(deprecated)]
 pub use summary::Worked;
 pub use summary::WorkerSummary;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::Instrument;
 
@@ -354,10 +355,21 @@ impl Worker {
         let concurrency = config.concurrency;
         let phases = Phases::new();
         let slots = Arc::new(Slots::new(client, config, phases.clone(), handler));
+
+        // This has a Tokio task of its own, because the program may close the session without polling this future.
+        let (all_working, is_working) = watch::channel(());
+        let was_closed = tokio::spawn(Arc::clone(&slots).release_on_close(all_working));
+
         let mut working = JoinSet::new();
         for _ in 0..concurrency {
-            working.spawn(Arc::clone(&slots).work().in_current_span());
+            let is_working = is_working.clone();
+            let slot = Arc::clone(&slots).work().in_current_span();
+            working.spawn(async move {
+                let _is_working = is_working;
+                slot.await
+            });
         }
+        drop(is_working);
 
         let shutdown = drive_shutdown(&phases, until, release);
         tokio::pin!(shutdown);
@@ -384,6 +396,11 @@ impl Worker {
 
         // It may be in the middle of a read, and hold a mutex that others need.
         drop(last_session_ended);
+
+        // That task only fails if the runtime is shutting down.
+        if was_closed.await.unwrap_or(false) {
+            failure.get_or_insert(slots.client().stale_session_error());
+        }
 
         let summary = slots.summary();
         if summary.released > 0 || failure.is_some() {

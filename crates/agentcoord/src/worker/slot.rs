@@ -110,6 +110,27 @@ impl Slots {
         self.recorder.send_replace(Arc::new(recorder));
     }
 
+    /// Holds up the closing of the slots' session until they've released their tasks. Each slot has a receiver of
+    /// `working`. Returns whether the session was closed before they had all finished.
+    pub(super) async fn release_on_close(self: Arc<Self>, working: watch::Sender<()>) -> bool {
+        let mut switches = self.recorder.subscribe();
+
+        loop {
+            let client = self.client();
+            let mut must_stop = client.enlist_worker();
+            tokio::select! {
+                biased;
+                () = working.closed() => return false,
+                _ = switches.changed() => continue,
+                _ = must_stop.wait_for(|must_stop| *must_stop) => {}
+            }
+
+            self.phases.advance(Phase::Releasing);
+            working.closed().await;
+            return true;
+        }
+    }
+
     pub(super) fn stops_when_idle(&self) -> bool {
         self.config.until != Until::Stopped
     }

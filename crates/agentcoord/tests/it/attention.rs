@@ -119,6 +119,7 @@ async fn hung_agent_names_the_agents_waiting_for_its_locks() {
 
     let silent = |doing: &str, path: &str, waiters: Vec<String>| {
         Reason::Silent(HungAgent {
+            tasks: Vec::new(),
             doing: Some(doing.to_owned()),
             locks: vec![LockPath::parse(path).unwrap()],
             waiters,

@@ -10,6 +10,8 @@ use crate::test_env::TestEnv;
 on_both_backends!(
     closing_a_session_ends_its_waits,
     closed_session_can_still_read,
+    closing_only_releases_a_workers_tasks_for_free,
+    close_by_a_handler_counts_as_a_crash,
     dropped_task_is_only_released_on_request,
     dropping_a_failed_task_leaves_its_next_attempt_alone,
     panic_in_a_callback_leaves_no_task_claimed,
@@ -74,6 +76,50 @@ async fn closing_a_session_ends_its_waits(env: &TestEnv) {
         let outcomes: [Result<()>; 7] = waits.unwrap().into();
         assert!(outcomes.iter().all(is_closed), "{outcomes:?}");
     }
+}
+
+async fn closing_only_releases_a_workers_tasks_for_free(env: &TestEnv) {
+    let client = env.session("agent").await.unwrap();
+    let ids = client
+        .create_tasks(["Work"; 3].map(NewTask::titled).into())
+        .await
+        .unwrap();
+    let _own = client.claim_task([]).await.unwrap().unwrap();
+
+    let (started, mut starts) = tokio::sync::mpsc::unbounded_channel();
+    let mut worker = Box::pin(client.worker([]).concurrency(4).serve(async move |_| {
+        started.send(()).unwrap();
+        std::future::pending::<Result<(), Failure>>().await
+    }));
+    for _ in 0..2 {
+        tokio::select! {
+            stopped = &mut worker => panic!("{stopped:?}"),
+            _ = starts.recv() => {}
+        }
+    }
+
+    // Nothing polls the worker in the meantime.
+    client.close().await.unwrap();
+    assert!(is_closed(&worker.await));
+
+    for (id, crashes) in ids.iter().zip([1, 0, 0]) {
+        let task = client.task(id.id()).await.unwrap().task;
+        assert_eq!(
+            (task.status, task.attempt, task.crashes),
+            (TaskStatus::Pending, 0, crashes)
+        );
+    }
+}
+
+async fn close_by_a_handler_counts_as_a_crash(env: &TestEnv) {
+    let client = env.session("agent").await.unwrap();
+    let id = client.create_task("Quits").await.unwrap();
+
+    let own = client.clone();
+    assert!(is_closed(
+        &client.worker([]).serve(async move |_| own.close().await).await
+    ));
+    assert_eq!(client.task(id.id()).await.unwrap().task.crashes, 1);
 }
 
 async fn closed_session_can_still_read(env: &TestEnv) {

@@ -22,9 +22,10 @@ const PLAIN_DATA: &str = "Advisory Anchor ApprovalOutcome BackendChange BackendC
     Switched TaskOutcome WorkerSummary WorkflowError Workspace";
 
 /// The parts of `src/` that only the CLI and the Python package use.
-const INTERNAL: [&str; 9] = [
+const INTERNAL: [&str; 10] = [
     "activity.rs",
     "attention",
+    "expired.rs",
     "location.rs",
     "outage.rs",
     "outcome.rs",

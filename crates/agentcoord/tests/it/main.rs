@@ -30,6 +30,7 @@ mod edits;
 mod events;
 mod examples;
 mod failover;
+mod hung;
 #[path = "../../../../compat/rust/imports.rs"]
 mod imports;
 mod key_types;

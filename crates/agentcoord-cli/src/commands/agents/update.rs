@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use agentcoord::core::agent::UpdateAgent;
+use agentcoord::core::agent::{SendHeartbeat, UpdateAgent};
 use agentcoord_caller::IfUnknown;
 use agentcoord_util::duration;
 
 use super::detail::AgentDetail;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::tasks::claimed::{assigned_claim, list_own_claims};
 
 /// What to report.
 #[derive(Debug, clap::Args)]
@@ -32,13 +33,24 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
     let caller = context.invocation().caller(IfUnknown::Fail).await?;
 
-    let body = UpdateAgent {
+    let mut body = UpdateAgent {
         status: args.status,
         working_on: args.working_on,
         busy_for: args.busy_for.map(duration::millis),
         heard: None,
     };
-    context.connection().await?.run(&caller.actor, body).await?;
+    let connection = context.connection().await?;
+
+    // One of a worker's commands only speaks for its own task.
+    if body.busy_for.is_some()
+        && let Some((_, token)) = assigned_claim(context, &caller.session)
+        && !list_own_claims(context, &caller.session).await?.is_empty()
+    {
+        connection
+            .run(&caller.actor, SendHeartbeat::for_one(token, body.busy_for.take()))
+            .await?;
+    }
+    connection.run(&caller.actor, body).await?;
 
     AgentDetail::find(context, &caller.agent).await
 }

@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use agentcoord::activity::{Activity, WaitingFor};
 use agentcoord::core::agent::{Agent, AgentState};
+use agentcoord::expired::ExpiredProcess;
 use agentcoord::location::AgentLocation;
+use agentcoord::process::Liveness;
 use agentcoord_history::is_internal_lock;
 use agentcoord_util::duration;
 use serde::Serialize;
 
 use crate::operations::blocked::Block;
-use crate::output::text::{brief, join_nonempty};
+use crate::output::text::{brief, brief_list, join_nonempty};
 use crate::output::{Grid, Label, Page, Stamp, Tone, ago};
 
 #[derive(Clone, Debug, Serialize)]
@@ -171,6 +173,54 @@ impl AgentView {
         }
         Some(format!("{command} for {}", duration::format_short(elapsed_ms)))
     }
+}
+
+/// A process whose heartbeats stopped for so long that it lost its session.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct ExpiredView {
+    pub(crate) agent: AgentView,
+    pub(crate) process: ProcessState,
+    pub(crate) evidence: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ProcessState {
+    Running,
+    Exited,
+    /// It's on another machine or in another container.
+    Unknown,
+}
+
+impl From<ExpiredProcess> for ExpiredView {
+    fn from(ExpiredProcess { suspect, liveness, .. }: ExpiredProcess) -> Self {
+        Self {
+            // An agent without a session can't be stuck.
+            agent: AgentView::new(suspect.agent, Duration::MAX),
+            process: match liveness {
+                Liveness::Alive => ProcessState::Running,
+                Liveness::Dead => ProcessState::Exited,
+                Liveness::Unknown => ProcessState::Unknown,
+            },
+            evidence: suspect.evidence,
+        }
+    }
+}
+
+const MAX_NAMED_EXPIRED: usize = 3;
+
+/// Names the expired processes in one line, if there are any.
+pub(crate) fn summarize_expired(expired: &[ExpiredProcess]) -> Option<String> {
+    let names: Vec<&str> = expired
+        .iter()
+        .map(|process| process.suspect.agent.name.as_str())
+        .collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "{} stopped sending heartbeats; see `agentcoord hung`",
+            brief_list(&names, MAX_NAMED_EXPIRED)
+        )
+    })
 }
 
 /// Describes the command that's waiting for a build slot. If its hook was killed, the agent soon stops counting as

@@ -104,6 +104,10 @@ async fn check_health(connection: &Connection, condition: &Condition) -> Check {
         return warn(BackendStatus::DISK_FULL);
     }
 
+    if let Err(error) = connection.probe_write_lock().await {
+        return Check::problem("store", CliError::from(error).message);
+    }
+
     match &condition.redis {
         // An outage makes no difference if a person has moved the workspace to SQLite.
         RedisNow::Away(outage) if !condition.by_hand => {

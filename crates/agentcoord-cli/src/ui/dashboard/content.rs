@@ -1,6 +1,7 @@
 //! Loads the content of each view, by running commands and rendering their output.
 
 use agentcoord::core::task::Task;
+use agentcoord::expired::list_expired;
 use agentcoord_history::story::{Story, Subject};
 use agentcoord_plan::GraphProgress;
 use agentcoord_util::escape::escape_line;
@@ -21,6 +22,7 @@ use super::merge_queue::MergeQueue;
 use super::runs::{RunLoader, TeamParts};
 use super::timeline::Chart;
 use super::view::{View, ViewParams, command_noun};
+use crate::commands::agents::view::summarize_expired;
 use crate::commands::locks::listing::LockList;
 use crate::commands::tasks::view::{TaskView, build_grid};
 use crate::error::CliError;
@@ -118,12 +120,14 @@ impl ContentLoader<'_> {
         let runs = self.runs().load_list().await;
         let runs = runs.unwrap_or_else(|error| html! { p.bad { (escape_line(&error.message)) } });
         let agents = self.load_overview_agents(params).await?;
+        let expired = summarize_expired(&list_expired(&context.store().await?).await?);
         let queue = MergeQueue::read(context, None, params).await?;
 
         Ok(Content {
             heading: inbox.heading,
             body: html! {
                 (inbox.body)
+                @if let Some(expired) = expired { p.bad { (escape_line(&expired)) } }
                 (runs)
                 @if progress.total() > 0 {
                     h2 { a href=(View::Pane(Pane::Tasks).url()) { "Tasks" } }

@@ -97,9 +97,11 @@ fn build_queue_metrics(observed: &Observed, state: &State) -> [Metric; 5] {
     ]
 }
 
-fn build_status_metrics(status: &Value, event_count: u64, meta: &Meta) -> [Metric; 7] {
+fn build_status_metrics(status: &Value, event_count: u64, meta: &Meta) -> [Metric; 8] {
     let agents =
         AGENT_STATES.map(|state| Sample::labelled("state", state, count_items(&status["agents"], "state", state)));
+    let expired = ["running", "exited", "unknown"]
+        .map(|state| Sample::labelled("process", state, count_items(&status["expired"], "process", state)));
     let locks = samples_by_state(&status["locks"]);
     let tasks = samples_by_state(&status["tasks"]);
     let approvals = Sample::unlabelled(count_items(&status["needs"], "kind", "approval"));
@@ -109,6 +111,11 @@ fn build_status_metrics(status: &Value, event_count: u64, meta: &Meta) -> [Metri
 
     [
         Metric::gauge("agents", "Number of agents with a session, by state.", agents),
+        Metric::gauge(
+            "agents_expired",
+            "Number of processes that lost their session in the last hour and haven't returned.",
+            expired,
+        ),
         Metric::gauge("locks", "Number of locked files and waiting lock requests.", locks),
         Metric::gauge("tasks", "Number of tasks, by state.", tasks),
         Metric::gauge(

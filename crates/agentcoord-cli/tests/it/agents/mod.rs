@@ -1,6 +1,7 @@
 //! `agents`, and who a command acts for.
 
 mod evict;
+mod hung;
 mod identity;
 mod impersonation;
 mod manage;

@@ -40,6 +40,9 @@ impl Task {
             return Err(call.suspend(Wait { step, awaited }).await);
         }
 
+        // The task stays claimed, so the heartbeats have to say that it's waiting rather than hung.
+        let _tracked = self.client.handlers().start(self.token());
+        let _call = self.client.begin_call();
         tokio::select! {
             outcome = block => Ok(outcome?),
             () = self.lost() => Err(self.stale_claim_error().into()),

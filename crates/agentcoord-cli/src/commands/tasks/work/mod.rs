@@ -15,7 +15,6 @@ use agentcoord_system::supervisor::Supervisor;
 use agentcoord_util::duration;
 use agentcoord_work::{ExitCodes, Job, ResultFormat, Shutdown, SnoozeRule};
 use serde::Serialize;
-use tokio::sync::Notify;
 
 use self::report::{Console, announce_shutdown, report_crashed_tasks, report_fate, report_stuck_tasks, summarize};
 use crate::context::Context;
@@ -178,7 +177,6 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         exit_codes,
         shutdown: Shutdown::default(),
         supervisor: Supervisor::for_commands(args.concurrency),
-        progress: Notify::new(),
         front_end: Console {
             program: args.command[0].clone(),
             is_quiet,
@@ -209,7 +207,6 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         outcome = job.run(worker) => outcome,
         never = job.shutdown.listen(signals.0, announce_shutdown) => match never {},
         never = supervise_workers(context, &job.merge_queue, submitted) => match never {},
-        never = job.report_progress(&sessions) => match never {},
     };
     // Close the session before returning an error, so that its tasks go straight back to the queue.
     close_session(

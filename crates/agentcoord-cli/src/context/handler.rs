@@ -1,0 +1,61 @@
+//! Credits a command inside `tasks work` with its own progress, although it shares its session with the other commands.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use agentcoord::Connection;
+use agentcoord::core::agent::SendHeartbeat;
+use agentcoord::core::boxed;
+use agentcoord::core::ids::Token;
+use agentcoord::core::op::Actor;
+use agentcoord_caller::variables::{SESSION, TASK_TOKEN};
+
+use super::Context;
+
+/// How often a waiting command reports. Saying so only once would excuse its task forever if the command were killed.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+
+impl Context {
+    /// Reports progress on the task that this command was started for, unless it has only been reading.
+    pub(crate) async fn credit_task_with_writes(&self) {
+        if self
+            .invocation()
+            .existing_connection()
+            .is_some_and(Connection::is_writer)
+        {
+            self.report_task_progress().await;
+        }
+    }
+
+    #[boxed]
+    async fn report_task_progress(&self) {
+        if let Some((worker, token)) = self.find_worker_claim()
+            && let Some(connection) = self.invocation().existing_connection()
+            && let Err(error) = connection.run(&worker, SendHeartbeat::for_one(token, None)).await
+        {
+            // The command's own result doesn't depend on this.
+            tracing::debug!(%error, "could not report progress");
+        }
+    }
+
+    /// Waits for a lock or an approval. In the meantime, the command's task isn't hung.
+    pub(crate) async fn excusing_task<T>(&self, wait: impl Future<Output = T>) -> T {
+        tokio::select! {
+            outcome = wait => outcome,
+            never = self.keep_reporting(), if self.find_worker_claim().is_some() => match never {},
+        }
+    }
+
+    async fn keep_reporting(&self) -> Infallible {
+        loop {
+            tokio::time::sleep(REPORT_INTERVAL).await;
+            self.report_task_progress().await;
+        }
+    }
+
+    fn find_worker_claim(&self) -> Option<(Actor, Token)> {
+        let token = self.environment().variable(TASK_TOKEN)?.parse().ok()?;
+        let session = self.environment().variable(SESSION)?.parse().ok()?;
+        Some((Actor::Session(session), Token(token)))
+    }
+}
