@@ -38,8 +38,8 @@ impl CoordinationClient {
     ///
     /// # Errors
     /// `NotFound`, `Invalid` or `Ambiguous` for a bad ID, or `Unavailable` if the backend is unreachable.
-    pub async fn watch_task(&self, id: &str) -> Result<TaskWatch> {
-        let id = IdPrefix::parse("id", id)?;
+    pub async fn watch_task(&self, id: impl AsRef<str>) -> Result<TaskWatch> {
+        let id = IdPrefix::parse("id", id.as_ref())?;
         let watcher = Watcher::start(self.connection().waiting_until(None), self.connection(), &id).await?;
 
         let next = |(mut watcher, mut closing): (Watcher, CloseSignal)| async move {

@@ -1,5 +1,6 @@
 //! Asks people once, and waits for their decision.
 
+use std::fmt;
 use std::time::Duration;
 
 use agentcoord_core::approval::{ApprovalDetail, ApprovalStatus, Consumed, RequestApproval};
@@ -188,13 +189,20 @@ fn require_same_action(stored: &ApprovalDetail, request: &RequestApproval) -> Re
 }
 
 /// Builds a task's request for approval. Await it to ask, and to wait for the decision.
-#[derive(Debug)]
 #[must_use = "an approval is requested when it is awaited"]
 pub struct TaskApprovalBuilder<'a> {
     task: &'a Task,
     request: RequestApproval,
     /// If the payload couldn't be encoded, the error is returned when the request is awaited.
     payload: Option<Result<String>>,
+}
+
+impl fmt::Debug for TaskApprovalBuilder<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TaskApprovalBuilder")
+            .field("task", &self.task.key())
+            .finish_non_exhaustive()
+    }
 }
 
 impl TaskApprovalBuilder<'_> {

@@ -1,6 +1,7 @@
 //! Creates subtasks once, and waits for their outcomes.
 
 use std::collections::{BTreeMap, HashMap};
+use std::fmt;
 use std::time::Duration;
 
 use agentcoord_core::op::Verb;
@@ -264,13 +265,22 @@ fn encode_incomplete(outcomes: &mut [TaskOutcome]) -> Result<String> {
 }
 
 /// Builds a task's subtasks. Await it to create them, and to wait for their outcomes.
-#[derive(Debug)]
 #[must_use = "subtasks are created when this is awaited"]
 pub struct SubtasksBuilder<'a> {
     task: &'a Task,
     name: String,
     tasks: Vec<NewTask>,
     timeout: Duration,
+}
+
+impl fmt::Debug for SubtasksBuilder<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SubtasksBuilder")
+            .field("task", &self.task.key())
+            .field("name", &self.name)
+            .field("tasks", &self.tasks.len())
+            .finish_non_exhaustive()
+    }
 }
 
 impl SubtasksBuilder<'_> {
