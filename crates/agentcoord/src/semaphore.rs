@@ -146,7 +146,9 @@ impl PermitBuilder {
 
         // This can't jump the queue: a permit that someone is waiting for is handed over as it's released.
         let id = format!("@{}", self.semaphore.name);
-        self.take_free_permit(&lane).await?.ok_or(Error::Held {
+        let (free, taken) = self.read_slots().await?;
+        // A holder may have died, which only a request for its permit would find out.
+        self.take_any([free, taken].concat(), &lane).await?.ok_or(Error::Held {
             noun: Noun::Lock,
             id,
             holder: None,
@@ -164,7 +166,8 @@ impl PermitBuilder {
         };
 
         loop {
-            if let Some(permit) = self.take_free_permit(lane).await? {
+            let (free, _) = self.read_slots().await?;
+            if let Some(permit) = self.take_any(free, lane).await? {
                 return Ok(Some(permit));
             }
             if time_left().is_zero() {
@@ -180,10 +183,19 @@ impl PermitBuilder {
         }
     }
 
-    async fn take_free_permit(&self, lane: &str) -> Result<Option<Permit>> {
+    /// Returns the slots that look free and those that look taken, in order of preference.
+    async fn read_slots(&self) -> Result<(Vec<usize>, Vec<usize>)> {
+        let folder = format!("@{}", self.semaphore.name);
+        let taken = self.semaphore.client.store().await?.taken_paths(&folder).await?;
+
         let mut slots: Vec<usize> = (1..=self.semaphore.permits).collect();
         slots.sort_by_key(|slot| Some(*slot) != self.preferred);
+        Ok(slots
+            .iter()
+            .partition(|slot| !taken.contains(&format!("{folder}/{slot}"))))
+    }
 
+    async fn take_any(&self, slots: Vec<usize>, lane: &str) -> Result<Option<Permit>> {
         for slot in slots {
             if let Some(lock) = none_if_held(self.request_slot(slot, lane).await)? {
                 return Ok(Some(Permit { lock, slot }));

@@ -44,6 +44,19 @@ fn is_holder_entry(entry: &Entry) -> bool {
 }
 
 impl Store {
+    /// Lists the paths in a folder that are held or on offer. It only reads the index, so a lock may have expired.
+    #[doc(hidden)]
+    pub async fn taken_paths(&self, folder: &str) -> Result<BTreeSet<String>> {
+        // `0` is the character after `/`.
+        let [from, to] = ['/', '0'].map(|end| Entry::of(&["path", &format!("{folder}{end}")]).0);
+        let entries = self.scan_all(Range { from, to }).await?;
+
+        let holders = entries.iter().filter(|entry| is_holder_entry(entry));
+        Ok(holders
+            .filter_map(|entry| entry.parts().get(1).map(ToString::to_string))
+            .collect())
+    }
+
     /// Reads the locks that overlap `paths`. Every waiter polls this, so it must not read the queue.
     #[boxed]
     pub(super) async fn overlapping_holders(&self, paths: &[LockPath]) -> Result<Vec<Lock>> {
