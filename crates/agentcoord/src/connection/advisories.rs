@@ -5,6 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use agentcoord_core::{Result, boxed};
+use agentcoord_redis::ProbeResult;
 use agentcoord_redis::discovery::{ActiveNamespace, list_namespaces, read_if_active};
 use agentcoord_system::fork::PerProcess;
 use parking_lot::Mutex;
@@ -125,6 +126,13 @@ impl Connection {
         if let Ok(opened) = self.opened().await {
             for risk in opened.risks() {
                 warnings.push(format!("{risk}; {}", risk.advice(self.shown_redis_url())));
+            }
+            // The outage itself was announced by the process that failed over.
+            if opened.serving.degraded && matches!(self.host().probe().await, Ok(ProbeResult::Ready(_))) {
+                warnings.push(format!(
+                    "{} is reachable, but this workspace is still using SQLite; to move it now: agentcoord store use redis",
+                    self.shown_redis_url()
+                ));
             }
         }
 

@@ -30,17 +30,15 @@ pub(crate) enum Blockers {
 }
 
 impl Connection {
-    /// Resolves this process's in-doubt requests. In a command, it also fails back to Redis if that's due and there's
-    /// no leader. Anything that fails is left for the next call.
+    /// Resolves this process's in-doubt requests. It also fails back to Redis if that's due and there's no
+    /// leader. Anything that fails is left for the next call.
     ///
     /// [`Connection::open`] does this too, and commands repeat it during long waits.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn housekeeping(&self) {
         self.resolve_in_doubt().await;
 
-        if self.engine().lifetime() == ProcessLifetime::OneShot
-            && let Err(error) = self.fail_back_if_due().await
-        {
+        if let Err(error) = self.fail_back_if_due().await {
             tracing::debug!(%error, "switching back to Redis failed");
         }
     }
@@ -68,8 +66,13 @@ impl Connection {
 
     #[boxed]
     async fn fail_back_if_due(&self) -> Result<()> {
+        let is_program = self.engine().lifetime() == ProcessLifetime::LongRunning;
+        if is_program && !self.host().is_writer() {
+            return Ok(());
+        }
+
         // Held throughout, so that no other process starts its own failback.
-        if let Some(_leadership) = take_leadership_if_due(self.host()).await? {
+        if let Some(_leadership) = take_leadership_if_due(self.host(), is_program).await? {
             self.fail_back().await?;
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! Decides when to fail back to Redis, which must have been healthy for a while. That time is the *hold-off*.
 //!
-//! The leader keeps track of it in memory, with a [`FailbackTimer`]. If there's no leader, commands keep track of it
-//! between them, in the [`RedisHealth`] file.
+//! The leader keeps track of it in memory, with a [`FailbackTimer`]. If there's no leader, commands and new sessions keep
+//! track of it between them, in the [`RedisHealth`] file.
 
 use std::time::{Duration, Instant};
 
@@ -72,12 +72,15 @@ impl FailbackTimer {
     }
 }
 
-/// Returns the leader lock if this command should fail back to Redis, which is when there's no leader, Redis has been
+/// Returns the leader lock if this process should fail back to Redis, which is when there's no leader, Redis has been
 /// healthy for long enough, and the database is small. Only probes Redis occasionally.
+///
+/// A program, unlike a command, doesn't wait for a server that has never had the workspace. There's no flapping to
+/// prevent yet, and a short program would be over before the hold-off.
 ///
 /// # Errors
 /// Fails if the mode can't be read.
-pub(crate) async fn take_leadership_if_due(host: &Host) -> Result<Option<LeaderLock>> {
+pub(crate) async fn take_leadership_if_due(host: &Host, is_program: bool) -> Result<Option<LeaderLock>> {
     let namespace = host.namespace();
     let now = host.clock().read();
     let Some(row) = read_fallback_row(host)? else {
@@ -94,7 +97,8 @@ pub(crate) async fn take_leadership_if_due(host: &Host) -> Result<Option<LeaderL
 
     // Commands can run in quick succession, and each probe costs a round trip.
     let interval = millis(probe_interval(host.config().return_after));
-    if previous.is_some_and(|previous| now.boot < previous.checked_at.saturating_add(interval)) {
+    let is_immediate = is_program && row.instance.is_none();
+    if !is_immediate && previous.is_some_and(|previous| now.boot < previous.checked_at.saturating_add(interval)) {
         return Ok(None);
     }
 
@@ -116,7 +120,7 @@ pub(crate) async fn take_leadership_if_due(host: &Host) -> Result<Option<LeaderL
     };
     health.write(namespace, &now)?;
 
-    let is_due = healthy_since.is_some_and(|since| now.boot - since >= millis(hold_off));
+    let is_due = healthy_since.is_some_and(|since| is_immediate || now.boot - since >= millis(hold_off));
     if !is_due || namespace.size() > MAX_COMMAND_COPY_BYTES {
         return Ok(None);
     }

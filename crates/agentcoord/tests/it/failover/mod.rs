@@ -5,6 +5,7 @@ mod guards;
 pub(crate) mod hosts;
 mod lost_writes;
 mod manual;
+mod new_server;
 mod outages;
 mod partial;
 mod shared;
@@ -70,7 +71,7 @@ pub(crate) async fn wait_until_voided(session: &CoordinationClient, since: Csn, 
 }
 
 /// Opens a workspace's local state directly.
-fn open_namespace(env: &TestEnv, connection: &Connection) -> Namespace {
+pub(crate) fn open_namespace(env: &TestEnv, connection: &Connection) -> Namespace {
     let state_dir = StateDir::open(env.dir.path().join("state")).unwrap();
     Namespace::open(&state_dir, connection.namespace()).unwrap()
 }
