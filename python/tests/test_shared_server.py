@@ -77,3 +77,21 @@ def test_lower_retention_applies_without_use_settings(home, monkeypatch, agentco
     with CoordinationClient.session("worker") as coord, pytest.raises(NotFound):
         while True:
             coord.wait_task(task)
+
+
+def test_small_server_keeps_accepting_tasks_and_warns_once(home, port):
+    subprocess.run(["redis-cli", "-p", str(port), "config", "set", "maxmemory", "5mb"], check=True)
+    program = f"""
+from agentcoord import CoordinationClient
+with CoordinationClient.session("api", redis_url="{remote_url(port)}") as coord:
+    coord.log_decision("deploy", "shop", "the oldest entry")
+    for number in range(30):
+        coord.create_task(f"job {{number}}")
+        with coord.claim_task() as task:
+            for _ in range(50):
+                task.progress("x" * 2000)
+    print(len(coord.tasks.list(status="completed")), coord.audit.read()[0].reason)
+"""
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    assert done.stdout == "30 the oldest entry\n", done.stderr
+    assert done.stderr.count("is short of memory") == 1

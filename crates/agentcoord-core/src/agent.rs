@@ -168,11 +168,12 @@ pub struct Registered {
     pub resumed: bool,
 }
 
-/// Keeps a session alive, along with its locks and claims. This is the only verb that never produces an event.
+/// Keeps a session alive, along with its locks and claims. It only adds an event when it moves a deadline.
 ///
 /// # Behavior
 /// - `session_ends_without_heartbeat`: once the TTL expires, everything it holds is released.
 /// - `heartbeat_is_not_progress`: a heartbeat alone never resets the progress clock.
+/// - `healthy_sessions_are_never_due`: regular heartbeats keep a session's next check in the future.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Heartbeat {
     /// Whether the caller has also made progress. Background threads send `false`.

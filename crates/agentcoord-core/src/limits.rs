@@ -81,7 +81,7 @@ pub const KEY_TTL: u64 = 24 * 3_600_000; // ms
 pub const REPLAY_TTL: u64 = 3_600_000; // ms
 /// Number of recent responses cached per client.
 pub const REPLAY_WINDOW: u64 = 256;
-/// Minimum number of events kept, unless you run `store prune --events`.
+/// Minimum number of events kept, unless Redis is nearly full or you run `store prune --events`.
 pub const EVENT_WINDOW: u64 = 100_000;
 
 // History

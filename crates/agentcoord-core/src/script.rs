@@ -63,6 +63,8 @@ pub const REMOVE: &str = include_str!("../lua/namespace/remove.lua");
 pub const PROBE: &str = include_str!("../lua/namespace/probe.lua");
 /// The script that assigns a run ID to a server that hides its own.
 pub const MARK: &str = include_str!("../lua/namespace/mark.lua");
+/// The script that reads the fence, the state and the time.
+pub const STATE: &str = include_str!("../lua/namespace/state.lua");
 /// The script that deletes the oldest events.
 pub const TRIM: &str = include_str!("../lua/namespace/trim.lua");
 
@@ -324,7 +326,7 @@ mod tests {
             }
         }
 
-        let namespace_scripts = [FOUND, RAISE, CLOSE, OPEN, RETIRE, REMOVE, PROBE, MARK, TRIM];
+        let namespace_scripts = [FOUND, RAISE, CLOSE, OPEN, RETIRE, REMOVE, PROBE, MARK, STATE, TRIM];
         for text in SHARED_FILES.into_iter().take(FRAME_FILE_COUNT).chain(namespace_scripts) {
             for forbidden in ["KEYS[", "'KEYS'", "'SCAN'", "cjson", "tostring"] {
                 assert!(!text.contains(forbidden), "{forbidden}");

@@ -9,17 +9,20 @@ use tokio_rustls::rustls::crypto::{self, WebPkiSupportedAlgorithms};
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::{CertificateError, DigitallySignedStruct, Error as TlsError, SignatureScheme};
 
-/// A verifier that also accepts a server presenting one of the trusted CA certificates itself, such as a self-signed
-/// one.
+/// A verifier that accepts two more kinds of server than the standard one:
 ///
-/// Whoever holds a CA's key can issue a certificate for any server, so checking the name would prove nothing more.
+/// - One that presents one of the trusted CA certificates itself, such as a self-signed one. Whoever holds a CA's key
+///   can issue a certificate for any server, so checking the name would prove nothing more.
+/// - One that we were sent to by its IP address, with a certificate for the host in the URL. Cluster nodes and
+///   sentinels usually only know each other's IP addresses.
 #[derive(Debug)]
-pub(crate) struct SelfSignedVerifier {
+pub(crate) struct Verifier {
     pub(crate) inner: Arc<WebPkiServerVerifier>,
     pub(crate) authorities: Vec<CertificateDer<'static>>,
+    pub(crate) configured_host: Option<ServerName<'static>>,
 }
 
-impl ServerCertVerifier for SelfSignedVerifier {
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -28,9 +31,14 @@ impl ServerCertVerifier for SelfSignedVerifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, TlsError> {
-        let result = self
-            .inner
-            .verify_server_cert(end_entity, intermediates, name, ocsp_response, now);
+        let verify = |name| {
+            self.inner
+                .verify_server_cert(end_entity, intermediates, name, ocsp_response, now)
+        };
+        let result = match (name, &self.configured_host) {
+            (ServerName::IpAddress(_), Some(host)) => verify(name).or_else(|_| verify(host)),
+            _ => verify(name),
+        };
 
         match result {
             // Any other problem, such as an expired certificate, is still an error.
@@ -125,7 +133,9 @@ fn webpki_error(error: &CertificateError) -> Option<&webpki::Error> {
 pub(crate) fn describe_rejection(error: &CertificateError) -> String {
     match (error, webpki_error(error)) {
         (CertificateError::UnknownIssuer, _) => {
-            "has a certificate from an unknown issuer: specify the CA certificate with `?cacert=/path`".to_owned()
+            "has a certificate from an unknown issuer: specify the CA certificate with `?cacert=/path`, or if your \
+             provider has none, turn verification off with `?ssl_cert_reqs=none`"
+                .to_owned()
         }
         (_, Some(webpki::Error::CaUsedAsEndEntity)) => {
             "has a self-signed certificate: trust it by passing its file as `?cacert=/path`".to_owned()

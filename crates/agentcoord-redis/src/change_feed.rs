@@ -60,7 +60,7 @@ impl RedisFeed {
         let deadlines = engine.connection.deadlines();
         let mut builder = Builder::from_config(config);
         builder.with_connection_config(|config| {
-            config.connection_timeout = deadlines.connect;
+            config.connection_timeout = deadlines.lookup() + deadlines.connect;
             config.internal_command_timeout = deadlines.call;
         });
         let client = builder.build().map_err(connection_lost)?;

@@ -14,6 +14,7 @@ use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo, ProtocolVersion,
 use url::Url;
 
 use crate::error::Fault;
+use crate::memory::{BUDGET_PARAMETER, parse_budget};
 use crate::tls::{CERTIFICATE_PARAMETERS, Certificates, VERIFY_PARAMETER};
 
 /// The address of a Redis or Valkey server (`redis://`, `rediss://` or `unix://`), or of its sentinels.
@@ -26,6 +27,7 @@ pub struct RedisUrl {
     certificates: Option<Certificates>,
     sentinels: Option<Sentinels>,
     namespace: Option<String>,
+    memory_budget: Option<u64>,
     /// The URL without its credentials.
     redacted: String,
 }
@@ -98,7 +100,7 @@ impl RedisUrl {
                 let scheme = scheme(has_tls);
                 let address = format_address(host, *port);
                 let db = if db == 0 { String::new() } else { format!("/{db}") };
-                format!("{scheme}://{address}{db}{}", certificate_query(&url))
+                format!("{scheme}://{address}{db}{}", saved_query(&url))
             }
             _ if db == 0 => format!("unix://{}", url.path()),
             _ => format!("unix://{}?db={db}", url.path()),
@@ -114,6 +116,7 @@ impl RedisUrl {
             certificates,
             sentinels: None,
             namespace,
+            memory_budget: parse_budget(&url)?,
             redacted,
         }))
     }
@@ -274,6 +277,10 @@ impl RedisUrl {
         &self.configured_address
     }
 
+    pub(crate) fn memory_budget(&self) -> Option<u64> {
+        self.memory_budget
+    }
+
     pub(crate) fn certificates(&self) -> Option<&Certificates> {
         self.certificates.as_ref()
     }
@@ -331,11 +338,11 @@ fn format_address(host: &str, port: u16) -> String {
     }
 }
 
-/// Returns the URL's query string, keeping only the parameters about certificates.
-fn certificate_query(url: &Url) -> String {
+/// Returns the URL's query string, keeping only the parameters about certificates and memory.
+fn saved_query(url: &Url) -> String {
     let is_kept = |part: &&str| {
         let name = part.split('=').next().unwrap_or_default();
-        CERTIFICATE_PARAMETERS.contains(&name) || name == VERIFY_PARAMETER
+        CERTIFICATE_PARAMETERS.contains(&name) || [VERIFY_PARAMETER, BUDGET_PARAMETER].contains(&name)
     };
     let kept: Vec<&str> = url.query().unwrap_or_default().split('&').filter(is_kept).collect();
     if kept.is_empty() {
@@ -366,6 +373,14 @@ pub struct Deadlines {
     pub connect: Duration,
     /// The timeout for the reply to a single call.
     pub call: Duration,
+}
+
+impl Deadlines {
+    /// Returns the timeout for looking up a host name, which comes before `connect`. By default, that outlasts the 5 s
+    /// after which a resolver repeats a lost query.
+    pub(crate) fn lookup(self) -> Duration {
+        6 * self.connect
+    }
 }
 
 impl Default for Deadlines {

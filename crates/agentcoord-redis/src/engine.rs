@@ -7,7 +7,7 @@ use agentcoord_core::ids::{Csn, Epoch, Id};
 use agentcoord_core::op::{Actor, Call, decode};
 use agentcoord_core::record::{Event, State};
 use agentcoord_core::replica::{Logged, WithLog};
-use agentcoord_core::script::{Script, library};
+use agentcoord_core::script::{STATE, Script, library};
 use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::time::{Clock, Reading};
 use agentcoord_core::{Error, Result, boxed};
@@ -17,8 +17,9 @@ use redis::{Cmd, FromRedisValue, Pipeline, Value};
 use crate::config::{Deadlines, RedisUrl};
 use crate::connection::{Admission, Connection};
 use crate::error::Fault;
-use crate::keys::{FENCE_FIELDS, FREEZE_WALL_FIELD, Keys, STATE_FIELD};
+use crate::keys::{FENCE_FIELDS, Keys};
 use crate::log_reader;
+use crate::memory::Memory;
 use crate::risk::Risk;
 use crate::wire::convert_reply;
 
@@ -86,6 +87,21 @@ impl RedisEngine {
     #[must_use]
     pub fn risks(&self) -> Vec<Risk> {
         self.connection.risks()
+    }
+
+    /// Reads the server's memory use.
+    ///
+    /// # Errors
+    /// `Unavailable` if the request fails.
+    pub async fn memory(&self) -> Result<Memory> {
+        let mut pipe = redis::pipe();
+        pipe.cmd("INFO").arg("memory").ignore_errors();
+        let mut replies = self.connection.read(&pipe).await.map_err(self.read_error())?;
+
+        // Some servers hide the section.
+        let info: Option<String> = replies.pop().and_then(|reply| convert_reply(reply).ok());
+        let budget = self.connection.server().memory_budget();
+        Ok(Memory::from_info(&info.unwrap_or_default(), budget))
     }
 
     /// Builds a step's command, which starts with `FCALL` and a function, or `EVAL` and a script. `known` is the last
@@ -194,7 +210,7 @@ impl RedisEngine {
         }))
     }
 
-    fn read_error(&self) -> impl Fn(Fault) -> Error {
+    pub(crate) fn read_error(&self) -> impl Fn(Fault) -> Error {
         let epoch = self.epoch();
         move |fault| fault.into_read_error(epoch)
     }
@@ -208,19 +224,29 @@ impl RedisEngine {
         // Other clients can write between the commands of a pipeline, so these go last. That way the meta record
         // reveals any flush that affected the read, and the log has every event that the read may reflect.
         pipe.cmd("HMGET").arg(self.keys.meta()).arg(&FENCE_FIELDS);
+        let WithLog {
+            mut answer,
+            after,
+            events,
+        } = self.read_unchecked(pipe, known).await?;
+        self.check_fence(convert_reply(answer.pop().unwrap_or(Value::Nil))?)?;
+
+        let answer = convert_reply(Value::Array(answer))?;
+        Ok(WithLog { answer, after, events })
+    }
+
+    /// Like [`Self::read`], for a caller that checks the fence itself.
+    #[boxed]
+    async fn read_unchecked(&self, mut pipe: Pipeline, known: Option<Csn>) -> Result<WithLog<Vec<Value>>, Fault> {
         if let Some(after) = known {
             log_reader::add_read(&mut pipe, &self.keys, after, log_reader::PAGE_SIZE);
         }
-        let mut values = self.connection.read(&pipe).await?;
+        let mut answer = self.connection.read(&pipe).await?;
 
         let events = match known {
-            Some(_) => log_reader::decode_events(values.pop().unwrap_or(Value::Nil))?,
+            Some(_) => log_reader::decode_events(answer.pop().unwrap_or(Value::Nil))?,
             None => Vec::new(),
         };
-        let meta = convert_reply(values.pop().unwrap_or(Value::Nil))?;
-        self.check_fence(meta)?;
-
-        let answer = convert_reply(Value::Array(values))?;
         Ok(WithLog {
             answer,
             after: known.unwrap_or_default(),
@@ -334,14 +360,25 @@ impl RedisEngine {
     /// # Errors
     /// Same as [`Engine::state`].
     pub async fn state_with_log(&self, known: Option<Csn>) -> Result<WithLog<(State, Reading)>> {
-        type Replies = (Option<u64>, Option<Vec<u8>>, (u64, u64));
+        type MetaFields = (Option<u64>, Option<String>, Option<String>, Option<u64>);
+        type Reply = (MetaFields, Option<Vec<u8>>, (u64, u64));
 
+        // Every machine polls this, and some providers charge by the command.
         let mut pipe = redis::pipe();
-        pipe.hget(self.keys.meta(), FREEZE_WALL_FIELD)
-            .hget(self.keys.hot(), STATE_FIELD)
-            .cmd("TIME");
-        let WithLog { answer, after, events } = self.read::<Replies>(pipe, known).await.map_err(self.read_error())?;
-        let (frozen_wall, state, (seconds, micros)) = answer;
+        pipe.cmd("EVAL")
+            .arg(STATE)
+            .arg(2)
+            .arg(self.keys.meta())
+            .arg(self.keys.hot());
+        let WithLog {
+            mut answer,
+            after,
+            events,
+        } = self.read_unchecked(pipe, known).await.map_err(self.read_error())?;
+
+        let ((epoch, instance, closed, frozen_wall), state, (seconds, micros)): Reply =
+            convert_reply(answer.pop().unwrap_or(Value::Nil)).map_err(self.read_error())?;
+        self.check_fence((epoch, instance, closed)).map_err(self.read_error())?;
 
         let state = match state {
             Some(bytes) => decode(&bytes, "the shared state")?,

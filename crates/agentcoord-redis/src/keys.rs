@@ -179,8 +179,6 @@ pub(crate) const EVENT_STATE_FIELD: &str = "s";
 pub(crate) const META_FIELDS: [&str; 7] = ["epoch", "instance", "generation", "owner", "schema", "closed", "run"];
 /// The fields of the meta record that every call checks.
 pub(crate) const FENCE_FIELDS: [&str; 3] = ["epoch", "instance", "closed"];
-/// The field of the meta record that tests use to freeze the wall clock.
-pub(crate) const FREEZE_WALL_FIELD: &str = "freeze_wall";
 
 #[cfg(test)]
 mod tests {

@@ -18,6 +18,7 @@ mod error;
 mod failback_writer;
 mod keys;
 mod log_reader;
+mod memory;
 pub mod names;
 mod namespace;
 mod progress;
@@ -39,6 +40,7 @@ pub use connection::Admission;
 pub use engine::{RedisEngine, StepOutcome};
 pub use error::is_out_of_memory;
 pub use failback_writer::{Change, FailbackWriter, new_generation};
+pub use memory::Memory;
 pub use namespace::{
     Meta, ProbeResult, Role, ServerInfo, close_namespace, create_namespace, probe_server, raise_epoch,
     reopen_namespace, server_info,

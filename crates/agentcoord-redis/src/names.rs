@@ -42,14 +42,18 @@ fn parse_getent_output(output: &str) -> Vec<IpAddr> {
         .collect()
 }
 
-/// Connects to a server. Tries all its addresses at once, because some may be unreachable.
+/// Looks up a server and connects to it.
 pub(crate) async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
-    let addresses = resolve_host(host, port).await?;
+    connect_to_any(&resolve_host(host, port).await?).await
+}
+
+/// Tries all of a server's addresses at once, because some may be unreachable.
+pub(crate) async fn connect_to_any(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
     if addresses.is_empty() {
-        return Err(io::Error::other(format!("{host} has no address")));
+        return Err(io::Error::other("the host has no address"));
     }
 
-    let attempts = addresses.into_iter().map(TcpStream::connect).map(Box::pin);
+    let attempts = addresses.iter().copied().map(TcpStream::connect).map(Box::pin);
     let (socket, _) = select_ok(attempts).await?;
     Ok(socket)
 }
@@ -65,7 +69,7 @@ pub(crate) async fn find_reachable_address(host: &str, port: u16) -> Option<IpAd
 }
 
 #[boxed]
-async fn resolve_host(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+pub(crate) async fn resolve_host(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let addresses = if needs_getent(host) {
         let host = host.to_owned();
         tokio::task::spawn_blocking(move || by_system(&host))

@@ -1,7 +1,9 @@
 //! Opens the byte stream under a connection: TCP, TLS or a Unix socket.
 
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -21,8 +23,30 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
 
-/// Connects to a server, and records the socket's activity in `progress`.
-pub(crate) async fn connect(url: &RedisUrl, progress: Progress) -> Result<Box<dyn Socket>, Fault> {
+/// Returns a server's IP addresses, or none for a Unix socket.
+pub(crate) async fn look_up(url: &RedisUrl, timeout: Duration) -> Result<Vec<SocketAddr>, Fault> {
+    let redis::ConnectionAddr::Tcp(host, port) = url.connection_info().addr() else {
+        return Ok(Vec::new());
+    };
+
+    match Progress::new()
+        .unless_stalled(timeout, names::resolve_host(host, *port))
+        .await
+    {
+        Some(addresses) => addresses.map_err(|error| Fault::from_connect(url, error.into())),
+        None => Err(Fault::Unconnected(
+            format!("no connection to {url}: looking up {host} timed out"),
+            None,
+        )),
+    }
+}
+
+/// Connects to a server at one of its `addresses`, and records the socket's activity in `progress`.
+pub(crate) async fn connect(
+    url: &RedisUrl,
+    addresses: &[SocketAddr],
+    progress: Progress,
+) -> Result<Box<dyn Socket>, Fault> {
     let io_fault = |error: io::Error| Fault::from_connect(url, error.into());
 
     #[cfg(unix)]
@@ -31,21 +55,21 @@ pub(crate) async fn connect(url: &RedisUrl, progress: Progress) -> Result<Box<dy
         return Ok(Box::new(Monitored::new(socket, progress)));
     }
 
-    let (host, port) = url.host_and_port();
+    let (host, _) = url.host_and_port();
     let Some(certificates) = url.certificates() else {
-        return Ok(Box::new(connect_tcp(host, port, progress).await.map_err(io_fault)?));
+        return Ok(Box::new(connect_tcp(addresses, progress).await.map_err(io_fault)?));
     };
 
     let connector = TlsConnector::from(Arc::new(certificates.load()?));
     let name = ServerName::try_from(host.to_owned())
         .map_err(|error| Fault::tls(format!("{url} has an invalid host name: {error}")))?;
 
-    let socket = connect_tcp(host, port, progress).await.map_err(io_fault)?;
+    let socket = connect_tcp(addresses, progress).await.map_err(io_fault)?;
     Ok(Box::new(connector.connect(name, socket).await.map_err(io_fault)?))
 }
 
-async fn connect_tcp(host: &str, port: u16, progress: Progress) -> io::Result<Monitored<TcpStream>> {
-    let socket = names::connect(host, port).await?;
+async fn connect_tcp(addresses: &[SocketAddr], progress: Progress) -> io::Result<Monitored<TcpStream>> {
+    let socket = names::connect_to_any(addresses).await?;
 
     // Otherwise, the OS holds back small requests until earlier ones are acknowledged.
     socket.set_nodelay(true)?;

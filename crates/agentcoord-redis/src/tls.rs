@@ -8,11 +8,11 @@ use agentcoord_core::{Error, Result};
 use tokio_rustls::rustls::client::WebPkiServerVerifier;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem};
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use url::Url;
 
-use crate::certificate::{AnyCertificate, SelfSignedVerifier};
+use crate::certificate::{AnyCertificate, Verifier};
 use crate::error::Fault;
 
 /// The URL parameters that specify certificate files. They're named after redis-cli's options.
@@ -37,6 +37,8 @@ pub(crate) struct Certificates {
     identity: Option<(PathBuf, PathBuf)>,
     /// Whether to accept any server certificate.
     skips_verification: bool,
+    /// The host in the URL, which stays the same after a redirect.
+    configured_host: Option<ServerName<'static>>,
 }
 
 impl Certificates {
@@ -60,6 +62,7 @@ impl Certificates {
             authorities: authorities?,
             identity,
             skips_verification: skips_verification(url),
+            configured_host: url.host_str().and_then(|host| host.to_owned().try_into().ok()),
         })
     }
 
@@ -78,25 +81,33 @@ impl Certificates {
             .with_safe_default_protocol_versions()
             .map_err(|error| tls_fault(&error))?;
 
-        let config = match &self.authorities {
-            _ if self.skips_verification => {
-                let verifier = AnyCertificate(provider.signature_verification_algorithms);
-                config.dangerous().with_custom_certificate_verifier(Arc::new(verifier))
-            }
+        let (roots, authorities) = match &self.authorities {
+            _ if self.skips_verification => (Arc::new(RootCertStore::empty()), Vec::new()),
             Some(file) => {
                 let authorities = read_certificates(file)?;
                 let mut roots = RootCertStore::empty();
                 for authority in &authorities {
                     roots.add(authority.clone()).map_err(|error| tls_fault(&error))?;
                 }
-
-                let inner = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
-                let inner = inner.map_err(|error| tls_fault(&error))?;
-                config
-                    .dangerous()
-                    .with_custom_certificate_verifier(Arc::new(SelfSignedVerifier { inner, authorities }))
+                (Arc::new(roots), authorities)
             }
-            None => config.with_root_certificates(Arc::clone(&SYSTEM_ROOTS)),
+            None => (Arc::clone(&SYSTEM_ROOTS), Vec::new()),
+        };
+
+        let config = if self.skips_verification {
+            let verifier = AnyCertificate(provider.signature_verification_algorithms);
+            config.dangerous().with_custom_certificate_verifier(Arc::new(verifier))
+        } else if roots.is_empty() {
+            // A verifier can't be built without a CA. This rejects every server for its unknown issuer.
+            config.with_root_certificates(roots)
+        } else {
+            let inner = WebPkiServerVerifier::builder_with_provider(roots, provider).build();
+            let verifier = Verifier {
+                inner: inner.map_err(|error| tls_fault(&error))?,
+                authorities,
+                configured_host: self.configured_host.clone(),
+            };
+            config.dangerous().with_custom_certificate_verifier(Arc::new(verifier))
         };
 
         match &self.identity {

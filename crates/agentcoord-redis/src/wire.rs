@@ -1,6 +1,7 @@
 //! Low-level exchanges with a server: finding it, connecting, and sending a command with a timeout.
 
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -241,11 +242,12 @@ async fn open_working_node(
 
 #[boxed]
 async fn open_at(url: &RedisUrl, deadlines: Deadlines, sink: Option<WakeSink>) -> Result<ServerConnection, Fault> {
+    let addresses = socket::look_up(url, deadlines.lookup()).await?;
     let progress = Progress::new();
     let has_tls = url.certificates().is_some();
     let connect = async {
         tokio::select! {
-            result = log_in(url, deadlines, sink, progress.clone()) => result,
+            result = log_in(url, &addresses, deadlines, sink, progress.clone()) => result,
             // Start probing halfway through, so that the result arrives before the timeout.
             Some(fault) = scheme::detect_plaintext_server(url, deadlines.connect / 2), if has_tls => Err(fault),
         }
@@ -262,6 +264,7 @@ async fn open_at(url: &RedisUrl, deadlines: Deadlines, sink: Option<WakeSink>) -
 
 async fn log_in(
     url: &RedisUrl,
+    addresses: &[SocketAddr],
     deadlines: Deadlines,
     sink: Option<WakeSink>,
     progress: Progress,
@@ -272,7 +275,7 @@ async fn log_in(
         .set_response_timeout(None)
         .set_push_sender(PushReceiver::new(sink, Arc::clone(&is_broken), progress.clone()));
 
-    let socket = socket::connect(url, progress.clone()).await?;
+    let socket = socket::connect(url, addresses, progress.clone()).await?;
     let settings = url.connection_info().redis_settings();
     let (connection, driver) = match MultiplexedConnection::new_with_config(settings, socket, config).await {
         Ok(opened) => opened,

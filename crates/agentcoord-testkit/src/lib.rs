@@ -33,4 +33,6 @@ pub mod random;
 pub mod redis_server;
 pub mod released;
 pub mod size;
+#[cfg(unix)]
+pub mod traffic;
 pub mod wait;

@@ -66,16 +66,21 @@ impl RedisServer {
     /// the same authority.
     #[must_use]
     pub fn start_with_tls(authority: &Authority, host: &str) -> Self {
-        Self::start_with_certificate(&authority.issue(host), &authority.certificate(), "yes")
+        Self::start_with_certificate(&authority.issue(host), &authority.certificate(), "yes", &[])
     }
 
     /// Starts a TLS-only server with the given certificate and key files. It accepts all clients.
     #[must_use]
     pub fn start_with_own_certificate(files: &(String, String)) -> Self {
-        Self::start_with_certificate(files, &files.0, "no")
+        Self::start_with_certificate(files, &files.0, "no", &[])
     }
 
-    fn start_with_certificate((cert, key): &(String, String), trusted: &str, auth_clients: &str) -> Self {
+    fn start_with_certificate(
+        (cert, key): &(String, String),
+        trusted: &str,
+        auth_clients: &str,
+        args: &[&str],
+    ) -> Self {
         let files = [
             "--tls-cert-file",
             cert,
@@ -92,7 +97,7 @@ impl RedisServer {
             "--tls-auth-clients",
             auth_clients,
         ];
-        Self::start_with(&Self::binaries()[0], &[&port[..], &files[..]].concat())
+        Self::start_with(&Self::binaries()[0], &[args, &port[..], &files[..]].concat())
     }
 
     /// Starts a cluster node that has no slots and doesn't know any other nodes.
@@ -108,8 +113,17 @@ impl RedisServer {
     /// Starts a sentinel that monitors a primary under the given name. It only fails over when told to.
     #[must_use]
     pub fn start_sentinel(name: &str, primary: &Self) -> Self {
-        let sentinel = Self::start_with(&Self::binaries()[0], &["--sentinel"]);
+        Self::monitor(Self::start_with(&Self::binaries()[0], &["--sentinel"]), name, primary)
+    }
 
+    /// Like [`RedisServer::start_sentinel`], for TLS clients, with the given certificate and key files.
+    #[must_use]
+    pub fn start_tls_sentinel(name: &str, primary: &Self, files: &(String, String)) -> Self {
+        let sentinel = Self::start_with_certificate(files, &files.0, "no", &["--sentinel"]);
+        Self::monitor(sentinel, name, primary)
+    }
+
+    fn monitor(sentinel: Self, name: &str, primary: &Self) -> Self {
         let port = primary.port().to_string();
         assert_eq!(
             sentinel.command(&["SENTINEL", "MONITOR", name, "127.0.0.1", &port, "1"]),

@@ -102,12 +102,7 @@ async fn find_last_expired(store: &Store, limits: PruneHistory) -> Result<Csn> {
 
 /// Trims the log in Redis and in its SQLite replica, without deleting an event that the replica hasn't applied.
 async fn trim_redis_and_replica(host: &Host, row: &ModeRow, last_expired: Csn) -> Result<u64> {
-    let first_kept = Csn(last_expired.0 + 1);
-    replicate::advance_to(host, &host.redis_engine(row)?, first_kept).await?;
-
-    // The replica's newest event stays too, even if the replica didn't get as far as we asked.
-    let newest_in_replica = host.namespace().csn()?;
-    let last = last_expired.min(Csn(newest_in_replica.0.saturating_sub(1)));
+    let last = replicate::copy_before_trimming(host, &host.redis_engine(row)?, last_expired).await?;
 
     let deleted_in_redis = trim_redis(host, &expected_meta(row), last).await?;
     let deleted_in_sqlite = trim_sqlite(host, last).await?;

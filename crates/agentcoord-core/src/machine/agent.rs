@@ -301,7 +301,22 @@ pub(super) fn heartbeat(step: &mut Step<'_>, request: Heartbeat) -> StepResult<B
     let actor = step.require_actor_without_heartbeat()?;
     // A heartbeat alone isn't progress, because the thread that sends it keeps running while the agent is hung.
     step.record_actor_heartbeat(&actor, request.progress)?;
+    postpone_check(step, actor.id.as_str(), &actor.session)?;
     Ok(Beat { ttl: actor.session.ttl })
+}
+
+/// Postpones a process's liveness check if it would come before the next heartbeat. So nothing is ever due while all
+/// processes are healthy, and no machine wakes up for another one's sessions.
+fn postpone_check(step: &mut Step<'_>, key: &str, session: &SessionRecord) -> StepResult<()> {
+    if session.kind == SessionKind::Process
+        && session.due < step.now + session.ttl / 3
+        && let Some(session) = session.clone().check_heartbeat(step.now, &step.state.clock)
+    {
+        step.put(key, &session)?;
+        // The hint may be the old time. This makes the commit look it up again.
+        step.state.next_due = 0;
+    }
+    Ok(())
 }
 
 pub(super) fn update(step: &mut Step<'_>, request: UpdateAgent) -> StepResult<Beat> {

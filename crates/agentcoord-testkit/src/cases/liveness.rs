@@ -73,7 +73,29 @@ pub async fn heartbeat_is_not_progress(scene: Scene) {
     assert_eq!(agent.status.as_deref(), Some("reading"));
 }
 
-/// Checks that a heartbeat doesn't produce an event.
+/// Checks that nothing becomes due while heartbeats arrive on time, and that a silent session still expires on time.
+pub async fn healthy_sessions_are_never_due(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    scene.advance(5_000).await;
+    let bob = scene.agent("bob").await;
+
+    for agent in [&ada, &bob].repeat(4) {
+        scene.advance(5_000).await;
+        let state = scene.store().state().await.expect("readable");
+        assert_eq!(state.next_due, state.clock.now + 5_000);
+        agent.heartbeat().await;
+    }
+
+    // Ada's last heartbeat was 5 s ago.
+    for silence in [10, 15, 20, 25, 30] {
+        scene.advance(5_000).await;
+        bob.heartbeat().await;
+        let state = scene.store().state().await.expect("readable");
+        assert_eq!(state.counts.sessions, if silence < 30 { 2 } else { 1 });
+    }
+}
+
+/// Checks that a heartbeat doesn't produce an event of its own.
 pub async fn a_heartbeat_leaves_no_event(scene: Scene) {
     let ada = scene.agent("ada").await;
 

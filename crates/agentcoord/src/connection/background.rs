@@ -7,8 +7,8 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::oneshot;
 
 /// A handle to the thread. Dropping it stops the thread, along with any tasks that are still running there.
-pub(super) struct Background {
-    pub(super) runtime: Handle,
+pub(crate) struct Background {
+    pub(crate) runtime: Handle,
     _stop: oneshot::Sender<()>,
 }
 

@@ -9,7 +9,7 @@ use agentcoord_core::{Disposition, Result};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use super::requests::RequestNumberGuard;
+use super::requests::{RequestNumberGuard, SPARE_SLOTS};
 
 /// How many released locks and claims a client remembers, which takes up to 1 MiB.
 const MAX_REMEMBERED_RELEASES: usize = 1 << 17;
@@ -136,12 +136,21 @@ impl Cancellations {
         self.ready.notify_one();
     }
 
-    pub(crate) fn start_next(&self) -> Option<RunningCancellation<'_>> {
-        let cancellation = self.queue.lock().pop_front()?;
-        Some(RunningCancellation {
+    /// Starts the next cancellation, or several if they withdraw lock requests. The order of those doesn't matter, and a
+    /// wait for a permit leaves dozens of them.
+    pub(crate) fn start_batch(&self) -> Option<Vec<RunningCancellation<'_>>> {
+        let mut queue = self.queue.lock();
+        if queue.is_empty() {
+            return None;
+        }
+
+        let lock_requests = queue.iter().take_while(|next| matches!(next, Cancellation::Lock(..)));
+        let size = lock_requests.take(SPARE_SLOTS).count().max(1);
+        let start = |cancellation| RunningCancellation {
             cancellations: self,
             cancellation: Some(cancellation),
-        })
+        };
+        Some(queue.drain(..size).map(start).collect())
     }
 
     pub(crate) async fn wait_until_empty(&self) {
@@ -169,11 +178,11 @@ mod tests {
         cancellations.add(Cancellation::Release(Actor::System, Token(1)));
         cancellations.add(Cancellation::Release(Actor::System, Token(2)));
 
-        drop(cancellations.start_next());
+        drop(cancellations.start_batch());
 
         let mut order = Vec::new();
-        while let Some(mut running) = cancellations.start_next() {
-            order.extend(running.cancellation.take());
+        while let Some(mut batch) = cancellations.start_batch() {
+            order.extend(batch[0].cancellation.take());
         }
 
         assert!(

@@ -33,14 +33,17 @@ pub(super) struct Link {
     /// The clients that are gone, but whose tickets are still subscribed.
     pub(super) departed: Mutex<Vec<Id>>,
     /// `None` until the first session has opened.
-    upkeep: Mutex<Option<Weak<Upkeep>>>,
+    upkeep: Mutex<Option<WeakUpkeep>>,
 }
 
 /// The thread that keeps a link's sessions alive, and that thread's own link.
-pub(super) struct Upkeep {
-    pub(super) thread: Background,
+pub(crate) struct Upkeep {
+    pub(super) thread: Arc<Background>,
     pub(super) link: Arc<Link>,
 }
+
+/// Refers to an [`Upkeep`] for as long as it has a session.
+pub(crate) type WeakUpkeep = Weak<Upkeep>;
 
 impl Link {
     pub(super) fn new(engine: ActiveEngine, notifications: Notifications) -> Arc<Self> {
@@ -110,6 +113,10 @@ impl Link {
             .report_failure(opened, error, self.progress.quiet_since(started));
     }
 
+    pub(super) fn weak_upkeep(&self) -> WeakUpkeep {
+        self.upkeep.lock().clone().unwrap_or_default()
+    }
+
     /// Returns the thread that keeps this link's sessions alive, and whether this call started it.
     pub(super) fn ensure_upkeep(&self) -> Result<(Arc<Upkeep>, bool)> {
         let mut current = self.upkeep.lock();
@@ -118,7 +125,7 @@ impl Link {
         }
 
         let upkeep = Arc::new(Upkeep {
-            thread: Background::start()?,
+            thread: Arc::new(Background::start()?),
             link: self.sibling(),
         });
         *current = Some(Arc::downgrade(&upkeep));

@@ -39,12 +39,14 @@ use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::{Disposition, Error, Result, boxed};
 use agentcoord_fs::ModeEngine;
 pub use approvals::{Asked, Ballot};
+use background::Background;
 pub(crate) use cancellations::Cancellation;
 use cancellations::Cancellations;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 pub(crate) use housekeeping::Blockers;
 pub(crate) use in_doubt::resolve_all as resolve_all_in_doubt;
 use link::Link;
+pub(crate) use link::WeakUpkeep;
 use requests::{RequestNumberGuard, Requests};
 use task_watch::SharedFollower;
 pub(crate) use task_watch::{Change, OpenLog, TaskState, ended_tasks};
@@ -59,6 +61,8 @@ use crate::host::Host;
 
 /// The interval of the check that covers for lost wake-ups, and so the longest delay that losing one can cause.
 pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// The longest that a leader takes to learn of a new deadline.
+pub(crate) const LEADER_INTERVAL: Duration = Duration::from_secs(2);
 
 /// This process's connection to its workspace. Clones share it.
 ///
@@ -240,6 +244,20 @@ impl Connection {
             drop(upkeep);
         });
         Ok(())
+    }
+
+    pub(crate) fn weak_upkeep(&self) -> WeakUpkeep {
+        self.inner.link.weak_upkeep()
+    }
+
+    /// Returns a background thread, and a connection for this client on that thread's link. They're those of `upkeep`,
+    /// or new ones if its sessions have ended.
+    pub(crate) fn share_upkeep(&self, upkeep: &WeakUpkeep) -> Result<(Arc<Background>, Self)> {
+        let Some(upkeep) = upkeep.upgrade() else {
+            return Ok((Arc::new(Background::start()?), self.sibling()));
+        };
+        let connection = Self::from_parts(Arc::clone(&upkeep.link), Arc::clone(&self.inner.shared));
+        Ok((Arc::clone(&upkeep.thread), connection))
     }
 
     pub(crate) fn engine(&self) -> &ActiveEngine {
@@ -442,8 +460,10 @@ impl Connection {
     /// Cancel-safe. Outstanding cancellations are kept.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn settle(&self) -> Result<()> {
-        while let Some(running) = self.cancellations().start_next() {
-            running.run(self).await?;
+        while let Some(batch) = self.cancellations().start_batch() {
+            for outcome in join_all(batch.into_iter().map(|running| running.run(self))).await {
+                outcome?;
+            }
         }
         Ok(())
     }

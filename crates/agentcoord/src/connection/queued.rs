@@ -17,14 +17,12 @@ use tokio::sync::watch;
 use super::cancellations::{Cancellation, CancelledRequest, InFlight};
 use super::housekeeping::Blockers;
 use super::retry_limit::RetryLimit;
-use super::{Connection, RECHECK_INTERVAL};
+use super::{Connection, LEADER_INTERVAL, RECHECK_INTERVAL};
 use crate::engine::ProcessLifetime;
 use crate::engine::notifications::Interest;
 
-/// The longest check interval, for a client with many waits.
-const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(30);
-/// The spacing between one client's checks, as far as the upper limit allows.
-const CHECK_SPACING: Duration = Duration::from_millis(500);
+/// The longest that a wait for a task goes without a check, however many others its client has.
+const MAX_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A request that can be queued.
 pub(crate) trait QueuedRequest: Verb<Reply: QueuedReply> + Clone {
@@ -116,20 +114,6 @@ impl QueuedReply for Claim {
 
     fn cancellation(actor: Actor, cancelled: CancelledRequest) -> Cancellation {
         Cancellation::Task(actor, cancelled)
-    }
-}
-
-/// Returns the check interval for a client with this many waits.
-fn check_interval(blockers: &Blockers, waits: usize) -> Duration {
-    match blockers {
-        // Checking on a lock can grant it or detect a deadlock, without any wake-up.
-        Blockers::Holders(_) => RECHECK_INTERVAL,
-        Blockers::Workers(_) => {
-            let waits = u32::try_from(waits).unwrap_or(u32::MAX);
-            CHECK_SPACING
-                .saturating_mul(waits)
-                .clamp(RECHECK_INTERVAL, MAX_CHECK_INTERVAL)
-        }
     }
 }
 
@@ -234,7 +218,7 @@ async fn wait_in_queue<V: Verb<Reply: QueuedReply>>(
         in_flight.if_dropped = withdraw(CancelledRequest::queued(number, None));
         is_queued = true;
 
-        waiter.wait_until_confirm_is_due(tick_in).await?;
+        waiter.wait_until_confirm_is_due(tick_in, deadline).await?;
 
         let confirm = connection.reserve_request_number().await;
         let confirm_number = confirm.number;
@@ -279,9 +263,9 @@ impl<'a> Waiter<'a> {
         }
     }
 
-    /// Waits for a wake-up, a backend switch, the next periodic check or the backend's next deadline, which is
-    /// `tick_in` milliseconds away. If a wake-up may have been missed, this doesn't wait for any of them.
-    async fn wait_until_confirm_is_due(&mut self, tick_in: Option<u64>) -> Result<()> {
+    /// Waits for a wake-up, a backend switch or the [next check](wait_for_check). If a wake-up may have been missed,
+    /// this doesn't wait for any of them.
+    async fn wait_until_confirm_is_due(&mut self, tick_in: Option<u64>, deadline: Option<Instant>) -> Result<()> {
         let connection = self.connection;
         let switches = self
             .switches
@@ -297,23 +281,44 @@ impl<'a> Waiter<'a> {
             return Ok(());
         }
 
-        let interval = check_interval(self.blockers, connection.waits().count());
-        let pause = match tick_in {
-            // The extra millisecond makes sure that the deadline has passed.
-            Some(ms) => Duration::from_millis(ms.saturating_add(1)).min(interval),
-            None => interval,
-        };
-
         tokio::select! {
             () = self.wake_ups.changed() => {}
             // The backend has changed, and the new one has the ticket too.
             _ = switches.changed() => {}
-            () = tokio::time::sleep(pause) => {
+            () = wait_for_check(connection, self.blockers, tick_in, deadline) => {
                 // A wait for a lock checks on the holders itself, in case the leader is suspended or missing.
                 self.should_check_blockers = matches!(self.blockers, Blockers::Holders(_));
             }
         }
         Ok(())
+    }
+}
+
+/// Waits until a request should be checked without a wake-up: periodically, at its own `deadline`, or at the backend's
+/// next one, which is `tick_in` milliseconds away.
+async fn wait_for_check(connection: &Connection, blockers: &Blockers, tick_in: Option<u64>, deadline: Option<Instant>) {
+    // The extra millisecond makes sure that the deadline has passed.
+    let mut pause = tick_in.map_or(Duration::MAX, |ms| Duration::from_millis(ms.saturating_add(1)));
+
+    // Checking on a lock can grant it or detect a deadlock, without any wake-up.
+    if let Blockers::Holders(_) = blockers {
+        return tokio::time::sleep(pause.min(RECHECK_INTERVAL)).await;
+    }
+
+    // A process with a session has a leader, which takes care of the deadlines that it learns of in time.
+    let has_leader = connection.weak_upkeep().strong_count() > 0;
+    if has_leader && pause > LEADER_INTERVAL {
+        pause = pause.max(deadline.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now())));
+    }
+
+    let spacing = if has_leader {
+        2 * RECHECK_INTERVAL
+    } else {
+        RECHECK_INTERVAL
+    };
+    tokio::select! {
+        () = tokio::time::sleep(pause.min(MAX_CHECK_INTERVAL)) => {}
+        () = connection.waits().take_turn(spacing) => {}
     }
 }
 
@@ -351,20 +356,5 @@ impl TicketSubscription {
             }
         }
         Ok(Coverage::Interrupted)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn many_task_waits_are_checked_less_often() {
-        let task_interval = |waits| check_interval(&Blockers::Workers(None), waits);
-
-        assert_eq!([1, 10].map(task_interval), [RECHECK_INTERVAL; 2]);
-        assert_eq!(task_interval(32), Duration::from_secs(16));
-        assert_eq!([60, 5_000, usize::MAX].map(task_interval), [MAX_CHECK_INTERVAL; 3]);
-        assert_eq!(check_interval(&Blockers::Holders(Vec::new()), 5_000), RECHECK_INTERVAL);
     }
 }

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Slots reserved for upkeep, so that the requests that free up slots never have to wait for one.
-const SPARE_SLOTS: usize = 8;
+pub(super) const SPARE_SLOTS: usize = 8;
 
 /// The request numbers of one client. Clones share them.
 #[derive(Clone, Debug)]

@@ -5,9 +5,11 @@ use std::time::Instant;
 use agentcoord_core::ids::{Epoch, RequestNo};
 use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
 use agentcoord_core::{Error, Result, boxed};
+use agentcoord_redis::is_out_of_memory;
 
 use super::Connection;
 use crate::engine::absent::is_tidying;
+use crate::engine::room::Occasion;
 
 /// Decodes and keeps the reply to a call. A trait object, so that the retry loop isn't compiled for every verb.
 type DecodeReply<'a> = &'a mut (dyn FnMut(&[u8]) -> Result<()> + Send);
@@ -136,7 +138,12 @@ impl Connection {
         let outcome = opened.store.engine().step(call).await;
         match &outcome {
             Ok(_) => self.inner.link.report_reply(&opened, verb),
-            Err(error) => self.report_failure(&opened, error, started).await,
+            Err(error) => {
+                if is_out_of_memory(error) {
+                    opened.make_room(self.host(), Occasion::Refusal).await;
+                }
+                self.report_failure(&opened, error, started).await;
+            }
         }
         outcome
     }

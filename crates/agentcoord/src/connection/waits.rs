@@ -1,13 +1,18 @@
 //! Keeps track of the requests that a client is waiting on, so that any other ticket of its own can be withdrawn.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use agentcoord_core::ids::RequestNo;
 use parking_lot::Mutex;
 
 /// The requests for locks and tasks that one client is waiting on.
 #[derive(Debug, Default)]
-pub(super) struct Waits(Mutex<HashSet<RequestNo>>);
+pub(super) struct Waits {
+    requests: Mutex<HashSet<RequestNo>>,
+    /// Held by the wait whose periodic check is next. It's fair, so each one gets its turn.
+    turn: tokio::sync::Mutex<()>,
+}
 
 /// Counts a request as awaited until it's dropped.
 pub(super) struct WaitGuard<'a> {
@@ -18,21 +23,23 @@ pub(super) struct WaitGuard<'a> {
 impl Waits {
     /// Call this before sending the request, so that its ticket is never taken for an abandoned one.
     pub(super) fn begin(&self, request: RequestNo) -> WaitGuard<'_> {
-        self.0.lock().insert(request);
+        self.requests.lock().insert(request);
         WaitGuard { waits: self, request }
     }
 
-    pub(super) fn count(&self) -> usize {
-        self.0.lock().len()
+    /// Returns `spacing` after the previous caller did, so that a worker with more idle slots doesn't check more often.
+    pub(super) async fn take_turn(&self, spacing: Duration) {
+        let _turn = self.turn.lock().await;
+        tokio::time::sleep(spacing).await;
     }
 
     pub(super) fn contains(&self, request: RequestNo) -> bool {
-        self.0.lock().contains(&request)
+        self.requests.lock().contains(&request)
     }
 }
 
 impl Drop for WaitGuard<'_> {
     fn drop(&mut self) {
-        self.waits.0.lock().remove(&self.request);
+        self.waits.requests.lock().remove(&self.request);
     }
 }

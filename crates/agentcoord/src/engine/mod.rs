@@ -4,6 +4,7 @@ pub(crate) mod absent;
 pub(crate) mod notifications;
 mod purge;
 mod recover;
+pub(crate) mod room;
 mod switch;
 mod witnessed;
 

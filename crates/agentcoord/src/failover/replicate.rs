@@ -72,6 +72,15 @@ pub(crate) async fn advance_to(host: &Host, redis: &RedisEngine, known: Csn) -> 
     Ok(())
 }
 
+/// Brings the replica past `last`, and returns how far the log may be trimmed, which is no further than that.
+pub(crate) async fn copy_before_trimming(host: &Host, redis: &RedisEngine, last: Csn) -> Result<Csn> {
+    advance_to(host, redis, Csn(last.0 + 1)).await?;
+
+    // The replica's newest event stays too, even if the replica didn't get as far as we asked.
+    let newest_in_replica = host.namespace().csn()?;
+    Ok(last.min(Csn(newest_in_replica.0.saturating_sub(1))))
+}
+
 /// Applies the log up to `last`, or to the end if that comes first. The mode row in SQLite is still at `epoch`.
 #[boxed]
 pub(super) async fn apply_log(

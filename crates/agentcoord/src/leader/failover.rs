@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use agentcoord_core::engine::EngineKind;
+use agentcoord_core::mode::ModeEngine;
 use agentcoord_core::replica::Gap;
 use agentcoord_core::{Result, boxed};
 
@@ -12,7 +13,7 @@ use crate::connection::{Connection, resolve_all_in_doubt};
 use crate::failover::failback::timing::{FailbackTimer, probe_interval};
 use crate::failover::{replicate, resync};
 use crate::host::run_on_own_thread;
-use crate::mode;
+use crate::mode::{self, Located};
 
 /// The delay after a failed attempt to update the replica.
 const REPLICA_RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -42,7 +43,13 @@ async fn check(connection: &Connection, timer: &mut FailbackTimer) -> Result<Dur
 
     // If a process died between writing the row and the word, the others still follow the word. Only the row reveals
     // it.
-    mode::locate(host).await?;
+    if let Located::Active(row) = mode::locate(host).await?
+        && row.engine == ModeEngine::Redis
+        && !row.right_to_take_over
+    {
+        // A shared server has no fallback, and this would only use up one of its connections.
+        return Ok(CHECK_INTERVAL);
+    }
 
     if connection.opened().await?.serving.engine == EngineKind::Redis {
         resync::resync(host).await?;
@@ -93,6 +100,12 @@ async fn mark_incomplete(connection: &Connection, gap: Gap) {
 }
 
 async fn follow_log(connection: &Connection) -> Result<()> {
+    // Don't connect just to find out that there's no replica.
+    let row = connection.host().namespace().mode_row()?;
+    if !row.is_some_and(|row| row.is_journaled()) {
+        return Ok(());
+    }
+
     let opened = connection.opened().await?;
     let Some(redis) = opened.journaled() else { return Ok(()) };
     replicate::follow(connection.host(), redis, || connection.is_outdated(&opened)).await

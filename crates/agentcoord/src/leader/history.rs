@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::retention;
 use crate::audit;
 use crate::connection::Connection;
+use crate::engine::room::Occasion;
 use crate::state_file::CacheFile;
 
 /// The longest time between two prunes.
@@ -104,6 +105,9 @@ async fn stand_in_for_leader(connection: &Connection) -> Result<()> {
     if !should_prune {
         return Ok(());
     }
+
+    let opened = connection.opened().await?;
+    opened.make_room(connection.host(), Occasion::Routine).await;
 
     let started = Instant::now();
     while prune_step(connection).await? {

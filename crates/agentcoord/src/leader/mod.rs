@@ -19,10 +19,10 @@ use agentcoord_system::fork::PerProcess;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
-use crate::connection::Connection;
+use crate::connection::{Connection, LEADER_INTERVAL, WeakUpkeep};
 
 /// The interval of the checks that cover for lost wake-ups, and the delay after a failure.
-const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = LEADER_INTERVAL;
 
 /// Locks the number of candidacies in this process, by leader file. Each entry has one candidate thread.
 fn lock_candidacies() -> MutexGuard<'static, BTreeMap<PathBuf, watch::Sender<usize>>> {
@@ -52,11 +52,14 @@ pub(crate) fn join(connection: &Connection) -> Option<Candidacy> {
     retention::record_raised_limits(connection);
 
     let file = LeaderLock::path(connection.host().namespace()).to_owned();
+    let heartbeats = connection.weak_upkeep();
     let connection = connection.with_new_client();
     let thread = std::thread::Builder::new().name("agentcoord-leader".into());
 
     let candidacy = register(file, |count| {
-        thread.spawn(move || run_candidate(&connection, &count)).map(drop)
+        thread
+            .spawn(move || run_candidate(&connection, &heartbeats, &count))
+            .map(drop)
     });
     candidacy
         .inspect_err(|error| tracing::warn!(%error, "could not start the leader thread"))
@@ -82,22 +85,24 @@ fn register(
 }
 
 /// Waits for the leader lock and leads, repeating for as long as this process has a session.
-fn run_candidate(connection: &Connection, candidacy_count: &watch::Receiver<usize>) {
+fn run_candidate(connection: &Connection, heartbeats: &WeakUpkeep, candidacy_count: &watch::Receiver<usize>) {
     let namespace = connection.host().namespace();
 
     loop {
         let leadership = LeaderLock::take(namespace)
             .inspect_err(|error| tracing::warn!(%error, "could not take the leader lock"))
             .ok();
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
 
-        if let (Some(_), Ok(runtime)) = (&leadership, &runtime) {
+        // The work runs on this thread, but its sockets belong to the heartbeats' runtime. That way the two share a
+        // connection to Redis, and slow work here delays no heartbeat.
+        if leadership.is_some()
+            && let Ok((thread, upkeep)) = connection.share_upkeep(heartbeats)
+        {
             // These run concurrently, so that a long copy doesn't delay evicting a dead process's session.
-            let upkeep = connection.sibling();
             let replica = connection.sibling();
             let failover = connection.sibling();
 
-            runtime.block_on(async {
+            thread.runtime.block_on(async {
                 tokio::select! {
                     () = upkeep::run(&upkeep, candidacy_count.clone()) => {}
                     () = failover::replicate(&replica) => {}

@@ -1,14 +1,16 @@
 //! The leader's upkeep: it evicts the sessions of dead processes, processes deadlines that are due, deletes old
 //! records, and seals the audit log.
+//!
+//! Every container of a service is a leader, so a check that finds nothing to do only reads the state.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use agentcoord_core::agent::{ProcessIdentity, Tick};
 use agentcoord_core::engine::{Channel, LEADER};
-use agentcoord_core::ids::Id;
+use agentcoord_core::ids::{Csn, Id};
 use agentcoord_core::op::Actor;
-use agentcoord_core::record::SessionRecord;
+use agentcoord_core::record::{SessionRecord, State};
 use agentcoord_core::{Result, boxed, limits};
 use agentcoord_fs::process::{self, Liveness, Sight, own_identity};
 use agentcoord_fs::sessions;
@@ -20,6 +22,8 @@ use tokio::time::Instant;
 use super::CHECK_INTERVAL;
 use super::history::{prune_interval, prune_step, seal_batch};
 use crate::connection::Connection;
+use crate::engine::Opened;
+use crate::engine::room::Occasion;
 
 /// The delay when there's more work due than one check can handle.
 const BUSY_DELAY: Duration = Duration::from_millis(5);
@@ -27,6 +31,10 @@ const BUSY_DELAY: Duration = Duration::from_millis(5);
 const PRUNE_STEP_DELAY: Duration = Duration::from_millis(50);
 /// The maximum number of ticks per check.
 const MAX_TICKS: usize = 16;
+/// How often the sessions on a shared server are read again if there's no sign that they've changed.
+const SHARED_REREAD_INTERVAL: Duration = Duration::from_secs(15 * 60);
+/// Redis's memory is checked after this many events, and before each prune.
+const EVENTS_PER_MEMORY_CHECK: u64 = 256;
 
 /// A process that is being watched, which takes a file descriptor. Dropping this stops the watch.
 struct WatchedProcess {
@@ -51,6 +59,14 @@ struct Leader<'a> {
     /// When to next read all the sessions. Every session has deadlines, so reading them all at each deadline would take
     /// quadratic time.
     sessions_at: Instant,
+    /// The number of live sessions when they were last read.
+    session_count: i64,
+    /// The processes that can't be watched, by session.
+    polled: HashMap<Id, ProcessIdentity>,
+    /// When to next check on those.
+    poll_at: Instant,
+    /// The newest event when Redis's memory was last checked.
+    memory_checked_at: Csn,
     has_removed_stale_lock_files: bool,
 }
 
@@ -66,6 +82,10 @@ pub(super) async fn run(connection: &Connection, mut candidacy_count: watch::Rec
         subscribed: None,
         prune_at: now,
         sessions_at: now,
+        session_count: 0,
+        polled: HashMap::new(),
+        poll_at: now,
+        memory_checked_at: Csn(0),
         has_removed_stale_lock_files: false,
     };
 
@@ -103,19 +123,62 @@ impl Leader<'_> {
             self.sessions_at = Instant::now();
         }
 
+        let mut state = self.connection.store().await?.state().await?;
+        if self.poll_at <= Instant::now() {
+            self.poll_at = Instant::now() + CHECK_INTERVAL;
+            // Ended sessions aren't announced, and an announcement can be lost.
+            if state.counts.sessions != self.session_count {
+                self.sessions_at = Instant::now();
+            }
+            for (session, process) in std::mem::take(&mut self.polled) {
+                self.watch(&session, &process).await;
+            }
+        }
         if self.sessions_at <= Instant::now() {
-            let sessions = opened.store.bound_sessions().await?.into_iter().collect();
-            self.watch_all(&sessions).await;
-            self.sessions_at = Instant::now() + CHECK_INTERVAL;
+            self.read_sessions(&opened).await?;
+            self.session_count = state.counts.sessions;
+            // An eviction may have left work to do.
+            state = opened.store.state().await?;
+        }
 
-            if !self.has_removed_stale_lock_files {
-                self.remove_stale_lock_files(&sessions);
-                self.has_removed_stale_lock_files = true;
+        let has_log_grown = state.csn.0.abs_diff(self.memory_checked_at.0) >= EVENTS_PER_MEMORY_CHECK;
+        if has_log_grown || self.prune_at <= Instant::now() {
+            self.memory_checked_at = state.csn;
+            opened.make_room(self.connection.host(), Occasion::Routine).await;
+        }
+
+        let delay = self.process_deadlines(state).await?;
+        Ok(delay.min(self.poll_at.saturating_duration_since(Instant::now())))
+    }
+
+    /// Reads the live sessions, and watches their processes.
+    async fn read_sessions(&mut self, opened: &Opened) -> Result<()> {
+        let sessions: HashMap<Id, SessionRecord> = opened.store.bound_sessions().await?.into_iter().collect();
+        self.sessions_at = if opened.serving.is_redis_only() {
+            Instant::now() + SHARED_REREAD_INTERVAL
+        } else {
+            self.poll_at
+        };
+
+        self.polled.clear();
+        self.watched.retain(|_, watched| {
+            watched.sessions.retain(|session| sessions.contains_key(session));
+            !watched.sessions.is_empty()
+        });
+
+        let own = own_identity();
+        for (session, record) in &sessions {
+            // When this process exits, the next leader will notice.
+            if let Some(process) = record.process.as_ref().filter(|process| **process != own) {
+                self.watch(session, process).await;
             }
         }
 
-        let delay = self.process_deadlines().await?;
-        Ok(delay.min(self.sessions_at.saturating_duration_since(Instant::now())))
+        if !self.has_removed_stale_lock_files {
+            self.remove_stale_lock_files(&sessions);
+            self.has_removed_stale_lock_files = true;
+        }
+        Ok(())
     }
 
     /// Evicts the sessions of a watched process that has exited.
@@ -128,46 +191,39 @@ impl Leader<'_> {
         }
     }
 
-    async fn evict(&self, session: &Id, process: &ProcessIdentity) {
-        // The next check will try again.
+    async fn evict(&mut self, session: &Id, process: &ProcessIdentity) {
         if let Err(error) = self.connection.evict(session, process.pid).await {
             tracing::warn!(%error, "could not evict a session");
+            self.poll_later(session, process);
         }
     }
 
-    async fn watch_all(&mut self, sessions: &HashMap<Id, SessionRecord>) {
-        self.watched.retain(|_, watched| {
-            watched.sessions.retain(|session| sessions.contains_key(session));
-            !watched.sessions.is_empty()
-        });
+    fn poll_later(&mut self, session: &Id, process: &ProcessIdentity) {
+        self.polled.insert(session.clone(), process.clone());
+    }
 
-        let own = own_identity();
-        for (session, record) in sessions {
-            // When this process exits, the next leader will notice.
-            let Some(process) = record.process.as_ref().filter(|process| **process != own) else {
-                continue;
-            };
-            if let Some(watched) = self.watched.get_mut(process) {
-                watched.sessions.insert(session.clone());
-                continue;
-            }
+    /// Arranges to evict a session when its process exits, or evicts it now if that has happened.
+    async fn watch(&mut self, session: &Id, process: &ProcessIdentity) {
+        if let Some(watched) = self.watched.get_mut(process) {
+            watched.sessions.insert(session.clone());
+            return;
+        }
 
-            match process::watch(process) {
-                Sight::Watched(exit) => self.watch_process(session, process, exit),
-                Sight::Ended => self.evict(session, process).await,
-                // It may be in another container. Its lock file shows whether it's alive, but has to be polled.
-                Sight::Unseen => {
-                    if sessions::liveness(self.connection.host().namespace(), session) == Liveness::Dead {
-                        self.evict(session, process).await;
-                    }
-                }
-            }
+        match process::watch(process) {
+            Sight::Watched(exit) => self.watch_exit(session, process, exit),
+            Sight::Ended => self.evict(session, process).await,
+            // It may be in another container. Its lock file shows whether it's alive, but has to be polled.
+            Sight::Unseen => match sessions::liveness(self.connection.host().namespace(), session) {
+                Liveness::Dead => self.evict(session, process).await,
+                Liveness::Alive | Liveness::Unknown => self.poll_later(session, process),
+            },
         }
     }
 
-    fn watch_process(&mut self, session: &Id, process: &ProcessIdentity, exit: End) {
-        // If the exit can't be watched for, the next check will notice it.
-        let Ok(exited) = processes::ended(exit) else { return };
+    fn watch_exit(&mut self, session: &Id, process: &ProcessIdentity, exit: End) {
+        let Ok(exited) = processes::ended(exit) else {
+            return self.poll_later(session, process);
+        };
 
         let exits = self.exits.clone();
         let identity = process.clone();
@@ -208,13 +264,11 @@ impl Leader<'_> {
     }
 
     /// Processes the deadlines that are due, and then seals the audit log. Returns the delay until there's more to do.
-    async fn process_deadlines(&self) -> Result<Duration> {
+    async fn process_deadlines(&self, mut state: State) -> Result<Duration> {
         let store = self.connection.store().await?;
 
         // The loop is bounded so that process exits are noticed in between.
         for _ in 0..MAX_TICKS {
-            let state = store.state().await?;
-
             if state.next_due > state.clock.now && state.next_calendar > state.clock.wall {
                 if state.sealed < state.audit && seal_batch(self.connection).await {
                     return Ok(BUSY_DELAY);
@@ -229,6 +283,7 @@ impl Leader<'_> {
                 most: limits::WORK_PER_STEP as u64,
             };
             self.connection.run(&Actor::System, tick).await?;
+            state = store.state().await?;
         }
         Ok(BUSY_DELAY)
     }

@@ -43,11 +43,12 @@ impl Heartbeats {
         let actor = Actor::Session(session.clone());
         let topic = session_end_topic(session.as_str(), connection.client());
         let lost_releases = LostReleases::new(session.clone(), epoch);
-        let candidacy = leader::join(connection);
 
-        connection.spawn_background(|connection| {
+        connection.spawn_background(|background| {
+            // The background thread exists by now, so the leader can share it.
+            let candidacy = leader::join(connection);
             let task = HeartbeatTask {
-                connection,
+                connection: background,
                 actor,
                 standing,
             };

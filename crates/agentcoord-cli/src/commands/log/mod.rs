@@ -25,7 +25,7 @@ use crate::output::{Grid, Page, Render, Stamp, Tone, json};
 /// Which files, which agent, and since when.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The log keeps the workspace's last 100,000 events. It also shows the commits on the current branch. \
+    after_help = "The log keeps up to 100,000 of the latest events. It also shows the commits on the current branch. \
         If an agent on this machine made a commit, the log names that agent. To identify agents that commit from other \
         clones, set `commit.trailer`, which adds the agent's name to each commit message. With --agent, the log shows \
         what that agent did and what happened to it."

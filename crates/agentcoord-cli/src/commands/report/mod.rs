@@ -21,7 +21,7 @@ use crate::run_report::{RunReport, find_run, note_if_outdated};
 /// The range, and the format.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Every figure comes from the event log, which keeps the workspace's last 100,000 events. The text output shortens long \
+Every figure comes from the event log, which keeps up to 100,000 of the latest events. The text output shortens long \
 lists, while Markdown and JSON are complete. In JSON, durations are in milliseconds. If the log doesn't go back as far \
 as --since, `complete_since` says when its data starts.
 

@@ -7,4 +7,5 @@ mod outside_git;
 mod sentinel;
 mod services;
 mod slow_links;
+mod small_plans;
 mod tls;

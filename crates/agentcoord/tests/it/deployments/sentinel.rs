@@ -1,5 +1,6 @@
 //! Redis Sentinel, which locates the primary and promotes a replica when the primary is lost.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use agentcoord::NewTask;
@@ -144,4 +145,37 @@ async fn sentinel_can_require_the_servers_password() {
         sentinel.port()
     ));
     lock_and_release(&open_session(&env, "one").await, "a.rs").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn planned_failover_loses_nothing_if_writes_are_paused_first() {
+    let primary = RedisServer::start();
+    let replica = RedisServer::start();
+    primary.command(&["CONFIG", "SET", "repl-diskless-sync-delay", "0"]);
+    replica.command(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]);
+    wait_for_replica(&primary, &replica).await;
+    let sentinel = RedisServer::start_sentinel("main", &primary);
+
+    let env = TestEnv::shared_at(&format!("redis+sentinel://127.0.0.1:{}/main", sentinel.port()));
+    let client = open_session(&env, "api").await;
+    let created = Cell::new(0);
+    let create_tasks = wait::until_async("the client to use the new primary", async || {
+        client.create_task(NewTask::titled("job")).await.unwrap();
+        created.set(created.get() + 1);
+        !restart_entries(&client).await.is_empty()
+    });
+
+    let fail_over = async {
+        wait::until_async("some tasks", async || created.get() >= 3).await;
+        // These are the steps in docs/guides/redis.md.
+        assert_eq!(primary.command(&["CLIENT", "PAUSE", "30000", "WRITE"]), "+OK");
+        wait::until_async("Sentinel to start a failover", async || {
+            sentinel.command(&["SENTINEL", "FAILOVER", "main"]) == "+OK"
+        })
+        .await;
+    };
+    tokio::join!(create_tasks, fail_over);
+
+    let (counts, _) = client.store().await.unwrap().now().await.unwrap();
+    assert_eq!(counts.pending, created.get());
 }

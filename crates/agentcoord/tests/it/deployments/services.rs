@@ -2,6 +2,7 @@
 
 use agentcoord::core::engine::EngineKind;
 use agentcoord::{Error, Risk};
+use agentcoord_redis::{Deadlines, RedisUrl, server_info};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 
@@ -102,4 +103,17 @@ async fn failback_works_with_a_hidden_run_id() {
         assert!(is_current(&one, &held).await);
         assert_eq!(one.connection().opened().await.unwrap().serving.engine, engine);
     }
+}
+
+#[test]
+fn slow_name_lookup_does_not_count_toward_the_connect_timeout() {
+    let server = RedisServer::start();
+    let url = RedisUrl::parse(&format!("redis://localhost:{}", server.port())).unwrap();
+    let deadlines = Deadlines::default();
+
+    // Lookups run on the blocking threads, so they have to wait while the only one is busy.
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    let runtime = builder.max_blocking_threads(1).enable_all().build().unwrap();
+    runtime.spawn_blocking(move || std::thread::sleep(deadlines.connect.mul_f32(1.5)));
+    runtime.block_on(server_info(&url, "shop", deadlines)).unwrap();
 }

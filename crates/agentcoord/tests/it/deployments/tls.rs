@@ -148,3 +148,23 @@ async fn verification_is_only_skipped_if_the_url_says_so() {
         assert_refused(&url(value), "self-signed certificate").await;
     }
 }
+
+#[tokio::test]
+async fn server_at_an_ip_address_needs_a_certificate_for_the_host_in_the_url() {
+    let authority = Authority::generate();
+    let trusted = authority.certificate();
+
+    for host in ["localhost", "elsewhere"] {
+        let primary = RedisServer::start_with_own_certificate(&authority.issue(host));
+        let sentinel = RedisServer::start_tls_sentinel("main", &primary, &authority.issue("localhost"));
+        let url = format!("rediss+sentinel://localhost:{}/main?cacert={trusted}", sentinel.port());
+
+        if host == "localhost" {
+            let env = TestEnv::shared_at(&url);
+            // The event feed has a connection of its own.
+            drop(env.session("one").await.unwrap().events(None).await.unwrap());
+        } else {
+            assert_refused(&url, "not valid for name").await;
+        }
+    }
+}
