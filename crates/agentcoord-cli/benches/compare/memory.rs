@@ -64,7 +64,7 @@ fn prune(place: &Place, server: &RedisServer, flags: &[&str]) -> Outcome<()> {
     Ok(())
 }
 
-fn used_memory(server: &RedisServer) -> Outcome<f64> {
+pub(crate) fn used_memory(server: &RedisServer) -> Outcome<f64> {
     let mut connection = Client::open(server.url())?.get_connection()?;
     let info: InfoDict = redis::cmd("INFO").arg("memory").query(&mut connection)?;
     Ok(info.get("used_memory").ok_or("Redis hides its memory")?)

@@ -77,8 +77,9 @@ fn render_cells(row: &Row, figures: &Figures) -> [String; 4] {
         baseline = format!("{baseline} {words}");
     }
 
+    let digits = if figures.ratio() < 0.01 { 3 } else { 2 };
     let ratio = format!(
-        "{:.2} ({:.2}–{:.2})",
+        "{:.digits$} ({:.digits$}–{:.digits$})",
         figures.ratio(),
         figures.min_ratio,
         figures.max_ratio

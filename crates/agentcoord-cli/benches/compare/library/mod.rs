@@ -1,6 +1,7 @@
 //! Measures what an agent system built on the libraries relies on: waiting for results, workers and semaphores.
 
 pub(crate) mod permits;
+pub(crate) mod service;
 pub(crate) mod waits;
 pub(crate) mod workers;
 pub(crate) mod workflows;

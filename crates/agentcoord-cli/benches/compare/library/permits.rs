@@ -1,10 +1,13 @@
-//! How long it takes to pass a semaphore's permit to a waiter.
+//! How long it takes to pass a semaphore's permit to a waiter, and how full that keeps the semaphore.
 
+use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-use agentcoord::{CoordinationClient, Permit, Semaphore};
+use agentcoord::{BackendChoice, CoordinationClient, Permit, Semaphore};
+use agentcoord_testkit::fault_proxy::FaultProxy;
+use futures_util::future::try_join_all;
 
-use crate::place::Place;
+use crate::place::{Place, session, start_redis};
 use crate::{Outcome, Rounds};
 
 /// Long enough for a waiter to have asked for every permit.
@@ -54,4 +57,46 @@ pub(crate) async fn measure_handoff(place: &Place) -> Outcome<Rounds> {
             async || small.time_handoff().await,
         )
         .await
+}
+
+/// Returns the share of permits that go unused, although twice as many callers want one.
+pub(crate) async fn measure_unused(place: &Place) -> Outcome<Rounds> {
+    const PERMITS: usize = 32;
+    const CALL: Duration = Duration::from_secs(10);
+
+    let server = start_redis();
+    let proxy = FaultProxy::start(server.port());
+    proxy.delay(Duration::from_millis(12));
+    let builder = session(place.workspace("remote")?, "ann").redis_url(proxy.url());
+    let client = builder.backend(BackendChoice::Redis).namespace("bench").await?;
+
+    let in_use = Cell::new(0);
+    let keep_calling = async || -> Outcome<()> {
+        loop {
+            let permit = client.semaphore("model", PERMITS).acquire().await?;
+            in_use.set(in_use.get() + 1);
+            tokio::time::sleep(CALL).await;
+            in_use.set(in_use.get() - 1);
+            permit.release().await?;
+        }
+    };
+
+    let sample = async {
+        tokio::time::sleep(2 * CALL).await;
+        let mut rounds = Vec::new();
+        for _ in 0..place.rounds(7) {
+            let mut unused = 0.0;
+            for _ in 0..100 {
+                tokio::time::sleep(CALL / 100).await;
+                unused += (PERMITS - in_use.get()) as f64 / 100.0;
+            }
+            rounds.push([unused, 2.0].map(|permits| permits / PERMITS as f64));
+        }
+        rounds
+    };
+
+    tokio::select! {
+        rounds = sample => Ok(rounds),
+        Err(error) = try_join_all((0..2 * PERMITS).map(|_| keep_calling())) => Err(error),
+    }
 }

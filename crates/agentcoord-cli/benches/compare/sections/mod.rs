@@ -7,6 +7,7 @@ mod outages;
 mod plans;
 mod queue;
 mod scale;
+mod service;
 mod waiting;
 mod workflows;
 
@@ -23,5 +24,6 @@ pub(crate) async fn measure(bench: &mut Bench) {
     workflows::measure(bench).await;
     scale::measure(bench).await;
     memory::measure(bench).await;
+    service::measure(bench).await;
     outages::measure(bench).await;
 }
