@@ -10,7 +10,7 @@ use crate::table::{Entry, Record, Table, record};
 use crate::time::{LeaseMs, WallMs};
 use crate::{check, limits};
 
-/// Keeps a session alive, and reports on its handlers. This is the only verb that never produces an event.
+/// Keeps a session alive, and reports on its handlers. It only adds an event when it moves a deadline.
 ///
 /// Without any handlers, this is equivalent to a plain [`Heartbeat`].
 ///

@@ -48,11 +48,12 @@ impl Heartbeats {
         let lost_releases = LostReleases::new(session.clone(), epoch);
         let handlers = Arc::<Handlers>::default();
         let reported = Arc::clone(&handlers);
-        let candidacy = leader::join(connection);
 
-        connection.spawn_background(|connection| {
+        connection.spawn_background(|background| {
+            // The background thread exists by now, so the leader can share it.
+            let candidacy = leader::join(connection);
             let task = HeartbeatTask {
-                connection,
+                connection: background,
                 actor,
                 standing,
                 handlers: reported,
