@@ -30,6 +30,7 @@ mod principal;
 mod refusal;
 mod registration;
 mod sandbox;
+mod task_progress;
 mod team_worktree;
 mod under_lock;
 pub mod variables;

@@ -144,7 +144,7 @@ impl Command {
         Box::pin(async move {
             match self.run(context).await {
                 Ok(answer) => {
-                    context.credit_task_with_writes().await;
+                    context.invocation().credit_task_with_writes().await;
                     Ok(answer)
                 }
                 Err(error) => Err(add_titles(context, error).await),

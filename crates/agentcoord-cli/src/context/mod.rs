@@ -1,7 +1,6 @@
 //! What every command gets: its [`Invocation`], the global options, and somewhere to put notes.
 
 pub(crate) mod agent_filter;
-mod handler;
 pub(crate) mod input;
 mod notes;
 mod paths;

@@ -202,6 +202,7 @@ async fn try_dispatch(handler: &EventHandler) -> Result<Reply, HookFailure> {
 
     match handler.dispatch().await {
         Ok(reply) => {
+            handler.invocation.credit_task_with_writes().await;
             handler.help_with_upkeep().await;
             Ok(reply)
         }

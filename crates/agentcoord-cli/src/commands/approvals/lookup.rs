@@ -36,7 +36,7 @@ pub(super) async fn wait_for_verdict(
     let connection = context.connection().await?;
     let deadline = max_wait.map(|wait| Instant::now() + wait);
     let verdict = connection.verdict(actor, asked, deadline);
-    let verdict = context.excusing_task(verdict);
+    let verdict = context.invocation().excusing_task(verdict);
     let verdict = context.interruptible("a person's decision", max_wait, verdict).await?;
 
     let detail = find_approval(context, &verdict.key).await?;

@@ -238,7 +238,7 @@ async fn wait_for_locks(
         Ok(result)
     };
     let waiting = release_committed_during(context, &body.paths, acquire);
-    let waiting = context.excusing_task(waiting);
+    let waiting = context.invocation().excusing_task(waiting);
     let outcome = context.interruptible(&blockers, max_wait, waiting).await?;
 
     // With `--any`, the first outcome ends the wait, and the requests for the other files are still queued.

@@ -94,7 +94,7 @@ async fn wait_in_session(context: &Context, session: &Id, body: WaitLock, words:
 
     let paths = body.paths.clone();
     let free = release_committed_during(context, &paths, connection.wait_free(&actor, body));
-    let free = context.excusing_task(free);
+    let free = context.invocation().excusing_task(free);
     match context.interruptible(&blockers, max_wait, free).await? {
         Acquire::Free => Ok(()),
         outcome => {

@@ -142,7 +142,7 @@ async fn acquire_lock(
 
     let blockers = describe_blockers(&connection.store().await?, &paths, session).await?;
     let wait = release_committed_during(context, &paths, connection.acquire(&actor, body));
-    let wait = context.excusing_task(wait);
+    let wait = context.invocation().excusing_task(wait);
     let outcome = context.interruptible(&blockers, request.max_wait, wait).await?;
 
     let refusal = match check_outcome(context, session, outcome).await? {
@@ -182,7 +182,7 @@ async fn acquire_permit(
     };
 
     let awaited = format!("a free {name} slot");
-    let unless_busy = context.excusing_task(unless_busy);
+    let unless_busy = context.invocation().excusing_task(unless_busy);
     if let Some(permit) = context.interruptible(&awaited, request.max_wait, unless_busy).await? {
         return Ok(permit);
     }

@@ -93,14 +93,18 @@ fn hung_command_is_named_whatever_the_others_are_doing() {
     let holder = terminal.agent("holder");
     holder.run(&["locks", "acquire", "a"]).expect_success();
     holder.run(&["agents", "update", "--busy-for", "1h"]).expect_success();
-    for title in ["prints", "reports", "announces", "queues", "wraps", "requests"] {
+    for title in ["prints", "reports", "announces", "queues", "wraps", "requests", "codes"] {
         add(&terminal, title);
     }
+    let event = serde_json::json!({
+        "hook_event_name": "UserPromptSubmit", "session_id": "one", "cwd": repository.root(), "prompt": "go on",
+    });
     let script = format!(
         r#"case "$AGENTCOORD_TASK" in *'"prints"'*) while echo thinking; do sleep 0.2; done;; esac
         exec > /dev/null 2>&1
         case "$AGENTCOORD_TASK" in
         *'"reports"'*) while {BINARY} tasks progress $AGENTCOORD_TASK_ID -m working; do sleep 0.3; done;;
+        *'"codes"'*) while echo '{event}' | {BINARY} hook claude-code; do sleep 0.3; done;;
         *'"announces"'*) {BINARY} agents update --busy-for 1h;;
         *'"queues"'*) {BINARY} locks acquire a --wait 1h;;
         *'"wraps"'*) {BINARY} locks run a -- true;;
@@ -109,7 +113,7 @@ fn hung_command_is_named_whatever_the_others_are_doing() {
         esac
         exec sleep 3600"#
     );
-    let _worker = work(&terminal, &["--concurrency", "8"], &script);
+    let _worker = work(&terminal, &["--concurrency", "9"], &script);
 
     // This one starts last, so the others would be listed by the time that it is.
     terminal.until(&["status"], |data| {

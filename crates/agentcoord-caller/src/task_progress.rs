@@ -1,4 +1,4 @@
-//! Credits a command inside `tasks work` with its own progress, although it shares its session with the other commands.
+//! Credits a task of `tasks work` with what its commands and hooks do, although all of the tasks share one session.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -8,21 +8,17 @@ use agentcoord::core::agent::SendHeartbeat;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
 use agentcoord::core::op::Actor;
-use agentcoord_caller::variables::{SESSION, TASK_TOKEN};
 
-use super::Context;
+use crate::invocation::Invocation;
+use crate::variables::{SESSION, TASK_TOKEN};
 
 /// How often a waiting command reports. Saying so only once would excuse its task forever if the command were killed.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
-impl Context {
+impl Invocation {
     /// Reports progress on the task that this command was started for, unless it has only been reading.
-    pub(crate) async fn credit_task_with_writes(&self) {
-        if self
-            .invocation()
-            .existing_connection()
-            .is_some_and(Connection::is_writer)
-        {
+    pub async fn credit_task_with_writes(&self) {
+        if self.existing_connection().is_some_and(Connection::is_writer) {
             self.report_task_progress().await;
         }
     }
@@ -30,7 +26,7 @@ impl Context {
     #[boxed]
     async fn report_task_progress(&self) {
         if let Some((worker, token)) = self.find_worker_claim()
-            && let Some(connection) = self.invocation().existing_connection()
+            && let Some(connection) = self.existing_connection()
             && let Err(error) = connection.run(&worker, SendHeartbeat::for_one(token, None)).await
         {
             // The command's own result doesn't depend on this.
@@ -39,7 +35,7 @@ impl Context {
     }
 
     /// Waits for a lock or an approval. In the meantime, the command's task isn't hung.
-    pub(crate) async fn excusing_task<T>(&self, wait: impl Future<Output = T>) -> T {
+    pub async fn excusing_task<T>(&self, wait: impl Future<Output = T>) -> T {
         tokio::select! {
             outcome = wait => outcome,
             never = self.keep_reporting(), if self.find_worker_claim().is_some() => match never {},
