@@ -336,7 +336,7 @@ class EventGap:
     """
 
     reason: Literal["pruned", "lost", "ahead"]
-    """Why the events are missing. `pruned` means that they were deleted because of their age. `lost` means that you've
+    """Why the events are missing. `pruned` means that they were deleted to save space. `lost` means that you've
     already received them, but the backend has since lost them, along with the changes that they describe. `ahead` means
     that the event number you passed to `events` is beyond the end of the log.
     """

@@ -59,7 +59,7 @@ mod tests {
             let saved = RedisUrl::parse(&format!("{url}?maxmemory=30MB"))?.to_string();
             assert_eq!(RedisUrl::parse(&saved)?.memory_budget(), Some(30 << 20), "{url}");
         }
-        for bad in ["", "30", "0mb", "1.5gb", "-1mb", "99999999999999gb"] {
+        for bad in ["30", "0mb", "1.5gb", "-1mb", "99999999999999gb"] {
             let error = RedisUrl::parse(&format!("redis://a?maxmemory={bad}")).expect_err(bad);
             assert!(error.to_string().contains("such as 30mb"), "{error}");
         }

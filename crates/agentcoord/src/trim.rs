@@ -13,7 +13,7 @@ use agentcoord_fs::sessions::LeaderLock;
 use agentcoord_redis::Meta;
 
 use crate::connection::Connection;
-use crate::failover::{replicate, resync};
+use crate::failover::{failback, replicate, resync};
 use crate::host::{Host, missing_mode_error};
 
 impl Connection {
@@ -56,7 +56,7 @@ async fn trim(connection: &Connection, limits: PruneHistory) -> Result<u64> {
 
     match row.engine {
         ModeEngine::Files => {
-            if let Err(error) = trim_abandoned_redis(host, &row, last).await {
+            if let Err(error) = failback::trim_abandoned_redis(host, &row, last).await {
                 // SQLite is usually active because Redis is down, and a failback deletes that log anyway.
                 tracing::debug!(%error, "could not trim the event log that was left in Redis");
             }
@@ -109,25 +109,6 @@ async fn trim_redis_and_replica(host: &Host, row: &ModeRow, last_expired: Csn) -
 
     // These are two copies of the same events, so the counts don't add up. Either copy may have gone back further.
     Ok(deleted_in_redis.max(deleted_in_sqlite))
-}
-
-/// Trims the log that a failover left in Redis. If that log has filled the server, the workspace needs the room before
-/// it can return there.
-async fn trim_abandoned_redis(host: &Host, row: &ModeRow, last: Csn) -> Result<()> {
-    let (Some(owner), Some(instance)) = (&row.owner, &row.instance) else {
-        return Ok(());
-    };
-
-    let Some(meta) = host.probe_primary().await?.meta else {
-        return Ok(());
-    };
-
-    // Leave the data alone unless it's this workspace's own, from before the failover.
-    let is_ours = meta.owner == owner.as_str() && meta.instance == *instance;
-    if is_ours && meta.epoch < row.epoch {
-        trim_redis(host, &meta, last).await?;
-    }
-    Ok(())
 }
 
 /// Describes the namespace that Redis should have according to the mode row. Redis refuses to trim any other.

@@ -1,7 +1,8 @@
 #!lua flags=no-writes
 -- namespace/state: reads the fence, the state and the time in one command.
+local META, HOT = unpack(KEYS)
 return {
-    redis.call('HMGET', KEYS[1], 'epoch', 'instance', 'closed', 'freeze_wall'),
-    redis.call('HGET', KEYS[2], 'state'),
+    redis.call('HMGET', META, 'epoch', 'instance', 'closed', 'freeze_wall'),
+    redis.call('HGET', HOT, 'state'),
     redis.call('TIME'),
 }

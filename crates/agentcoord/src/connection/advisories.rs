@@ -11,8 +11,10 @@ use agentcoord_system::fork::PerProcess;
 use parking_lot::Mutex;
 
 use super::Connection;
+use crate::engine::Serving;
 use crate::host::naming::{DEFAULT_NAMESPACE, implies_default};
-use crate::host::{Host, SHARED_OWNER};
+use crate::host::{Host, SHARED_OWNER, error_reason};
+use crate::outage::describe_outage;
 use crate::workspace::is_in_repository;
 
 /// How long the search for other workspaces may delay a program.
@@ -127,13 +129,7 @@ impl Connection {
             for risk in opened.risks() {
                 warnings.push(format!("{risk}; {}", risk.advice(self.shown_redis_url())));
             }
-            // The outage itself was announced by the process that failed over.
-            if opened.serving.degraded && matches!(self.host().probe().await, Ok(ProbeResult::Ready(_))) {
-                warnings.push(format!(
-                    "{} is reachable, but this workspace is still using SQLite; to move it now: agentcoord store use redis",
-                    self.shown_redis_url()
-                ));
-            }
+            warnings.extend(explain_fallback(self.host(), &opened.serving).await);
         }
 
         for warning in warnings {
@@ -142,6 +138,21 @@ impl Connection {
             }
         }
     }
+}
+
+/// Says so if the workspace is on SQLite although it has a Redis URL.
+async fn explain_fallback(host: &Host, serving: &Serving) -> Option<String> {
+    let url = serving.redis.as_ref().filter(|_| serving.degraded)?;
+    let Err(error) = host.probe().await.and_then(ProbeResult::into_server_info) else {
+        return Some(format!(
+            "{url} is reachable, but this workspace is still using SQLite; to move it now: agentcoord store use redis"
+        ));
+    };
+
+    // If this process has just failed over, it has already announced that.
+    let row = host.namespace().mode_row().ok()??;
+    let has_failed_over = row.instance.is_some() && row.reported_by.as_deref() == Some(host.reporter());
+    (!has_failed_over && serving.by_hand.is_none()).then(|| describe_outage(url, &error_reason(&error)))
 }
 
 /// Runs a search for another workspace, and reports the one that it finds.

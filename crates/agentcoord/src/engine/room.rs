@@ -27,18 +27,22 @@ pub(crate) enum Occasion {
 }
 
 impl Opened {
-    /// Trims the event log if Redis is nearly full. A failure is only logged, and the next check tries again.
+    /// Trims the event log if Redis is nearly full, and returns true if that wasn't enough.
     #[boxed]
-    pub(crate) async fn make_room(&self, host: &Host, occasion: Occasion) {
-        if let Some(redis) = &self.redis
-            && let Err(error) = trim_until_there_is_room(host, redis, occasion).await
-        {
-            tracing::debug!(%error, "could not make room in Redis");
-        }
+    pub(crate) async fn make_room(&self, host: &Host, occasion: Occasion) -> bool {
+        let Some(redis) = &self.redis else { return false };
+
+        trim_until_there_is_room(host, redis, occasion)
+            .await
+            .unwrap_or_else(|error| {
+                // The next check will try again.
+                tracing::debug!(%error, "could not make room in Redis");
+                false
+            })
     }
 }
 
-async fn trim_until_there_is_room(host: &Host, redis: &RedisEngine, occasion: Occasion) -> Result<()> {
+async fn trim_until_there_is_room(host: &Host, redis: &RedisEngine, occasion: Occasion) -> Result<bool> {
     static ANNOUNCEMENT: Once = Once::new();
 
     // If a server hides its memory or its limit, its refusal is all that we have to go by.
@@ -54,7 +58,7 @@ async fn trim_until_there_is_room(host: &Host, redis: &RedisEngine, occasion: Oc
         });
         needs_room = is_nearly_full(redis).await? == Some(true);
     }
-    Ok(())
+    Ok(needs_room)
 }
 
 /// Returns `None` if there's no way to tell.

@@ -58,7 +58,10 @@ async fn check(connection: &Connection, timer: &mut FailbackTimer) -> Result<Dur
     }
 
     if timer.is_due(host).await? {
-        connection.fail_back().await.inspect_err(|_| timer.record_failure())?;
+        connection
+            .fail_back()
+            .await
+            .inspect_err(|error| timer.record_failure(error))?;
         timer.record_failback(host);
     }
     Ok(probe_interval(host.config().return_after))

@@ -144,7 +144,10 @@ impl Leader<'_> {
         let has_log_grown = state.csn.0.abs_diff(self.memory_checked_at.0) >= EVENTS_PER_MEMORY_CHECK;
         if has_log_grown || self.prune_at <= Instant::now() {
             self.memory_checked_at = state.csn;
-            opened.make_room(self.connection.host(), Occasion::Routine).await;
+            if opened.make_room(self.connection.host(), Occasion::Routine).await {
+                // There may not be room for another minute's worth of outdated records.
+                self.prune_at = Instant::now();
+            }
         }
 
         let delay = self.process_deadlines(state).await?;

@@ -119,6 +119,11 @@ async fn check_health(connection: &Connection, condition: &Condition) -> Check {
                 Check::problem("store", outage).with_next_step("agentcoord store".to_owned())
             }
         }
+        // The reason for the failover no longer applies. If the move keeps failing, that command says why.
+        RedisNow::Ready if condition.reason.is_some() && !condition.by_hand => {
+            warn("Redis is back, but the workspace hasn't moved there yet")
+                .with_next_step("agentcoord store use redis".to_owned())
+        }
         _ if condition.degraded => {
             let default_reason = "Redis is configured, but the workspace hasn't moved there";
             warn(condition.reason.as_deref().unwrap_or(default_reason))

@@ -6,6 +6,7 @@ mod events;
 mod folding;
 mod query;
 
+use agentcoord::core::ids::Csn;
 use agentcoord::core::task::TaskDetail;
 use agentcoord_history::narration::Detail;
 use agentcoord_history::story::Story;
@@ -52,6 +53,22 @@ pub(crate) struct Args {
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
     items: Vec<Entry>,
+    /// Set if earlier entries may be missing, because their events have been pruned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    complete_since: Option<Stamp>,
+}
+
+impl View {
+    /// `since` is the earliest time that an entry could have.
+    async fn new(context: &Context, items: Vec<Entry>, since: Stamp, limit: usize) -> Result<Self, CliError> {
+        let mut complete_since = None;
+        if items.len() < limit {
+            let oldest = context.store().await?.events(Csn(0), 1).await?.pop();
+            let first_kept = oldest.filter(|event| event.csn > Csn(1));
+            complete_since = first_kept.map(|event| Stamp(event.at)).filter(|at| *at > since);
+        }
+        Ok(Self { items, complete_since })
+    }
 }
 
 impl Render for View {
@@ -81,6 +98,9 @@ impl Render for View {
             );
         }
         page.grid(grid.or_line("no recorded activity"), usize::MAX, "agentcoord log");
+        if let Some(since) = self.complete_since {
+            page.line(format!("events before {} have been pruned", since.local()));
+        }
     }
 
     fn lines(&self) -> Option<json::Lines> {
@@ -116,13 +136,19 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         let entries = story.entries.into_iter().rev().map(Entry::from);
         let is_wanted = |entry: &Entry| entry.at >= query.since && query.includes_author(entry);
         let items = entries.filter(is_wanted).take(query.limit).collect();
-        return Ok(View { items });
+        return View::new(
+            context,
+            items,
+            query.since.max(Stamp(task.task.created_at)),
+            query.limit,
+        )
+        .await;
     }
 
     if items.is_empty() {
         warn_about_typos(context, &args.paths).await?;
     }
-    Ok(View { items })
+    View::new(context, items, query.since, query.limit).await
 }
 
 /// Returns `None` unless the word stands for a task. It may be the name of a file that nobody has touched.

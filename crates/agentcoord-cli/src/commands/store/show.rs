@@ -116,7 +116,7 @@ impl Render for View {
             ("namespace", Some(self.namespace.clone())),
             ("epoch", Some(self.epoch.to_string())),
             ("degraded", degraded),
-            ("because of", self.reported_by.clone().filter(|_| self.degraded)),
+            ("moved by", self.reported_by.clone().filter(|_| self.degraded)),
             ("protected", protected),
             ("redis", redis),
             ("at risk", Some(risks.join(". ")).filter(|risks| !risks.is_empty())),

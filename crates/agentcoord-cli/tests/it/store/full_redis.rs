@@ -146,7 +146,7 @@ async fn pruning_events_frees_a_shared_server_from_a_new_machine() {
     operator.data(&["tasks", "add", "new"]);
     assert_eq!(operator.data(&["audit"]), audit_log);
     operator.data(&["audit", "verify"]);
-    operator.data(&["log"]);
+    assert!(operator.run(&["log"]).stdout.contains("have been pruned"));
     assert!(!operator.data(&["report"])["complete_since"].is_null());
 }
 

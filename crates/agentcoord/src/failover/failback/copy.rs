@@ -16,8 +16,6 @@ use crate::host::Host;
 const PAGE_SIZE: usize = 500;
 /// Texts are longer, so their pages are smaller.
 const TEXT_PAGE_SIZE: usize = 16;
-/// How many past events are copied along with the state.
-const COPIED_EVENTS: u64 = 5_000;
 
 pub(super) struct StateCopy {
     sqlite: Reader,
@@ -25,6 +23,8 @@ pub(super) struct StateCopy {
     pub(super) generation: u64,
     /// The last change that the copy contains.
     csn: Csn,
+    /// How many past events are copied along with the state.
+    past_events: u64,
     pub(super) records: usize,
     /// Whether the copy was completed, which happens while neither backend is active.
     pub(super) is_complete: bool,
@@ -35,7 +35,7 @@ pub(super) struct StateCopy {
 }
 
 impl StateCopy {
-    pub(super) async fn begin(host: &Host) -> Result<Self> {
+    pub(super) async fn begin(host: &Host, past_events: u64) -> Result<Self> {
         let url = host.url()?;
         let generation = new_generation();
         let writer = FailbackWriter::begin(&url, host.namespace().name(), generation, host.copy_deadlines()).await?;
@@ -49,6 +49,7 @@ impl StateCopy {
             writer,
             generation,
             csn,
+            past_events,
             records: 0,
             is_complete: false,
             changed: BTreeSet::new(),
@@ -76,7 +77,7 @@ impl StateCopy {
 
     /// Copies the end of the log, so that its followers can resume where they left off.
     async fn copy_recent_events(&mut self) -> Result<()> {
-        let mut after = Csn(self.csn.0.saturating_sub(COPIED_EVENTS));
+        let mut after = Csn(self.csn.0.saturating_sub(self.past_events));
 
         loop {
             let mut events = self.sqlite.events(after, PAGE_SIZE)?;

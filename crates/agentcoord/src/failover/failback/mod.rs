@@ -7,11 +7,11 @@ mod copy;
 pub(crate) mod timing;
 
 use agentcoord_core::engine::EngineKind;
-use agentcoord_core::ids::Epoch;
+use agentcoord_core::ids::{Csn, Epoch};
 use agentcoord_core::mode::{Goal, ModeRow};
 use agentcoord_core::{Result, boxed, failpoint};
 use agentcoord_fs::RedisHealth;
-use agentcoord_redis::{FailbackWriter, ProbeResult};
+use agentcoord_redis::{FailbackWriter, ProbeResult, is_out_of_memory};
 
 use super::Switched;
 use crate::host::{Host, clones, missing_mode_error};
@@ -22,6 +22,8 @@ use copy::StateCopy;
 const MAX_BACKLOG: usize = 100;
 /// After this many rounds of catching up, SQLite is closed regardless.
 const MAX_CATCH_UP_ROUNDS: usize = 50;
+/// How many past events are copied along with the state, if there's room.
+const COPIED_EVENTS: u64 = 5_000;
 
 /// Copies everything back to Redis while agents keep working, then switches to it.
 ///
@@ -30,6 +32,19 @@ const MAX_CATCH_UP_ROUNDS: usize = 50;
 /// state, or a newer state of this one.
 #[boxed]
 pub(crate) async fn fail_back(host: &Host) -> Result<Switched> {
+    match attempt(host, COPIED_EVENTS).await {
+        Err(error) if is_out_of_memory(&error) => {
+            // Redis has to hold its old data and the copy at once. SQLite has all the events, so neither needs its log.
+            let row = host.namespace().mode_row()?.ok_or_else(missing_mode_error)?;
+            trim_abandoned_redis(host, &row, host.namespace().csn()?).await?;
+            attempt(host, 1).await
+        }
+        outcome => outcome,
+    }
+}
+
+#[boxed]
+async fn attempt(host: &Host, past_events: u64) -> Result<Switched> {
     let row = host.namespace().mode_row()?.ok_or_else(missing_mode_error)?;
     if row.instance.is_none() {
         clones::register(host).await?;
@@ -40,7 +55,7 @@ pub(crate) async fn fail_back(host: &Host) -> Result<Switched> {
         return Err(foreign_namespace_error(host));
     }
 
-    let mut copy = StateCopy::begin(host).await?;
+    let mut copy = StateCopy::begin(host, past_events).await?;
     let new_row = match copy_and_switch(host, row.epoch, &mut copy).await {
         Ok(row) => row,
         Err(error) => {
@@ -79,6 +94,32 @@ async fn copy_and_switch(host: &Host, start_epoch: Epoch, copy: &mut StateCopy) 
     // The copy is refused if the epoch has changed, since the state may have moved to Redis and back by then.
     let goal = Goal::UseRedis(start_epoch, copy.generation);
     mode::reach_goal_with_copy(host, &lock, goal, Box::pin(copy.finish())).await
+}
+
+/// Trims the log that a failover left in Redis. If that log has filled the server, the workspace needs the room before
+/// it can return there.
+pub(crate) async fn trim_abandoned_redis(host: &Host, row: &ModeRow, last: Csn) -> Result<()> {
+    let (Some(owner), Some(instance)) = (&row.owner, &row.instance) else {
+        return Ok(());
+    };
+
+    let Some(meta) = host.probe_primary().await?.meta else {
+        return Ok(());
+    };
+
+    // Leave the data alone unless it's this workspace's own, from before the failover.
+    let is_ours = meta.owner == owner.as_str() && meta.instance == *instance;
+    if is_ours && meta.epoch < row.epoch {
+        agentcoord_redis::trim_events(
+            &host.url()?,
+            host.namespace().name(),
+            &meta,
+            last,
+            host.copy_deadlines(),
+        )
+        .await?;
+    }
+    Ok(())
 }
 
 /// Returns whether Redis is healthy and its contents may be replaced with the state in SQLite.

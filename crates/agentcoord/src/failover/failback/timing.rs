@@ -9,7 +9,7 @@ use agentcoord_core::agent::ProcessIdentity;
 use agentcoord_core::ids::Csn;
 use agentcoord_core::mode::{Goal, ModeEngine, ModeRow, Phase};
 use agentcoord_core::time::millis;
-use agentcoord_core::{Result, boxed};
+use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::RedisHealth;
 use agentcoord_fs::process::{self, Liveness};
 use agentcoord_fs::sessions::LeaderLock;
@@ -34,6 +34,8 @@ pub(crate) struct FailbackTimer {
     last_failback: Option<Instant>,
     /// How many times the hold-off has doubled, because failbacks came in quick succession.
     doublings: u32,
+    /// Whether the last failback failed.
+    has_failed: bool,
 }
 
 impl FailbackTimer {
@@ -57,7 +59,10 @@ impl FailbackTimer {
     }
 
     /// Records a failed failback. Redis must then stay healthy for the whole hold-off again.
-    pub(crate) fn record_failure(&mut self) {
+    pub(crate) fn record_failure(&mut self, error: &Error) {
+        if !std::mem::replace(&mut self.has_failed, true) {
+            tracing::warn!(%error, "could not move the workspace to Redis, so it's staying on SQLite for now");
+        }
         self.healthy_since = None;
     }
 
@@ -67,6 +72,7 @@ impl FailbackTimer {
         let is_flapping = self.last_failback.is_some_and(|last| last.elapsed() < flap_window);
 
         self.doublings = if is_flapping { self.doublings + 1 } else { 0 };
+        self.has_failed = false;
         self.last_failback = Some(Instant::now());
         self.healthy_since = None;
     }

@@ -1,5 +1,6 @@
 //! Rented servers that limit memory and connections, or charge for each command.
 
+use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, NewTask};
@@ -34,6 +35,13 @@ async fn fill_log(env: &TestEnv) -> Connection {
 async fn add_task(connection: &Connection) {
     let request = CreateTasks::new(vec![NewTask::titled("x".repeat(200))]);
     connection.run(&Actor::Human("eve".into()), request).await.unwrap();
+}
+
+fn leave_room(server: &RedisServer, bytes: u64) {
+    let mut admin = redis::Client::open(server.url()).unwrap().get_connection().unwrap();
+    let info: redis::InfoDict = redis::cmd("INFO").arg("memory").query(&mut admin).unwrap();
+    let limit = info.get::<u64>("used_memory").unwrap() + bytes;
+    server.command(&["CONFIG", "SET", "maxmemory", &limit.to_string()]);
 }
 
 async fn oldest_event(connection: &Connection) -> Csn {
@@ -84,6 +92,25 @@ async fn fallback_gets_the_events_before_they_are_trimmed() {
     assert_eq!((counts.pending, oldest_event(&connection).await), (EVENTS, Csn(1)));
 }
 
+#[tokio::test]
+async fn failback_leaves_the_log_in_sqlite_if_redis_has_no_room_for_it() {
+    let server = RedisServer::start();
+    let env = TestEnv::with_redis_at(&server.url());
+    let ada = env.session("ada").detection(TEST_TIMEOUT).await.unwrap();
+    ada.create_task(NewTask::titled("chatty")).await.unwrap();
+    let task = ada.claim_task([]).await.unwrap().unwrap();
+    for _ in 0..400 {
+        task.progress("x".repeat(4_000), None).await.unwrap();
+    }
+
+    let connection = ada.connection();
+    connection.switch(EngineKind::Files, "human:eve").await.unwrap();
+    leave_room(&server, 300_000);
+    connection.switch(EngineKind::Redis, "human:eve").await.unwrap();
+    assert_eq!(oldest_event(connection).await, Csn(1));
+    task.progress("still claimed", None).await.unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn refused_write_makes_room_even_if_the_server_hides_its_limit() {
     let server = RedisServer::start();
@@ -96,10 +123,7 @@ async fn refused_write_makes_room_even_if_the_server_hides_its_limit() {
     let connection = Connection::open(host.config(), ProcessLifetime::OneShot).await.unwrap();
     add_task(&connection).await;
 
-    let mut admin = redis::Client::open(server.url()).unwrap().get_connection().unwrap();
-    let info: redis::InfoDict = redis::cmd("INFO").arg("memory").query(&mut admin).unwrap();
-    let limit = info.get::<u64>("used_memory").unwrap() + 1_000_000;
-    server.command(&["CONFIG", "SET", "maxmemory", &limit.to_string()]);
+    leave_room(&server, 1_000_000);
 
     wait::until_async("the server to fill up", async || {
         for _ in 0..100 {

@@ -17,7 +17,9 @@ async fn second_run_uses_the_server_that_was_missing_in_the_first() {
     let env = TestEnv::with_redis_at(&server.url());
     let session = || env.session("ada").detection(TEST_TIMEOUT).return_after(TEST_TIMEOUT);
 
+    let mut log = Log::open();
     let first = session().await.unwrap();
+    log.wait_for_line("using SQLite until Redis is back").await;
     first.create_task(NewTask::titled("kept")).await.unwrap();
     let namespace = open_namespace(&env, first.connection());
     wait::until("a leader", || LeaderLock::try_take(&namespace).is_none());
