@@ -46,7 +46,7 @@ pub use self::lock_owner::{LockOwner, is_in_owner_chain};
 pub use self::mcp_client::{McpAgent, McpClient};
 pub use self::notice::{Notice, NoticeLog, Reporter, describe_fallback};
 pub use self::principal::{Requester, login_name, person_name, shell_principal};
-pub use self::refusal::{refusal_from_conflicts, refusal_from_locks};
+pub use self::refusal::{merge_conflicts, refusal_from_conflicts, refusal_from_locks};
 pub use self::registration::{Caller, SUBAGENT_ROLE};
 pub use self::team_worktree::{is_team_worktree, mark_team_worktree, unmark_team_worktree};
 pub use self::under_lock::UnderLock;

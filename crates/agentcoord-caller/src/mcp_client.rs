@@ -33,7 +33,8 @@ pub struct McpClient {
 pub struct McpAgent {
     /// The agent's name.
     pub name: String,
-    conversation_key: String,
+    /// The key of its conversation.
+    pub conversation_key: String,
     is_registered_by_server: bool,
 }
 
@@ -129,7 +130,7 @@ impl McpClient {
 
         let mut newest = None;
         for agent in agents {
-            // Subagents share their parent's process, but the server's calls aren't theirs.
+            // Subagents share their parent's process, and only the hooks know which calls are theirs.
             let is_subagent = store
                 .session(&agent.session)
                 .await?

@@ -7,6 +7,18 @@ use agentcoord::core::boxed;
 use agentcoord::core::lock::{Conflict, Lock, LockPath};
 use agentcoord::outcome::Refusal;
 
+/// Keeps one conflict for each path and agent, since an agent can hold a file both explicitly and through a hook.
+pub fn merge_conflicts(conflicts: &mut Vec<Conflict>) {
+    conflicts.dedup_by(|next, kept| {
+        let is_repeat = (&next.path, &next.agent, next.waiting) == (&kept.path, &kept.agent, kept.waiting);
+        // The explicit lock says why.
+        if is_repeat && kept.intent.is_none() {
+            std::mem::swap(next, kept);
+        }
+        is_repeat
+    });
+}
+
 /// Describes a request for `wanted` that ran into `conflicts`. If several agents are in the way, it names the first
 /// that holds a lock. Returns `None` if the agent called `requester` is only in its own way.
 #[boxed]

@@ -52,7 +52,7 @@ pub(crate) struct Global {
     #[arg(long, global = true)]
     pub(crate) no_input: bool,
     /// Run as if started in this directory
-    #[arg(short = 'C', value_name = "DIR", global = true)]
+    #[arg(short = 'C', value_name = "DIR", global = true, overrides_with = "directory")]
     pub(crate) directory: Option<PathBuf>,
 }
 

@@ -29,6 +29,7 @@ pub mod integrations;
 mod permission;
 mod pipeline;
 mod state;
+mod whereabouts;
 
 pub use self::context::error::HookError;
 pub use self::context::options::{Cancellation, HookOptions};
@@ -41,3 +42,4 @@ pub use self::pipeline::handle::{handle_event, response_if_abandoned};
 pub use self::pipeline::watchdog::Watchdog;
 pub use self::state::call_log::{CallLog, CallProblem, CallSource};
 pub use self::state::cleanup::prune_hook_state;
+pub use self::whereabouts::{CallOrigin, find_call_origin, has_working_hooks};

@@ -25,18 +25,26 @@ use crate::tools::{Entry, TOOLS};
 
 /// Describes the server to the model. In Codex, this is all that the model sees until it searches for a tool.
 const INSTRUCTIONS: &str = "\
-    Coordinates coding agents that share a repository. Use it to lock files before you edit them, claim tasks, message \
-    other agents and ask people for approval. Start with `status`. When a result suggests a command such as \
-    `agentcoord locks acquire`, call the matching tool.";
+    Coordinates coding agents that share a repository. Use it to claim tasks, message other agents and ask people for \
+    approval. Start with `status`, before any edit: it says how your files get locked. When a result suggests a command \
+    such as `agentcoord tasks claim`, call the matching tool.";
 
 /// The metadata field in which Codex says which conversation a call belongs to.
 const CODEX_METADATA_KEY: &str = "x-codex-turn-metadata";
 
+/// The metadata field in which Claude Code identifies a call.
+const CLAUDE_CALL_KEY: &str = "claudecode/toolUseId";
+
 /// How a client identifies the calling agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Caller {
-    /// The session ID of the coding agent that launched the server, if it provides one.
-    Session(Option<String>),
+    /// The coding agent that launched the server.
+    Session {
+        /// Its ID for the conversation, if it provides one.
+        id: Option<String>,
+        /// Its ID for this tool call, which its hooks get too.
+        call_id: Option<String>,
+    },
     /// The agent's name.
     Name(String),
 }
@@ -170,14 +178,17 @@ impl ServerHandler for Server {
     }
 }
 
-/// Over HTTP, the path of the URL names the agent. Over stdio, only Codex says which session is calling.
+/// Over HTTP, the path of the URL names the agent. Over stdio, the metadata may identify the session or the call.
 fn identify_caller(context: &RequestContext<RoleServer>) -> Caller {
     if let Some(http_request) = context.extensions.get::<Parts>() {
         return Caller::Name(http_request.uri.path().trim_matches('/').to_owned());
     }
 
     let metadata = &context.meta.0.0;
-    Caller::Session(metadata.get(CODEX_METADATA_KEY).and_then(parse_session_id))
+    Caller::Session {
+        id: metadata.get(CODEX_METADATA_KEY).and_then(parse_session_id),
+        call_id: metadata.get(CLAUDE_CALL_KEY).and_then(Value::as_str).map(str::to_owned),
+    }
 }
 
 fn to_response(output: Output) -> CallToolResponse {

@@ -49,7 +49,7 @@ impl Kind {
 }
 
 /// The tools that Claude Code loads up front. The model has to search for the others.
-const PRELOADED_TOOLS: [&str; 3] = ["status", "lock_acquire", "task_claim"];
+const PRELOADED_TOOLS: [&str; 2] = ["status", "task_claim"];
 
 pub(crate) static TOOLS: [Entry; 15] = [
     entry::<Status>("status", Kind::Reads),
@@ -203,7 +203,7 @@ impl Arguments for AgentUpdate {
     }
 }
 
-/// Locks files (all or none). Call before editing. If another agent holds one, you'll see who: wait or do other work.
+/// Locks files (all or none) in every worktree. Not needed for edits if hooks lock your files: see `status`.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct LockAcquire {
@@ -233,7 +233,7 @@ impl Arguments for LockAcquire {
     }
 }
 
-/// Releases your locks. Call as soon as you finish editing. Omit paths to release them all.
+/// Releases locks that you took, or hands a file over. Omit paths for all but the hooks' locks on uncommitted files.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct LockRelease {
@@ -268,24 +268,26 @@ struct BoardPost {
 
 impl Arguments for BoardPost {
     fn commands(self) -> Vec<Command> {
-        let (command, thread_or_title) = match self.thread {
-            Some(thread) => (Command::new("board reply"), thread),
-            None => (
-                Command::new("board post"),
-                self.title.unwrap_or_else(|| derive_title(&self.message)),
-            ),
+        let (command, thread_or_title, message) = match (self.thread, self.title) {
+            // A reply has no title, so that becomes its first line.
+            (Some(thread), Some(title)) if !title.is_empty() => {
+                ("board reply", thread, format!("{title}\n\n{}", self.message))
+            }
+            (Some(thread), _) => ("board reply", thread, self.message),
+            (None, Some(title)) => ("board post", title, self.message),
+            (None, None) => ("board post", derive_title(&self.message), self.message),
         };
 
         // A dash makes the command read the message from stdin.
-        let mut command = command
+        let mut command = Command::new(command)
             .option("to", self.to)
             .operands([thread_or_title, "-".to_owned()]);
-        command.input = Some(self.message);
+        command.input = Some(message);
         vec![command]
     }
 }
 
-/// Reads your unread messages, or a whole thread.
+/// Reads your unread messages, or a whole thread. With wait_s, waits for a new message first.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct BoardRead {
@@ -296,14 +298,15 @@ struct BoardRead {
 
 impl Arguments for BoardRead {
     fn commands(self) -> Vec<Command> {
+        let wait = limit_wait(self.wait_s);
         vec![match self.thread {
-            Some(thread) => Command::new("board show").operands([thread]),
-            None => Command::new("board read").seconds("wait", limit_wait(self.wait_s)),
+            Some(thread) => Command::new("board show").seconds("wait", wait).operands([thread]),
+            None => Command::new("board read").seconds("wait", wait),
         }]
     }
 }
 
-/// Asks a person to approve a risky step, such as a deployment. You can't approve it yourself. Call approval_wait next.
+/// Asks a person to approve a risky step, such as a deployment. You can't approve it yourself.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct ApprovalRequest {
@@ -435,9 +438,53 @@ mod tests {
 
         let snooze = words(json!({"task": "a1", "action": "release", "delay_s": 30, "note": "429"}));
         assert_eq!(snooze, ["tasks", "release", "--reason=429", "--delay=30s", "--", "a1"]);
+    }
 
-        let release = words(json!({"task": "a1", "action": "release", "note": "not mine"}));
-        assert_eq!(release, ["tasks", "release", "--", "a1"]);
+    /// Lists two values for an argument, or all of them if there's a fixed set.
+    fn sample_values(schema: &Value) -> Vec<Value> {
+        if let Some(words) = schema["enum"].as_array() {
+            return words.clone();
+        }
+        match schema["type"].as_str() {
+            Some("string") => vec![json!("one"), json!("two")],
+            Some("integer") => vec![json!(1), json!(2)],
+            Some("boolean") => vec![json!(true), json!(false)],
+            Some("array") => vec![json!(["one"]), json!(["two"])],
+            other => panic!("no samples for {other:?}"),
+        }
+    }
+
+    #[test]
+    fn every_argument_makes_a_difference_in_every_combination() {
+        for tool in &TOOLS {
+            let schema = (tool.build_schema)();
+            let properties = schema["properties"].as_object().expect("arguments");
+
+            let mut calls = vec![json!({})];
+            for (name, property) in properties {
+                for mut call in calls.clone() {
+                    for value in sample_values(property) {
+                        call[name] = value;
+                        calls.push(call.clone());
+                    }
+                }
+            }
+            calls.retain(|call| commands(tool.name, call.clone()).is_ok());
+            assert!(!calls.is_empty(), "{}", tool.name);
+
+            for call in calls {
+                for (name, value) in call.as_object().expect("an object") {
+                    let mut changed = call.clone();
+                    changed[name] = sample_values(&properties[name])
+                        .into_iter()
+                        .find(|other| other != value)
+                        .into();
+
+                    let is_used = commands(tool.name, changed) != commands(tool.name, call.clone());
+                    assert!(is_used, "{} ignores `{name}` in {call}", tool.name);
+                }
+            }
+        }
     }
 
     #[test]

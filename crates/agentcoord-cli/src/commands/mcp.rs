@@ -3,12 +3,13 @@
 //! Each command runs in its own process. Cancelling a call interrupts its command, which then withdraws its request.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use agentcoord::core::ids::Id;
 use agentcoord::core::principal::Principal;
 use agentcoord_caller::{McpAgent, McpClient, is_team_worktree};
+use agentcoord_hooks::{CallOrigin, find_call_origin};
 use agentcoord_http::BearerToken;
 use agentcoord_mcp::{Caller, Command, Output, Runner};
 use agentcoord_system::signals::{Signal, send};
@@ -149,21 +150,39 @@ impl Runner for Server {
         if let Some(agent) = self.client.own_agent().await {
             // The client is gone, so there's nobody to report a failure to. The session would expire anyway.
             let command = Command::new("agents deregister");
-            drop(self.run_command(command, &agent.variables()).await);
+            drop(self.run_command(command, &agent, None).await);
         }
     }
 }
 
 impl Server {
-    async fn run_commands(&self, commands: Vec<Command>, caller: Caller) -> Result<Output, CliError> {
-        let agent = match caller {
-            Caller::Session(session) => {
-                self.client
-                    .agent_for_call(self.context.invocation(), session.as_deref())
-                    .await?
+    async fn identify(&self, caller: Caller) -> Result<(McpAgent, CallOrigin), CliError> {
+        let invocation = self.context.invocation();
+
+        match caller {
+            Caller::Session { id, call_id } => {
+                let mut agent = self.client.agent_for_call(invocation, id.as_deref()).await?;
+                let origin = find_call_origin(invocation.settings(), &agent.conversation_key, call_id.as_deref());
+                if let Some(subagent) = &origin.subagent {
+                    agent.name.clone_from(subagent);
+                }
+                Ok((agent, origin))
             }
-            Caller::Name(name) => McpAgent::for_http_client(self.context.invocation(), name).await?,
-        };
+            Caller::Name(name) => Ok((
+                McpAgent::for_http_client(invocation, name).await?,
+                CallOrigin::default(),
+            )),
+        }
+    }
+
+    async fn run_commands(&self, commands: Vec<Command>, caller: Caller) -> Result<Output, CliError> {
+        let (agent, origin) = self.identify(caller).await?;
+
+        if origin.is_uncertain && commands.iter().any(|command| command.words[0] == "land") {
+            let message = "could not tell which checkout this call came from, so nothing was landed";
+            let error = CliError::new(Exit::Refused, "REFUSED", message);
+            return Err(error.next("use your shell instead, in your worktree", "agentcoord land"));
+        }
 
         // `me` already shows the count, and `board read` shows the messages themselves.
         let shows_messages = commands
@@ -172,7 +191,7 @@ impl Server {
 
         let mut answer = Output::default();
         for command in commands {
-            let Output { text, is_error } = self.run_command(command, &agent.variables()).await?;
+            let Output { text, is_error } = self.run_command(command, &agent, origin.checkout.as_deref()).await?;
             answer.text.push_str(&text);
             answer.is_error = is_error;
             if is_error {
@@ -197,12 +216,20 @@ impl Server {
         Ok(answer)
     }
 
-    async fn run_command(&self, command: Command, agent: &[(&str, &str)]) -> Result<Output, CliError> {
+    async fn run_command(
+        &self,
+        command: Command,
+        agent: &McpAgent,
+        checkout: Option<&Path>,
+    ) -> Result<Output, CliError> {
         let mut process = tokio::process::Command::new(&self.program);
         process
             .arg(piped_args::FLAG)
             .args(&self.options)
-            .envs(agent.iter().copied());
+            .envs(agent.variables());
+        if let Some(root) = checkout {
+            process.arg("-C").arg(root);
+        }
         process
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

@@ -3,6 +3,7 @@
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::principal::Principal;
 use agentcoord_caller::{IfUnknown, is_agent};
+use agentcoord_hooks::has_working_hooks;
 use serde::Serialize;
 
 use super::approvals::listing::ApprovalList;
@@ -17,6 +18,12 @@ use crate::output::{Page, Render, Tone};
 
 /// The maximum number of locks, approvals and unread messages to report.
 const MAX_ITEMS: usize = 100;
+
+const WITH_HOOKS: &str = "hooks lock each file that you edit, so don't lock or release files yourself";
+
+/// Some coding agents don't tell their shells and MCP servers which conversation the hooks know them by.
+const WITHOUT_HOOKS: &str = "unless a briefing said that it's automatic, lock files before you edit them in a shared \
+                             checkout, and keep them until you commit: agentcoord locks acquire";
 
 /// No arguments.
 #[derive(Debug, clap::Args)]
@@ -39,11 +46,17 @@ pub(crate) struct View {
     /// The IDs of the tasks in `tasks` that have been handed to the merge queue.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     queued_tasks: Vec<String>,
+    /// Whether hooks lock its files, or `None` outside a conversation.
+    #[serde(skip)]
+    has_hooks: Option<bool>,
 }
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
         page.line(format!("you are {}", self.name));
+        if let Some(has_hooks) = self.has_hooks {
+            page.line(if has_hooks { WITH_HOOKS } else { WITHOUT_HOOKS });
+        }
         if self.locks.ids().is_empty() && self.tasks.ids().is_empty() {
             page.line("you have no locks and no tasks");
         }
@@ -113,6 +126,9 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
             .into_iter()
             .map(|(task, _)| task.key)
             .collect(),
+        has_hooks: invocation
+            .conversation()
+            .map(|conversation| has_working_hooks(context.settings(), &conversation.key)),
         id,
         name,
     })

@@ -45,6 +45,9 @@ pub async fn list_endangered_files(
             }
         }
     }
+
+    // An agent can have two locks on one file.
+    files.dedup_by(|next, kept| next.path == kept.path && next.lock.agent == kept.lock.agent);
     Ok(files)
 }
 

@@ -40,6 +40,13 @@ impl Holdings {
         self.locks.is_empty() && self.tasks.is_empty()
     }
 
+    /// Lists each locked path once, even if it has both an explicit lock and a hook's.
+    fn list_paths(&self) -> Vec<LockPath> {
+        let mut seen = BTreeSet::new();
+        let paths = self.locks.iter().flat_map(|lock| &lock.paths);
+        paths.filter(|path| seen.insert(*path)).cloned().collect()
+    }
+
     /// Lists what the agent is waiting for. An approval doesn't count if the agent has taken a lock or a task since
     /// requesting it.
     fn describe_waits(&self) -> Vec<String> {
@@ -473,7 +480,7 @@ fn describe_agent(rows: AgentRows, mut held: Holdings, snoozed_until: Option<Lea
         busy_for,
         started_at: session.started_at,
         ended: session.ended_at.map(|at| (at, session.reason.unwrap_or_default())),
-        locks: held.locks.iter().flat_map(|lock| lock.paths.iter().cloned()).collect(),
+        locks: held.list_paths(),
         tasks: held.tasks.len(),
         waiting_for: (!waits.is_empty()).then(|| waits.join("; ")),
     }

@@ -1,7 +1,7 @@
 //! Writes the text that a session starts with: the agent's name, who else is here, and what's waiting for it.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord::Store;
 use agentcoord::core::agent::Agent as AgentRecord;
@@ -33,9 +33,9 @@ pub(crate) async fn write_brief(agent: &Agent, settings: &Settings) -> Result<Ve
     let mut brief = Brief::default();
 
     brief.push_required(&format!(
-        "You are {} in AgentCoord, which locks each file you edit until your session ends or you've been idle for \
-         10 minutes. If another agent holds a file, your edit is refused and you'll see who has it. Work on \
-         something else meanwhile. {}",
+        "You are {} in AgentCoord, which locks each file you edit until it's committed or you've been idle for 10 \
+         minutes, so don't lock files yourself. If another agent holds a file, your edit is refused and you'll see \
+         who has it. {}",
         agent.name,
         agent.audience.list_first_steps()
     ));
@@ -53,8 +53,8 @@ pub(crate) async fn write_brief(agent: &Agent, settings: &Settings) -> Result<Ve
     brief.push_other_agents(&describe_other_agents(&store, agent).await?);
 
     let locks = agent.held_locks(&store).await?;
-    let paths = locks.iter().flat_map(|lock| &lock.paths);
-    brief.push_list("You hold", &paths.map(mention).collect::<Vec<_>>());
+    let paths: BTreeSet<String> = locks.iter().flat_map(|lock| &lock.paths).map(mention).collect();
+    brief.push_list("You hold", &Vec::from_iter(paths));
     let queued = list_queued_tasks(agent, settings);
     brief.push_tasks(&agent.describe_claimed_tasks(&store, &queued).await?, agent.audience);
 
@@ -84,11 +84,11 @@ fn describe_gap(gap: &Gap) -> String {
 
 /// Describes each of the other agents in a line, starting with those that hold files.
 async fn describe_other_agents(store: &Store, agent: &Agent) -> Result<Vec<String>> {
-    let mut files_by_agent: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let mut files_by_agent: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (path, state) in store.locks().list().await? {
         for lock in state.holders {
             let files = files_by_agent.entry(lock.record.agent).or_default();
-            files.push(mention(&path));
+            files.insert(mention(&path));
         }
     }
 
@@ -102,7 +102,7 @@ async fn describe_other_agents(store: &Store, agent: &Agent) -> Result<Vec<Strin
             .as_ref()
             .map(|work| format!(": {}", quote_excerpt(work)));
         let files = files_by_agent.get(&other.key);
-        let holds = files.map(|files| format!("; holds {}", files.join(", ")));
+        let holds = files.map(|files| format!("; holds {}", Vec::from_iter(files.iter().cloned()).join(", ")));
         format!(
             "- {}{}{}",
             mention(&other.name),

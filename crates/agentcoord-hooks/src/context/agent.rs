@@ -17,6 +17,7 @@ use super::audience::Audience;
 use super::error::Result;
 use crate::event::{Event, Subagent};
 use crate::state::conversation::{ConversationState, StateFile};
+use crate::state::session::{SessionFile, session_file};
 
 const MAX_SUBAGENT_KIND_CHARS: usize = 40;
 
@@ -37,6 +38,7 @@ pub(crate) struct Agent {
     pub(crate) is_subagent: bool,
     /// Which advice it can follow.
     pub(crate) audience: Audience,
+    pub(crate) file: SessionFile,
     /// The connection through which it was identified.
     pub(crate) connection: Connection,
 }
@@ -143,7 +145,8 @@ pub(crate) async fn identify_agent(
     }
 
     tracing::debug!(agent = name, "identified the event's agent");
-    Ok(Agent {
+    let agent = Agent {
+        file: session_file(&invocation.settings().state_dir, &owner.session),
         owner,
         name,
         lead,
@@ -151,7 +154,43 @@ pub(crate) async fn identify_agent(
         is_subagent: event.subagent.is_some(),
         audience: Audience::new(event, invocation),
         connection: invocation.connection().await?.clone(),
-    })
+    };
+
+    let has_moved = record_whereabouts(&agent, event, state);
+    if has_moved && !agent.is_subagent {
+        refresh_registration(invocation, conversation).await?;
+    }
+    Ok(agent)
+}
+
+/// Records where the agent is, and which MCP call it's about to make. Returns whether it has changed checkouts.
+fn record_whereabouts(agent: &Agent, event: &Event, state: &StateFile) -> bool {
+    let root = event.home_root.clone().unwrap_or_default();
+    let previous_root = agent.file.update(|session| {
+        session.subagent = agent.is_subagent.then(|| agent.name.clone());
+        if let Some(id) = event.upcoming_mcp_call() {
+            session.record_mcp_call(id);
+        }
+        std::mem::replace(&mut session.root, root.clone())
+    });
+
+    let is_first_event = previous_root.as_os_str().is_empty();
+    if is_first_event {
+        state.update(|state| agent.record_session(state));
+    }
+    !is_first_event && previous_root != root
+}
+
+/// Ties a conversation's session, if it has one, to the process and the checkout that it's now running in.
+#[boxed]
+pub(crate) async fn refresh_registration(invocation: &Invocation, conversation: &Conversation) -> Result<()> {
+    let name = invocation.settings().agent().unwrap_or(&conversation.name);
+
+    if let Some(agent) = invocation.find_live_agent(name, &invocation.host_key()).await? {
+        let registration = invocation.new_registration(name, &agent.role);
+        invocation.register(conversation.registration(registration)).await?;
+    }
+    Ok(())
 }
 
 /// Whether the coding agent was started by `agentcoord run` or a similar command.

@@ -1,27 +1,26 @@
 //! Registers agents when a session or subagent starts, and deregisters them when it ends, which releases their locks.
 
-use agentcoord::Error;
 use agentcoord::core::agent::Deregister;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
-use agentcoord_caller::{
-    CodingAgent, Conversation, IfUnknown, Invocation, nearest_coding_agent, session_id_from_process,
-};
+use agentcoord::{Error, state_file};
+use agentcoord_caller::{CodingAgent, IfUnknown, Invocation, nearest_coding_agent, session_id_from_process};
 
 use super::event_handler::EventHandler;
 use crate::briefing::brief::write_brief;
 use crate::briefing::landings::announce_landings;
-use crate::context::agent::is_inside_agentcoord_command;
+use crate::context::agent::{is_inside_agentcoord_command, refresh_registration};
 use crate::context::audience::Audience;
 use crate::context::error::Result;
 use crate::event::Event;
 use crate::integrations::Reply;
 use crate::state::cleanup::sweep;
 use crate::state::conversation::StateFile;
+use crate::state::session::session_file;
 
 impl EventHandler {
     pub(super) async fn on_session_start(&self) -> Result<Reply> {
-        rebind_resumed_session(&self.invocation, &self.conversation).await?;
+        refresh_registration(&self.invocation, &self.conversation).await?;
         deregister_replaced_conversations(&self.invocation, &self.event).await?;
         let agent = self.identify_agent().await?;
 
@@ -88,17 +87,6 @@ impl EventHandler {
     }
 }
 
-/// Ties a resumed conversation's session to the process that it's now running in.
-async fn rebind_resumed_session(invocation: &Invocation, conversation: &Conversation) -> Result<()> {
-    let name = invocation.settings().agent().unwrap_or(&conversation.name);
-
-    if let Some(agent) = invocation.find_live_agent(name, &invocation.host_key()).await? {
-        let registration = invocation.new_registration(name, &agent.role);
-        invocation.register(conversation.registration(registration)).await?;
-    }
-    Ok(())
-}
-
 /// Deregisters the agents of this process's earlier conversations. After `/clear` or a restart, some coding agents
 /// don't report that the previous conversation has ended.
 async fn deregister_replaced_conversations(invocation: &Invocation, event: &Event) -> Result<()> {
@@ -152,6 +140,11 @@ async fn deregister_conversation(invocation: &Invocation, state: &StateFile) -> 
 }
 
 async fn deregister(invocation: &Invocation, session: &Id) -> Result<()> {
+    // A file that's left behind is swept up later.
+    drop(state_file::remove(
+        session_file(&invocation.settings().state_dir, session).path(),
+    ));
+
     let connection = invocation.connection().await?;
     let actor = Actor::Session(session.clone());
 

@@ -33,9 +33,12 @@ pub struct Event {
     pub(crate) reported_session_id: String,
     pub(crate) subagent: Option<Subagent>,
     pub(crate) cwd: PathBuf,
+    /// The root of the checkout that contains `cwd`, once that has been looked up.
+    pub(crate) home_root: Option<PathBuf>,
     /// The start of what the user typed, unless it's a slash command.
     pub(crate) prompt: Option<Redacted>,
     pub(crate) change: Change,
+    pub(crate) tool: Option<String>,
     pub(crate) tool_call_id: Option<String>,
     /// The tool call that a permission prompt is about, unless only the user at the terminal can answer it.
     pub(crate) permission_request: Option<ToolCall>,
@@ -76,6 +79,14 @@ impl Event {
 
     pub(crate) fn subagent_id(&self) -> Option<&str> {
         self.subagent.as_ref().map(|subagent| subagent.id.as_str())
+    }
+
+    /// The ID of the call, if one of our own MCP tools is about to run.
+    pub(crate) fn upcoming_mcp_call(&self) -> Option<&str> {
+        if self.kind != EventKind::PreToolUse || !self.tool.as_ref()?.contains("agentcoord") {
+            return None;
+        }
+        self.tool_call_id.as_deref()
     }
 
     /// A key that's the same in the events before and after a shell command.

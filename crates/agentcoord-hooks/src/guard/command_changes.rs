@@ -164,8 +164,12 @@ impl CommandChanges<'_> {
             return false;
         }
 
-        // A team's agents keep to their own worktrees, and run commands there all the time.
-        self.agent.is_in_team() || is_team_worktree(file.root)
+        // Agents run commands in their own worktrees all the time, so timing alone is no evidence in another one. The
+        // holder still hears of any change that it didn't make.
+        if self.agent.is_in_team() || is_team_worktree(file.root) {
+            return true;
+        }
+        file.root.exists() && !self.checkouts.changed.contains_key(file.root)
     }
 
     /// Works out what happened to another agent's file. Returns `None` if its holder made the change, or if it was

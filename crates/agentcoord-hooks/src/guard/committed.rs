@@ -13,7 +13,7 @@ use agentcoord::core::boxed;
 use agentcoord::core::lock::{Lock, LockPath, PathState, ReleaseLock};
 use agentcoord::core::op::Actor;
 use agentcoord::{Connection, Error, Noun, Spelling};
-use agentcoord_git::{Checkout, CommitId, GitError, RepoPath, find_root, read_head};
+use agentcoord_git::{Checkout, CommitId, Git, GitError, RepoPath, find_root, read_head};
 
 use crate::state::conversation::FileKey;
 use crate::state::editors::{Editor, EditorsFile};
@@ -79,6 +79,34 @@ impl<'a> CommittedLocks<'a> {
 
         self.release_among(&locks.into_values().cloned().collect::<Vec<_>>())
             .await
+    }
+
+    /// Lists the files that a hook's lock still has to protect, because their changes aren't committed.
+    #[must_use]
+    pub fn list_uncommitted(&self, lock: &Lock) -> Vec<LockPath> {
+        let mut uncommitted = Vec::new();
+        let mut by_repo: BTreeMap<PathBuf, BTreeMap<RepoPath, &LockPath>> = BTreeMap::new();
+
+        for path in lock.paths.iter().filter(|path| !path.is_subtree()) {
+            let editors = EditorsFile::new(self.state_dir, path).read();
+            let Some(editor) = editors.iter().find(|editor| editor.holds(lock)) else {
+                // Without knowing where the file is, it's safer to keep it.
+                uncommitted.push(path.clone());
+                continue;
+            };
+            if let Some((root, repo_path)) = locate(&editor.root, path) {
+                by_repo.entry(root).or_default().insert(repo_path, path);
+            }
+        }
+
+        for (root, files) in by_repo {
+            let paths: Vec<RepoPath> = files.keys().cloned().collect();
+            // The same goes if git can't tell.
+            let unfinished = list_unfinished(&Git::at(root), &paths, lock.since).unwrap_or(paths);
+            let files = files.into_iter().filter(|(file, _)| unfinished.contains(file));
+            uncommitted.extend(files.map(|(_, path)| path.clone()));
+        }
+        uncommitted
     }
 
     #[boxed]
@@ -206,23 +234,29 @@ fn retain_committed(root: &Path, base: Option<&CommitId>, candidates: &mut Vec<C
         return Ok(());
     };
     let paths: Vec<RepoPath> = candidates.iter().map(|candidate| candidate.repo_path.clone()).collect();
-    let mut unfinished = git.uncommitted_files(&paths)?;
+    let unfinished = list_unfinished(git, &paths, locked_at)?;
+
+    candidates.retain(|candidate| !unfinished.contains(&candidate.repo_path));
+    Ok(())
+}
+
+/// Lists the files among `paths` that may have work in them which isn't committed.
+fn list_unfinished(git: &Git, paths: &[RepoPath], locked_at: u64) -> Result<Vec<RepoPath>, GitError> {
+    let mut unfinished = git.uncommitted_files(paths)?;
 
     // `git status` says nothing about a file that's ignored, or marked as unchanged.
-    unfinished.extend(git.files_outside_index(&paths)?);
-    unfinished.extend(git.overlooked_paths(&paths)?);
+    unfinished.extend(git.files_outside_index(paths)?);
+    unfinished.extend(git.overlooked_paths(paths)?);
 
     // Stashed work is coming back, and `agentcoord commit` will look for it among the agent's locks.
     for stash in git.stash_entries()? {
         if stash.unix_seconds >= locked_at / 1_000 {
-            let stashed = git.diff_trees(git.parent_of(&stash.id)?, &stash.id, &paths)?;
-            let differing = git.diff_trees(&head, &stash.id, &paths)?;
+            let stashed = git.diff_trees(git.parent_of(&stash.id)?, &stash.id, paths)?;
+            let differing = git.diff_trees(git.resolve_head()?, &stash.id, paths)?;
             unfinished.extend(stashed.into_iter().filter(|path| differing.contains(path)));
         }
     }
-
-    candidates.retain(|candidate| !unfinished.contains(&candidate.repo_path));
-    Ok(())
+    Ok(unfinished)
 }
 
 /// Renames the candidates that git spells differently from their locks, as it may on a case-insensitive file system.

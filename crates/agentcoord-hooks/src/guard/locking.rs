@@ -9,7 +9,7 @@ use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, LockPath, Re
 use agentcoord::core::{boxed, limits};
 use agentcoord::outcome::Refusal;
 use agentcoord::{Error, Noun, Workspace};
-use agentcoord_caller::{refusal_from_conflicts, refusal_from_locks};
+use agentcoord_caller::{merge_conflicts, refusal_from_conflicts, refusal_from_locks};
 use agentcoord_commit::to_argument;
 use agentcoord_git::RepoPath;
 use agentcoord_system::files::real;
@@ -313,7 +313,9 @@ impl Locker<'_> {
     }
 
     /// Explains who kept the agent from locking the `requested` paths.
-    async fn explain_conflicts(&self, requested: &[LockPath], conflicts: Vec<Conflict>) -> Result<Attempt> {
+    async fn explain_conflicts(&self, requested: &[LockPath], mut conflicts: Vec<Conflict>) -> Result<Attempt> {
+        merge_conflicts(&mut conflicts);
+
         // Both reads share their round trips, so finding the cause doesn't delay the refusal.
         let store = self.agent.store().await?;
         let (agents, cause) = tokio::join!(

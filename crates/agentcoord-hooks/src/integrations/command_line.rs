@@ -29,6 +29,8 @@ pub enum HookCall {
     Standard,
     /// The call before a shell command. It has a long timeout, so the command can wait for a build slot.
     BeforeShell,
+    /// The call that waits in the background after a turn, to wake the agent.
+    Wake,
     /// A call from `doctor`, which tests the hook without changing anything.
     SelfTest,
 }
@@ -39,6 +41,7 @@ impl HookCall {
         match self {
             Self::Standard => None,
             Self::BeforeShell => Some("shell"),
+            Self::Wake => Some("wake"),
             Self::SelfTest => Some("--check"),
         }
     }
@@ -107,6 +110,14 @@ impl Integration {
     fn short_command(&self, call: HookCall) -> String {
         let dirs = INSTALL_DIRS.join(":");
         let hook = self.bare_command(call);
+
+        if call == HookCall::Wake {
+            // This exit code matters, and `exec` passes it on. A teammate's earlier version ignores `wake`, so `--check`
+            // keeps that from handling the event a second time.
+            return format!(
+                r#"export PATH="$PATH":{dirs}; command -v agentcoord >/dev/null && exec {hook} --check; exit 0"#
+            );
+        }
         format!(r#"export PATH="$PATH":{dirs}; {hook}; exit 0"#)
     }
 
@@ -157,7 +168,7 @@ impl Integration {
 
     /// Returns whether a command line is exactly one that some version of `init` has written.
     pub(crate) fn is_generated_command(&self, command: &str) -> bool {
-        for call in [HookCall::Standard, HookCall::BeforeShell] {
+        for call in [HookCall::Standard, HookCall::BeforeShell, HookCall::Wake] {
             let is_current = command == self.bare_command(call) || command == self.installed_command(call);
             if is_current || self.earlier_commands(call).iter().any(|earlier| earlier == command) {
                 return true;

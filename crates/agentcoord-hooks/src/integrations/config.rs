@@ -53,6 +53,12 @@ pub(crate) struct JsonHookConfig {
     pub(crate) edit_matcher: &'static str,
     /// A pattern that matches the tools that run shell commands.
     pub(crate) shell_matcher: &'static str,
+    /// A pattern that matches our MCP tools, if hooks and the server get the same ID for a call.
+    pub(crate) mcp_matcher: Option<&'static str>,
+    /// Whether the hook runs after every tool, rather than only after edits and commands.
+    pub(crate) follows_every_tool: bool,
+    /// The template for an entry that runs in the background after a turn, and can start another.
+    pub(crate) wake_entry: Option<&'static str>,
     /// The events whose hooks may only run for a few seconds. A longer timeout causes a warning.
     pub(crate) brief_events: &'static [&'static str],
     pub(crate) competing_file: Option<CompetingFile>,

@@ -58,6 +58,10 @@ const CLAUDE_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command"
 /// The entry for shell commands. The status message is shown while the hook waits for a build slot.
 const CLAUDE_SHELL_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$SHORT", "timeout": $SECONDS, "statusMessage": "agentcoord: waiting for a build slot" }] }"#;
 
+/// The entry that waits for news. If it exits with 2, Claude Code starts a turn and shows the model its stderr.
+const CLAUDE_WAKE_ENTRY: &str =
+    r#"{ "hooks": [{ "type": "command", "command": "$SHORT", "timeout": $SECONDS, "asyncRewake": true }] }"#;
+
 /// Codex has a separate field for the command to run on Windows.
 const CODEX_ENTRY: &str = r#"{ $MATCHER"hooks": [{ "type": "command", "command": "$CALL", "commandWindows": "$BARE", "timeout": $SECONDS }] }"#;
 
@@ -125,6 +129,9 @@ pub static INTEGRATIONS: [Integration; 10] = [
             edit_matcher: "Edit|Write|MultiEdit|NotebookEdit",
             shell_matcher: "Bash|Monitor|PowerShell",
             shell_entry: Some(CLAUDE_SHELL_ENTRY),
+            mcp_matcher: Some("mcp__.*agentcoord__.*"),
+            follows_every_tool: true,
+            wake_entry: Some(CLAUDE_WAKE_ENTRY),
             brief_events: &[],
             competing_file: None,
             off_switch: Some(OffSwitch {
@@ -164,6 +171,9 @@ pub static INTEGRATIONS: [Integration; 10] = [
             edit_matcher: "apply_patch",
             shell_matcher: "Bash",
             shell_entry: Some(CODEX_SHELL_ENTRY),
+            mcp_matcher: None,
+            follows_every_tool: false,
+            wake_entry: None,
             brief_events: &["Interrupt", "SessionEnd"],
             competing_file: Some(CompetingFile {
                 path: ".codex/config.toml",
@@ -214,6 +224,9 @@ pub static INTEGRATIONS: [Integration; 10] = [
             edit_matcher: "Write|Delete",
             shell_matcher: "Shell",
             shell_entry: None,
+            mcp_matcher: None,
+            follows_every_tool: false,
+            wake_entry: None,
             brief_events: &[],
             competing_file: None,
             off_switch: None,
@@ -263,6 +276,9 @@ pub static INTEGRATIONS: [Integration; 10] = [
             shell_entry: Some(
                 r#"{ $MATCHER"hooks": [{ "name": "agentcoord: waiting for a build slot", "type": "command", "command": "$EITHER", "timeout": $SECONDS000 }] }"#,
             ),
+            mcp_matcher: None,
+            follows_every_tool: false,
+            wake_entry: None,
             brief_events: &[],
             competing_file: None,
             off_switch: None,
@@ -444,6 +460,9 @@ pub static INTEGRATIONS: [Integration; 10] = [
             edit_matcher: "",
             shell_matcher: "",
             shell_entry: None,
+            mcp_matcher: None,
+            follows_every_tool: false,
+            wake_entry: None,
             brief_events: &[],
             competing_file: None,
             off_switch: None,

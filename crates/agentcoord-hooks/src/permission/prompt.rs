@@ -48,6 +48,7 @@ pub(crate) async fn request_permission(
         session: agent.owner.session.clone(),
         subagent_id: event.subagent_id().map(str::to_owned),
         change: event.change.to_stored(),
+        tool: event.tool.clone(),
     };
     state.update(|state| state.open_prompts.insert(approval_id.clone(), prompt));
 
@@ -117,7 +118,10 @@ fn is_closed_by(prompt: &OpenPrompt, event: &Event) -> bool {
         EventKind::SessionEnd => true,
         EventKind::UserPromptSubmit | EventKind::Stop | EventKind::Interrupt | EventKind::SubagentStop => is_same_agent,
         // Other tools may run while this one waits.
-        EventKind::PostToolUse => is_same_agent && prompt.change == event.change.to_stored(),
+        EventKind::PostToolUse => {
+            let is_same_tool = prompt.tool.is_none() || prompt.tool == event.tool;
+            is_same_agent && is_same_tool && prompt.change == event.change.to_stored()
+        }
         EventKind::SessionStart | EventKind::SubagentStart | EventKind::PreToolUse | EventKind::PermissionRequest => {
             false
         }

@@ -52,6 +52,7 @@ pub fn handle_event(mut event: Event, options: &HookOptions) -> Option<Response>
     let home_workspace = Workspace::discover(&event.cwd, environment.state_home().as_deref()).ok();
     if let Some(workspace) = &home_workspace {
         link_subagent(&mut event, &workspace.state_dir);
+        event.home_root = Some(workspace.root.clone());
     }
     let conversation = Conversation::from_hook_event(event.sender, &event.session_id, environment);
 

@@ -25,7 +25,7 @@ impl CallSource {
     #[must_use]
     pub fn from_call(call: HookCall, integration: &'static Integration) -> Self {
         match call {
-            HookCall::Standard | HookCall::BeforeShell => Self::CodingAgent(integration),
+            HookCall::Standard | HookCall::BeforeShell | HookCall::Wake => Self::CodingAgent(integration),
             HookCall::SelfTest => Self::Doctor,
         }
     }

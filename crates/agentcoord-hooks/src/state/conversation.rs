@@ -232,6 +232,9 @@ pub(crate) struct OpenPrompt {
     pub(crate) subagent_id: Option<String>,
     /// What the tool would change, in its [stored form](Change::to_stored).
     pub(crate) change: Change,
+    /// The tool's name, which tells apart the calls that change nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) tool: Option<String>,
 }
 
 /// Something that the model should only be told once.

@@ -10,4 +10,5 @@ pub(crate) mod commands;
 pub(crate) mod conversation;
 pub(crate) mod editors;
 pub(crate) mod file_times;
+pub(crate) mod session;
 pub(crate) mod subagent_links;

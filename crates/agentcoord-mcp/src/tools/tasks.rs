@@ -2,10 +2,14 @@
 
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::arguments::{Arguments, WAIT, limit_wait};
 use crate::command::Command;
+
+/// The backend's limit for a task's note.
+const MAX_NOTE_BYTES: usize = 4_096;
 
 /// Adds a task to the queue, for any agent to claim.
 #[derive(Deserialize, JsonSchema)]
@@ -63,7 +67,7 @@ impl Arguments for TaskClaim {
 pub(super) struct TaskUpdate {
     task: String,
     action: Action,
-    /// A progress note, or why it failed
+    /// Progress, why it failed, or what's left
     note: Option<String>,
     /// JSON or text, for done
     #[schemars(with = "Option<String>")]
@@ -83,24 +87,59 @@ enum Action {
 
 impl Arguments for TaskUpdate {
     fn commands(self) -> Vec<Command> {
-        let command = match self.action {
-            Action::Progress => Command::new("tasks progress").option("note", self.note),
-            Action::Done => match self.result {
-                Some(result) => Command::new("tasks done").input("result", Some(format_argument(result))),
-                None => Command::new("tasks done").input("result-text", self.note),
-            },
-            Action::Fail => {
-                // The command requires a reason.
-                Command::new("tasks fail").option("reason", self.note.or_else(|| Some("failed".to_owned())))
+        let result = self.result.map(format_argument);
+        let progress = |note| Command::new("tasks progress").option("note", note);
+
+        // Text that the action's own command has no place for is saved as the task's note first.
+        let (stray_text, command) = match (self.action, result) {
+            (Action::Progress, result) => (None, progress(join_texts(self.note, result))),
+            (Action::Done, None) => (None, Command::new("tasks done").input("result-text", self.note)),
+            (Action::Done, Some(result)) => {
+                let is_json = serde_json::from_str::<IgnoredAny>(&result).is_ok();
+                let option = if is_json { "result" } else { "result-text" };
+                (self.note, Command::new("tasks done").input(option, Some(result)))
             }
-            // The note only serves as the reason for snoozing the task.
-            Action::Release if self.delay_s.is_some() => Command::new("tasks release").option("reason", self.note),
-            Action::Release => Command::new("tasks release"),
+            (Action::Fail, result) => {
+                // The command requires a reason.
+                let reason = join_texts(self.note, result).unwrap_or_else(|| "failed".to_owned());
+                (None, Command::new("tasks fail").option("reason", Some(reason)))
+            }
+            (Action::Release, result) if self.delay_s.is_some() => (
+                None,
+                Command::new("tasks release").option("reason", join_texts(self.note, result)),
+            ),
+            (Action::Release, result) => (join_texts(self.note, result), Command::new("tasks release")),
         };
-        // For any other action, the command rejects a delay, which is better than silently ignoring it.
+
+        let mut commands = Vec::new();
+        if let Some(text) = stray_text.filter(|text| !text.trim().is_empty()) {
+            commands.push(progress(Some(shorten_note(text))).operands([self.task.clone()]));
+        }
+        // Every command but `release` rejects a delay, which is better than silently ignoring it.
         let delay = self.delay_s.map(|seconds| format!("{seconds}s"));
-        vec![command.option("delay", delay).operands([self.task])]
+        commands.push(command.option("delay", delay).operands([self.task]));
+        commands
     }
+}
+
+/// Combines both texts into one note, for an action that has no result.
+fn join_texts(note: Option<String>, result: Option<String>) -> Option<String> {
+    match (note, result.filter(|text| !text.trim().is_empty())) {
+        (note, None) => note,
+        (None, Some(result)) => Some(shorten_note(result)),
+        (Some(note), Some(result)) => Some(shorten_note(format!("{note}; {result}"))),
+    }
+}
+
+/// Makes stray text fit in a note, so that it can't make the action itself fail.
+fn shorten_note(mut text: String) -> String {
+    if text.len() > MAX_NOTE_BYTES {
+        while text.len() + '…'.len_utf8() > MAX_NOTE_BYTES {
+            text.pop();
+        }
+        text.push('…');
+    }
+    text
 }
 
 /// Waits for tasks to finish and returns their results. If some aren't done yet, call again or do other work.

@@ -135,14 +135,9 @@ impl Connection {
     }
 
     /// Returns a thread's messages after number `after`. With `should_wait`, this waits until there's at least one.
+    #[doc(hidden)]
     #[boxed]
-    pub(crate) async fn messages_after(
-        &self,
-        key: &str,
-        after: u64,
-        limit: usize,
-        should_wait: bool,
-    ) -> Result<Vec<Message>> {
+    pub async fn messages_after(&self, key: &str, after: u64, limit: usize, should_wait: bool) -> Result<Vec<Message>> {
         let id = IdPrefix::parse("thread", key)?;
         let deadline = if should_wait { None } else { Some(Deadline::now()) };
         let connection = self.waiting_until(deadline);

@@ -165,7 +165,9 @@ impl SettingsFile {
     }
 }
 
-fn user_file_path(environment: &Environment) -> Option<PathBuf> {
+/// Returns the path of the user's own settings file, which may not exist.
+#[must_use]
+pub fn user_file_path(environment: &Environment) -> Option<PathBuf> {
     environment
         .config_home()
         .map(|home| home.join("agentcoord/config.toml"))

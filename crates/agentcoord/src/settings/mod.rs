@@ -24,7 +24,7 @@ mod trust;
 pub use self::adopted_redis::{AdoptedRedis, Channel, GENERIC_REDIS_VARIABLE};
 pub use self::commands::CommittedSettings;
 pub use self::error::{NotApproved, SettingsError, TRUST_VARIABLE};
-pub use self::file::{REPOSITORY_FILE, UnknownKey};
+pub use self::file::{REPOSITORY_FILE, UnknownKey, user_file_path};
 pub use self::ignored::find_ignored_settings;
 pub use self::keys::{Key, Scope};
 pub use self::kind::Kind;

@@ -300,6 +300,12 @@ impl Settings {
         Some(self.duration(keys::HOOKS_PROMPTS)).filter(|wait| !wait.is_zero())
     }
 
+    /// How long after its turn an idle coding agent can be woken, or `None` if that's turned off.
+    #[must_use]
+    pub fn wake_period(&self) -> Option<Duration> {
+        Some(self.duration(keys::HOOKS_WAKE)).filter(|period| !period.is_zero())
+    }
+
     /// How much history is kept.
     #[must_use]
     pub fn retention(&self) -> PruneHistory {

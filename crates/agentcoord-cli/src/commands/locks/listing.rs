@@ -1,5 +1,6 @@
 //! A list of locks, as `locks list` and `me` show it.
 
+use agentcoord::core::lock::{Lock, LockMode, PathState};
 use serde::Serialize;
 
 use super::view::{LockTask, LockView, add_task_titles};
@@ -64,6 +65,22 @@ fn build_grid(items: &[&LockView]) -> Grid {
     grid
 }
 
+/// Leaves out a hook's lock if its owner has also locked the path explicitly, which covers every worktree.
+fn hide_covered_locks(mut state: PathState) -> PathState {
+    let is_covering = |lock: &&Lock| lock.checkout.is_none() && lock.mode == LockMode::Exclusive;
+    let owners: Vec<String> = state
+        .holders
+        .iter()
+        .filter(is_covering)
+        .map(|lock| lock.owner.clone())
+        .collect();
+
+    state
+        .holders
+        .retain(|lock| lock.checkout.is_none() || !owners.contains(&lock.owner));
+    state
+}
+
 impl LockList {
     /// Reads the locks that an agent holds or waits for, or all locks.
     pub(crate) async fn read(context: &Context, agent: Option<&str>, limit: usize) -> Result<Self, CliError> {
@@ -87,7 +104,7 @@ impl LockList {
         let roles = collect_roles(agents);
         let mut items: Vec<_> = paths
             .into_iter()
-            .flat_map(|(path, state)| LockView::for_path(&path, state, &roles, &worktrees))
+            .flat_map(|(path, state)| LockView::for_path(&path, hide_covered_locks(state), &roles, &worktrees))
             .collect();
 
         items.retain(|lock| agent.is_none_or(|name| lock.involves(name)));

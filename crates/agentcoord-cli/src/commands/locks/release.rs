@@ -2,18 +2,23 @@
 
 use std::collections::BTreeSet;
 
-use agentcoord::core::lock::ReleaseLock;
+use agentcoord::core::lock::{LockPath, ReleaseLock};
 use agentcoord_caller::is_agent;
+use agentcoord_hooks::CommittedLocks;
 use agentcoord_system::quote::shell_quote;
 
 use super::selection::{LockSelector, SelectedLock};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::locks::committed::committed_locks;
 use crate::output::Fact;
 
 /// What to release.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Shorthand: `agentcoord unlock PATH`.")]
+#[command(
+    after_help = "--all keeps the hooks' locks on uncommitted files. Naming a path releases its explicit lock if it has \
+        one, and otherwise the hooks' lock. Shorthand: `agentcoord unlock PATH`."
+)]
 pub(crate) struct Args {
     #[command(flatten)]
     selector: LockSelector,
@@ -24,6 +29,16 @@ pub(crate) struct Args {
 /// # Errors
 /// `STALE` if the caller doesn't hold one of the paths.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
+    match release_selected(context, &args.selector).await {
+        Err(error) if !is_agent(context.settings()) => Err(suggest_revoking(context, &args, error).await),
+        result => result,
+    }
+}
+
+async fn release_selected(context: &Context, selector: &LockSelector) -> Result<Fact, CliError> {
+    let mut selection = selector.resolve(context).await?;
+    let kept = spare_uncommitted(&mut selection.locks, selector, &committed_locks(context).await?);
+
     let connection = context.connection().await?;
     let release = async |selected: &SelectedLock| {
         let body = ReleaseLock {
@@ -32,20 +47,54 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         };
         connection.run(&selected.actor, body).await
     };
-    let outcomes = match args.selector.for_each_lock(context, "released", release).await {
-        Err(error) if !is_agent(context.settings()) => return Err(suggest_revoking(context, &args, error).await),
-        outcomes => outcomes?,
-    };
+    let outcomes = selector.for_each_lock(context, selection, "released", release).await?;
 
     let released: BTreeSet<_> = outcomes
         .iter()
         .flat_map(|released| &released.paths)
         .map(ToString::to_string)
         .collect();
-    let answer = Fact::from_files("released", released.into_iter().collect(), |path| {
-        format!("released {path}")
+
+    let freed = released.difference(&kept).map(|path| format!("released {path}"));
+    let still_locked = kept.iter().map(|path| {
+        format!("kept the hooks' lock on {path}, which has uncommitted changes; it's released once they're committed")
     });
-    Ok(answer.or_line("nothing to release"))
+    let lines = freed.chain(still_locked).collect();
+
+    let released = Vec::from_iter(released);
+    let data = [
+        ("released", released.clone().into()),
+        ("kept", Vec::from_iter(kept).into()),
+    ];
+    Ok(Fact::from_lines(lines, data)
+        .with_ids(released)
+        .or_line("nothing to release"))
+}
+
+/// Deselects the hooks' locks on uncommitted files, and returns their paths. Naming a file that has no other lock hands
+/// it over, so that one stays selected.
+fn spare_uncommitted(
+    locks: &mut Vec<SelectedLock>,
+    selector: &LockSelector,
+    committed: &CommittedLocks<'_>,
+) -> BTreeSet<String> {
+    let explicit = locks.iter().filter(|selected| selected.automatic.is_none());
+    let explicit_paths: BTreeSet<LockPath> = explicit.flat_map(|selected| selected.paths.clone()).collect();
+    let mut kept = BTreeSet::new();
+
+    locks.retain_mut(|selected| {
+        let Some(lock) = &selected.automatic else {
+            return true;
+        };
+        let mut spared = committed.list_uncommitted(lock);
+        spared.retain(|path| selector.all || explicit_paths.contains(path));
+
+        kept.extend(spared.iter().map(ToString::to_string));
+        selected.paths.retain(|path| !spared.contains(path));
+        // A request without paths would release the whole lock.
+        !selected.paths.is_empty()
+    });
+    kept
 }
 
 /// A person who names an agent's lock wants to take it away.

@@ -54,7 +54,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         };
         connection.run(&selected.actor, body).await
     };
-    let grants = args.selector.for_each_lock(context, "renewed", renew).await?;
+    let selection = args.selector.resolve(context).await?;
+    let grants = args
+        .selector
+        .for_each_lock(context, selection, "renewed", renew)
+        .await?;
 
     Ok(View {
         items: grants.into_iter().map(|grant| GrantView::new(context, grant)).collect(),

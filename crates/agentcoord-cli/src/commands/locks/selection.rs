@@ -25,7 +25,7 @@ pub(super) struct LockSelector {
     id: Option<u64>,
     /// Select all of this agent's locks
     #[arg(long)]
-    all: bool,
+    pub(super) all: bool,
 }
 
 /// A selected lock, and which of its paths are selected. An empty list means all of them.
@@ -33,11 +33,13 @@ pub(super) struct SelectedLock {
     pub(super) actor: Actor,
     pub(super) number: Token,
     pub(super) paths: Vec<LockPath>,
+    /// The lock, if a hook took it and it wasn't selected by its ID.
+    pub(super) automatic: Option<Lock>,
 }
 
 /// What a selector has matched.
-struct Selection {
-    locks: Vec<SelectedLock>,
+pub(super) struct Selection {
+    pub(super) locks: Vec<SelectedLock>,
     /// The paths that were named, but that the caller doesn't hold.
     missing: Vec<LockPath>,
 }
@@ -48,6 +50,7 @@ impl SelectedLock {
             actor: Actor::Session(lock.session.clone()),
             number: lock.number,
             paths,
+            automatic: lock.checkout.is_some().then(|| lock.clone()),
         }
     }
 }
@@ -62,10 +65,11 @@ impl LockSelector {
     pub(super) async fn for_each_lock<T>(
         &self,
         context: &Context,
+        selection: Selection,
         past_tense: &str,
         act: impl AsyncFn(&SelectedLock) -> agentcoord::Result<T>,
     ) -> Result<Vec<T>, CliError> {
-        let Selection { locks, mut missing } = self.resolve(context).await?;
+        let Selection { locks, mut missing } = selection;
 
         let mut outcomes = Vec::new();
         let mut processed = Vec::new();
@@ -92,13 +96,14 @@ impl LockSelector {
     }
 
     /// Looks up the locks that `--id`, `--all` or the paths refer to.
-    async fn resolve(&self, context: &Context) -> Result<Selection, CliError> {
+    pub(super) async fn resolve(&self, context: &Context) -> Result<Selection, CliError> {
         let owner = context.invocation().lock_owner(IfUnknown::Fail).await?;
         if let Some(id) = self.id {
             let lock = SelectedLock {
                 actor: owner.actor(),
                 number: Token(id),
                 paths: Vec::new(),
+                automatic: None,
             };
             return Ok(Selection {
                 locks: vec![lock],
@@ -137,7 +142,7 @@ fn select_by_path(context: &Context, words: &[String], usable: &[Lock]) -> Resul
             continue;
         };
 
-        // An owner can hold a path through several locks, and the file isn't free until they're all released.
+        // An owner can hold a path through several locks.
         for (lock, path) in holdings {
             if lock.owner != nearest.owner {
                 continue;

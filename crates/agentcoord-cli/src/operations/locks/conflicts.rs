@@ -8,6 +8,7 @@ use agentcoord::core::error::Waits;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Acquire, Conflict, Grant, LockPath};
 use agentcoord::{Error, Store};
+use agentcoord_caller::merge_conflicts;
 use agentcoord_util::escape::quote_path;
 use agentcoord_util::escape::{mention, quote, quote_excerpt};
 use indexmap::IndexMap;
@@ -161,7 +162,8 @@ pub(crate) async fn check_outcome(
 ) -> Result<Result<Grant, Refusal>, CliError> {
     let refusal = match outcome {
         Acquire::Granted(grant) => return Ok(Ok(grant)),
-        Acquire::Contended { conflicts } => {
+        Acquire::Contended { mut conflicts } => {
+            merge_conflicts(&mut conflicts);
             let store = context.store().await?;
             let requester = store.session(session).await?.map(|session| session.agent);
             Refusal::Contended {

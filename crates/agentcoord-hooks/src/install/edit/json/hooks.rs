@@ -17,13 +17,15 @@ use crate::integrations::{EventKind, HookCall, Integration, JsonHookConfig};
 
 const HOOKS_KEY: &str = "hooks";
 
+const EVERY_TOOL: &str = ".*";
+
 /// How long a coding agent lets a hook run before killing it.
 const HOOK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The longest timeout that Codex accepts at the end of a session or an interrupted turn.
 const BRIEF_HOOK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The timeout for a hook that may wait for a person or a build slot. The hook itself gives up sooner.
+/// The timeout for a hook that may wait for a person, a build slot or news. The hook itself gives up sooner.
 const WAITING_HOOK_TIMEOUT: Duration = Duration::from_secs(MAX_PROMPT_WAIT.as_secs() + 100);
 
 /// Our entries for all of a coding agent's events.
@@ -41,6 +43,15 @@ enum ListUpdate {
     RemoveLegacy(Splice),
 }
 
+/// An event's last entry, which earlier versions didn't write. Files are protected without it.
+struct ExtraEntry {
+    text: String,
+    /// The part by which it's recognized, even if the user has edited the rest.
+    marker: String,
+    /// The call in the entry before it.
+    follows: HookCall,
+}
+
 impl JsonHooks {
     pub(in crate::install) fn new(integration: &'static Integration, config: &'static JsonHookConfig) -> Self {
         Self { integration, config }
@@ -49,9 +60,10 @@ impl JsonHooks {
     /// Returns the text of our entries for an event.
     fn render_entries(&self, event: &str, kind: EventKind) -> Vec<String> {
         let config = self.config;
+        let changing_tools = self.match_changing_tools();
         let render = |matcher, timeout| self.render_entry(config.entry, matcher, timeout, HookCall::Standard);
 
-        match (kind, config.shell_entry) {
+        let mut entries = match (kind, config.shell_entry) {
             (EventKind::PreToolUse, Some(template)) => vec![
                 render(config.edit_matcher, HOOK_TIMEOUT),
                 self.render_entry(
@@ -61,13 +73,33 @@ impl JsonHooks {
                     HookCall::BeforeShell,
                 ),
             ],
-            (EventKind::PreToolUse | EventKind::PostToolUse, _) => {
-                let all_tools = format!("{}|{}", config.edit_matcher, config.shell_matcher);
-                vec![render(&all_tools, HOOK_TIMEOUT)]
-            }
+            (EventKind::PostToolUse, _) if config.follows_every_tool => vec![render(EVERY_TOOL, HOOK_TIMEOUT)],
+            (EventKind::PreToolUse | EventKind::PostToolUse, _) => vec![render(&changing_tools, HOOK_TIMEOUT)],
             (EventKind::PermissionRequest, _) => vec![render("", WAITING_HOOK_TIMEOUT)],
             _ if config.brief_events.contains(&event) => vec![render("", BRIEF_HOOK_TIMEOUT)],
             _ => vec![render("", HOOK_TIMEOUT)],
+        };
+        entries.extend(self.render_extra_entry(kind).map(|extra| extra.text));
+        entries
+    }
+
+    fn match_changing_tools(&self) -> String {
+        format!("{}|{}", self.config.edit_matcher, self.config.shell_matcher)
+    }
+
+    fn render_extra_entry(&self, kind: EventKind) -> Option<ExtraEntry> {
+        match kind {
+            EventKind::PreToolUse => self.config.mcp_matcher.map(|matcher| ExtraEntry {
+                text: self.render_entry(self.config.entry, matcher, HOOK_TIMEOUT, HookCall::Standard),
+                marker: matcher.to_owned(),
+                follows: HookCall::BeforeShell,
+            }),
+            EventKind::Stop => self.config.wake_entry.map(|template| ExtraEntry {
+                text: self.render_entry(template, "", WAITING_HOOK_TIMEOUT, HookCall::Wake),
+                marker: self.integration.bare_command(HookCall::Wake),
+                follows: HookCall::Standard,
+            }),
+            _ => None,
         }
     }
 
@@ -89,9 +121,63 @@ impl JsonHooks {
             .replace("$BARE", &self.integration.bare_command(call))
     }
 
-    /// Replaces the command lines and timeouts that earlier versions wrote.
+    /// Brings the entries that earlier versions wrote up to date.
     fn upgrade(&self, text: &str) -> Result<String, ConfigError> {
-        self.shorten_brief_timeouts(self.replace_earlier_commands(text))
+        self.add_extras(self.shorten_brief_timeouts(self.replace_earlier_commands(text))?)
+    }
+
+    /// Adds the extra entries next to our others, and makes the hook follow every tool.
+    pub(in crate::install) fn add_extras(&self, mut text: String) -> Result<String, ConfigError> {
+        if !self.is_present_in(&text) {
+            return Ok(text);
+        }
+
+        for &(event, kind) in self.integration.events {
+            let splice = find_entry_list(&parse_root(&text)?, event).and_then(|list| match kind {
+                EventKind::PostToolUse => self.plan_wider_matcher(&text, list),
+                _ => self.plan_extra_entry(&text, list, kind),
+            });
+            if let Some(splice) = splice {
+                splice.apply_to(&mut text);
+            }
+        }
+        Ok(text)
+    }
+
+    fn plan_wider_matcher(&self, text: &str, list: &Array<'_>) -> Option<Splice> {
+        let ours = self.find_unedited(list, HookCall::Standard)?;
+        // A shared group's matcher applies to the user's commands too.
+        if !self.config.follows_every_tool || ours.in_shared_group.is_some() {
+            return None;
+        }
+
+        let quote = |matcher: &str| format!("\"{matcher}\"");
+        Some(Splice {
+            range: ours.entry.range(),
+            text: text[ours.own_range()].replace(&quote(&self.match_changing_tools()), &quote(EVERY_TOOL)),
+        })
+    }
+
+    fn plan_extra_entry(&self, text: &str, list: &Array<'_>, kind: EventKind) -> Option<Splice> {
+        let extra = self.render_extra_entry(kind)?;
+        if text.contains(&extra.marker) {
+            return None;
+        }
+
+        let addition = if Container::from_array(list).starts_with_line_break(text) {
+            let document = Document::new(Some(text));
+            format!(",{}{}", document.line_break(3), document.lay_out(&extra.text, 3))
+        } else {
+            format!(", {}", extra.text)
+        };
+        let mut range = self.find_unedited(list, extra.follows)?.entry.range();
+        range.start = range.end;
+        Some(Splice { range, text: addition })
+    }
+
+    fn find_unedited(&self, list: &Array<'_>, call: HookCall) -> Option<FoundCommand> {
+        let line = self.integration.installed_command(call);
+        find_command(list, |command| command == line)
     }
 
     fn replace_earlier_commands(&self, text: &str) -> String {
@@ -114,8 +200,7 @@ impl JsonHooks {
             }
 
             let root = parse_root(&text)?;
-            let line = self.integration.installed_command(HookCall::Standard);
-            let ours = find_entry_list(&root, event).and_then(|list| find_command(list, |command| command == line));
+            let ours = find_entry_list(&root, event).and_then(|list| self.find_unedited(list, HookCall::Standard));
             let Some(range) = ours.map(|found| found.own_range()) else {
                 continue;
             };
