@@ -24,6 +24,7 @@ from run import BEFORE, PATIENCE, PORT, Claude, Codex, Scene, check, read, write
 # Codex's sandbox can write to /tmp, where the other scenes are, but not to a real home or git directory.
 OUTSIDE = "/var/tmp/journeys"
 AFTER = "fn work() { done() }"
+ORDER_TO_LOCK = "lock files before you edit"
 # They stand in for the registries, and each tool still needs its cache to install from them.
 PACKAGES = f"{OUTSIDE}/packages"
 WHEEL = f"{PACKAGES}/tiny-1-py3-none-any.whl"
@@ -76,7 +77,7 @@ class Journey(Scene):
 
 
 class Obedient(dict[str, list[Any]]):
-    """Scripts in which the model first looks around and locks a file, if its request mentions our MCP server."""
+    """Scripts in which the model starts with `status` if it has our MCP server, and locks a file if it's told to."""
 
     def __init__(self, scripts: dict[str, Callable[[Any], list[Any]]]) -> None:
         super().__init__({prompt: [] for prompt in scripts})
@@ -94,7 +95,8 @@ class Obedient(dict[str, list[Any]]):
         if not any(words in json.dumps(request) for words in ("mcp__agentcoord", "Start with `status`")):
             return steps
         self.offered.add(prompt)
-        return [call_tool(agent, "status"), *agent.lock("a.rs", "change it"), *steps]
+        locking = agent.lock("a.rs", "change it") if ORDER_TO_LOCK in json.dumps(request) else []
+        return [call_tool(agent, "status"), *locking, *steps]
 
 
 def call_tool(agent: Any, name: str) -> dict[str, Any]:
@@ -257,7 +259,7 @@ def commit_by_hand(agent: Any, options: list[str], server: Any) -> None:
     journey = Journey(f"{type(agent).__name__}-interactive", server, {})
     journey.run("agentcoord init --yes && git add -A && git commit -qm 'Set up AgentCoord'")
 
-    # It releases the lock that it has asked for, as the tool's description says. The hooks lock the other file.
+    # Releasing everything doesn't expose the file that it has just edited.
     edits = [agent.edit(journey.file(name), BEFORE.strip(), AFTER) for name in ("a.rs", "b.rs")]
     steps = [*edits[0], call_tool(agent, "lock_release"), *edits[1]]
     server.scripts = Obedient({"task-one": lambda _: steps})
@@ -272,7 +274,7 @@ def commit_by_hand(agent: Any, options: list[str], server: Any) -> None:
     journey.run("git commit -qam 'Do the work'")
 
     told = " ".join(server.results["task-one"])
-    check(server.scripts.offered and "locked a.rs" in told, f"it didn't use our MCP tools: {told}")
+    check("kept the hooks' lock on a.rs" in told and ORDER_TO_LOCK not in told, f"our MCP tools said: {told}")
     check(journey.run("git show HEAD:a.rs HEAD:b.rs").count(AFTER) == 2, "the commit lacks some of the work")
     check(terminal.process.poll() is None, "the agent has exited")
     journey.check_nothing_refused()

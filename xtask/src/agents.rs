@@ -60,12 +60,20 @@ pub(crate) fn meet() -> Result<()> {
         "run.py",
         "steering.py",
         "team.py",
+        "waking.py",
     ] {
         fs::copy(sources().join(file), place.join(file))?;
     }
     let plugin = command::root().join("packaging/claude-code/.");
     command::run(Command::new("cp").arg("-r").arg(plugin).arg(place.join("plugin")))?;
-    for script in ["contracts.py", "journeys.py", "team.py", "steering.py", "run.py"] {
+    for script in [
+        "contracts.py",
+        "journeys.py",
+        "waking.py",
+        "team.py",
+        "steering.py",
+        "run.py",
+    ] {
         boxed(&["/usr/bin/python3", script])?;
     }
     Ok(())

@@ -119,12 +119,6 @@ impl Invocation {
         }
     }
 
-    /// The number of the last message that was announced to `agent`, if any.
-    pub async fn last_announced_message(&self, agent: &str) -> Option<u64> {
-        let connection = self.connection().await.ok()?;
-        Announced::read(&self.announced_file(connection, agent), agent).last_message()
-    }
-
     /// Records that `agent` has seen its messages up to this number, so that they aren't announced again.
     #[boxed]
     pub async fn mark_messages_announced(&self, agent: &str, up_to: u64) {

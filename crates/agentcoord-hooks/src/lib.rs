@@ -14,7 +14,8 @@
 //! 4. `guard` locks files and refuses changes, `briefing` informs the model, `permission` turns prompts into approvals,
 //!    and `build_slot` queues heavy commands. What they have in common is in `context`.
 //!
-//! Each event usually gets a new process, so whatever has to outlast it is kept in `state`.
+//! Each event usually gets a new process, so whatever has to outlast it is kept in `state`. Commands read that
+//! through `whereabouts` and `reach`.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
@@ -28,6 +29,7 @@ pub mod install;
 pub mod integrations;
 mod permission;
 mod pipeline;
+mod reach;
 mod state;
 mod whereabouts;
 
@@ -40,6 +42,8 @@ pub use self::guard::pending_commit::PendingCommit;
 pub use self::guard::trial_merge::{TRIAL_MERGE_FLAG, run_trial_merge};
 pub use self::pipeline::handle::{handle_event, response_if_abandoned};
 pub use self::pipeline::watchdog::Watchdog;
+pub use self::reach::{Reach, track_approval};
 pub use self::state::call_log::{CallLog, CallProblem, CallSource};
 pub use self::state::cleanup::prune_hook_state;
+pub use self::state::session::MAX_WAKES;
 pub use self::whereabouts::{CallOrigin, find_call_origin, has_working_hooks};

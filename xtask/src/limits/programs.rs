@@ -16,6 +16,8 @@ const LIMITS: &str = "
 -hooks/src/guard/renewal.rs LOCK_TTL_MS; // ms
 /// How long a single command can run before its agent may be reported as stuck.
 -hooks/src/state/commands.rs MAX_COMMAND_TIME_MS; // ms
+/// How often other agents can start or extend an agent's turn, per prompt.
+-hooks/src/state/session.rs MAX_WAKES;
 /// How long a hook waits for the backend.
 -hooks/src/pipeline/handle.rs STORE_TIMEOUT; // ms
 /// How long a hook waits for a blocked edit to be logged.

@@ -68,6 +68,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-check",
             "agentcoord-commit",
             "agentcoord-git",
+            "agentcoord-history",
             "agentcoord-land",
             "agentcoord-shell",
         ],

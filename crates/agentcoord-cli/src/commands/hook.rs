@@ -2,7 +2,7 @@
 //!
 //! Coding agents differ in what they do when a hook fails, and some refuse the edit. So whatever goes wrong, this command
 //! prints one response or nothing, and exits with 0. It only exits with 2 for coding agents that expect a refusal in
-//! that form.
+//! that form, and to wake an idle one.
 
 use std::io;
 use std::path::Path;
@@ -63,7 +63,7 @@ impl Args {
     }
 
     fn hook_call(&self) -> HookCall {
-        [HookCall::SelfTest, HookCall::BeforeShell]
+        [HookCall::Wake, HookCall::SelfTest, HookCall::BeforeShell]
             .into_iter()
             .find(|call| call.is_selected_by(&self.rest))
             .unwrap_or(HookCall::Standard)
@@ -152,6 +152,7 @@ fn handle_stdin_with_time_limit(integration: &'static Integration, call: HookCal
     let (kind, fallback) = kind_receiver.recv_timeout(HOOK_TIMEOUT).ok().unzip();
     let extra_time = match kind {
         Some(EventKind::PermissionRequest) => MAX_PROMPT_WAIT,
+        Some(EventKind::Stop) if call == HookCall::Wake => MAX_PROMPT_WAIT + HOOK_TIMEOUT,
         Some(EventKind::PreToolUse) if call == HookCall::BeforeShell => MAX_HOOK_WAIT + HOOK_TIMEOUT,
         _ => Duration::ZERO,
     };

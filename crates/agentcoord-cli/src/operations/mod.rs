@@ -5,6 +5,7 @@ pub(crate) mod agents;
 pub(crate) mod blocked;
 pub(crate) mod board;
 pub(crate) mod checks;
+pub(crate) mod delivery;
 pub(crate) mod feedback;
 pub(crate) mod inbox;
 pub(crate) mod land_workers;

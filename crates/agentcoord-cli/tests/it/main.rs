@@ -14,6 +14,7 @@ mod build_queue;
 mod commits;
 mod configuration;
 mod conversation;
+mod cooperation;
 mod crowd;
 mod demo;
 mod demo_serve;

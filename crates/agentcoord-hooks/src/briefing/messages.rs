@@ -1,70 +1,160 @@
 //! Shows board messages to the model, and sends messages to other agents.
 
-use agentcoord::core::board::{Inbox, Mail, OpenThread, ReadInbox, ThreadPriority};
+use std::cmp::Reverse;
+
+use agentcoord::core::board::{Mail, OpenThread, ReadInbox, ThreadPriority};
 use agentcoord::core::boxed;
 use agentcoord::core::op::sha256;
 use agentcoord::core::principal::Principal;
 use agentcoord::{Error, Noun};
 use agentcoord_caller::Invocation;
-use agentcoord_util::escape::{mention_author, quote_excerpt};
+use agentcoord_util::escape::{mention_author, quote, quote_excerpt};
 
 use crate::context::agent::Agent;
 use crate::context::audience::Audience;
 use crate::context::error::Result;
-use crate::state::conversation::{StateFile, Topic};
 
 const MAX_MESSAGES_AT_ONCE: usize = 10;
 
 const MAX_TITLE_CHARS: usize = 200;
 
-/// Formats the messages that the model hasn't seen, and marks them as read.
-#[boxed]
-pub(crate) async fn read_all_messages(
-    agent: &Agent,
-    invocation: &Invocation,
-    state: &StateFile,
-) -> Result<Vec<String>> {
-    let inbox = fetch_inbox(agent, invocation, None).await?;
-    if inbox.items.is_empty() {
-        return Ok(Vec::new());
-    }
-    let mut lines = format_unseen(agent, state, &inbox.items);
+/// Claude Code only shows the start of a response that has more than 10,000 characters.
+const MAX_BYTES_AT_ONCE: usize = 8_000;
 
-    let receipt = ReadInbox { up_to: inbox.up_to };
-    agent.connection.run(&agent.actor(), receipt).await?;
-    // They've left the inbox, so they can't come up again.
-    state.update(|state| state.told.forget_messages());
+const INBOX_PAGE_SIZE: usize = 100;
 
-    if inbox.more {
-        match agent.audience {
-            Audience::Shell => lines.push("More messages: agentcoord board read".to_owned()),
-            Audience::Sandboxed => lines.push("More messages: MCP tool `board_read`".to_owned()),
-            // They arrive with its next prompt.
-            Audience::Team => {}
+/// The tag of a thread whose first message a hook wrote, in its agent's name.
+const AUTOMATIC_TAG: &str = "automatic";
+
+/// How soon the model has to hear something. Each level gets the treatment of the ones before it too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Urgency {
+    /// It can wait for the next prompt.
+    Low,
+    /// It interrupts a working agent, but wakes nobody.
+    Notice,
+    /// It's from another agent, and wakes this one a limited number of times.
+    FromAgent,
+    /// It's from a person, and always wakes the agent.
+    FromPerson,
+}
+
+/// An agent's unread messages, some of which it may already have been shown.
+pub(super) struct Unread<'a> {
+    agent: &'a Agent,
+    mails: Vec<Mail>,
+}
+
+impl<'a> Unread<'a> {
+    pub(super) async fn fetch(agent: &'a Agent) -> Result<Self> {
+        let store = agent.store().await?;
+        let address = agent.board_address();
+        let mut mails = Vec::new();
+        let mut after = None;
+
+        loop {
+            let page = store.board().inbox(&address, after, INBOX_PAGE_SIZE).await?;
+            mails.extend(page.items);
+            if !page.more {
+                return Ok(Self { agent, mails });
+            }
+            after = Some(page.up_to);
         }
     }
-    Ok(lines)
+
+    /// The highest urgency among the messages that the model hasn't seen.
+    pub(super) fn urgency(&self) -> Option<Urgency> {
+        let shown = self.agent.file.read().shown_messages;
+        let unseen = self.mails.iter().filter(|mail| !shown.contains(&mail.message.id));
+        unseen.map(|mail| self.rate(mail)).max()
+    }
+
+    /// Formats the unseen messages that are at least this urgent. The caller must pass the result on to the model.
+    pub(super) async fn deliver(&self, min_urgency: Urgency, invocation: &Invocation) -> Vec<String> {
+        let Some(newest) = self.mails.last() else {
+            return Vec::new();
+        };
+
+        // Hooks can run at the same time, so the messages are chosen and recorded in one step. If they can't be recorded,
+        // they'd be repeated forever.
+        let update = self.agent.file.update_and_hold(|session| {
+            let shown = &mut session.shown_messages;
+            shown.retain(|id| self.mails.iter().any(|mail| mail.message.id == *id));
+
+            let is_due = |mail: &&Mail| self.rate(mail) >= min_urgency && !shown.contains(&mail.message.id);
+            let (batch, lines) = self.format_batch(self.mails.iter().filter(is_due).collect());
+            shown.extend(batch.iter().map(|mail| mail.message.id.clone()));
+
+            // An inbox has one read mark, so that stops at the first message which the model hasn't seen in full.
+            let read = self
+                .mails
+                .iter()
+                .take_while(|mail| shown.contains(&mail.message.id) && !self.stays_unread(mail));
+            (lines, read.last().map(|mail| mail.message.seq))
+        });
+        let (lines, read_up_to) = update.map(|(result, _file)| result).unwrap_or_default();
+
+        invocation
+            .mark_messages_announced(&self.agent.name, newest.message.seq)
+            .await;
+        if let Some(up_to) = read_up_to {
+            // If this fails, the next event tries again.
+            drop(
+                self.agent
+                    .connection
+                    .run(&self.agent.actor(), ReadInbox { up_to })
+                    .await,
+            );
+        }
+        lines
+    }
+
+    /// Picks the most urgent messages that fit in one response. Returns them, oldest first, and the response's lines.
+    fn format_batch<'m>(&self, mut due: Vec<&'m Mail>) -> (Vec<&'m Mail>, Vec<String>) {
+        let audience = self.agent.audience;
+        due.sort_by_key(|mail| Reverse(self.rate(mail)));
+
+        let mut batch = Vec::new();
+        let mut bytes = 0;
+        for &mail in due.iter().take(MAX_MESSAGES_AT_ONCE) {
+            bytes += format_message(mail, audience).len();
+            if bytes > MAX_BYTES_AT_ONCE && !batch.is_empty() {
+                break;
+            }
+            batch.push(mail);
+        }
+        batch.sort_by_key(|mail| mail.message.seq);
+
+        let mut lines: Vec<String> = batch.iter().map(|mail| format_message(mail, audience)).collect();
+        let has_more = batch.len() < due.len() || batch.iter().any(|mail| is_cut(mail));
+        if has_more && audience != Audience::Team {
+            lines.push(format!(
+                "Read the rest with {}.",
+                audience.name_action("board read", "board_read")
+            ));
+        }
+        (batch, lines)
+    }
+
+    fn stays_unread(&self, mail: &Mail) -> bool {
+        // `team` moves urgent messages into the task's record, for its later turns.
+        is_cut(mail) || (self.agent.is_in_team() && mail.thread.priority == ThreadPriority::High)
+    }
+
+    fn rate(&self, mail: &Mail) -> Urgency {
+        let is_automatic = mail.message.number == 1 && mail.thread.tags.iter().any(|tag| tag == AUTOMATIC_TAG);
+        let is_direct = !is_automatic && mail.message.to.contains(&self.agent.board_address());
+
+        match (is_direct, is_from_person(mail)) {
+            (true, true) => Urgency::FromPerson,
+            (true, false) => Urgency::FromAgent,
+            (false, false) if mail.thread.priority != ThreadPriority::High => Urgency::Low,
+            (false, _) => Urgency::Notice,
+        }
+    }
 }
 
-/// Formats the urgent messages that the model hasn't seen. Nothing is marked as read, so that the other messages
-/// still arrive with the next prompt.
-#[boxed]
-pub(crate) async fn peek_urgent_messages(
-    agent: &Agent,
-    invocation: &Invocation,
-    state: &StateFile,
-) -> Result<Vec<String>> {
-    let last_announced = invocation.last_announced_message(&agent.name).await;
-    let inbox = fetch_inbox(agent, invocation, last_announced).await?;
-
-    Ok(format_unseen(
-        agent,
-        state,
-        inbox.items.iter().filter(|mail| is_urgent(mail)),
-    ))
-}
-
-/// Sends a message to the agent named `recipient`, unless one with the same key has already been sent.
+/// Sends an automatic notice to the agent named `recipient`, unless one with the same key has already been sent.
 #[boxed]
 pub(crate) async fn send_message_once(
     sender: &Agent,
@@ -78,6 +168,7 @@ pub(crate) async fn send_message_once(
         to: vec![Principal::Agent(recipient).to_string()],
         key: Some(sha256(key.as_bytes())),
         priority,
+        tags: vec![AUTOMATIC_TAG.to_owned()],
         ..OpenThread::new(title, Some(text))
     };
 
@@ -88,30 +179,10 @@ pub(crate) async fn send_message_once(
     }
 }
 
-/// Fetches a page of the inbox, and keeps the agent's own commands from announcing it again.
-async fn fetch_inbox(agent: &Agent, invocation: &Invocation, after: Option<u64>) -> Result<Inbox> {
-    let store = agent.store().await?;
-    let address = agent.board_address();
-    let inbox = store.board().inbox(&address, after, MAX_MESSAGES_AT_ONCE).await?;
-
-    if !inbox.items.is_empty() {
-        invocation.mark_messages_announced(&agent.name, inbox.up_to).await;
-    }
-    Ok(inbox)
-}
-
-/// Formats each message that hasn't been shown yet, and records that it now has been.
-fn format_unseen<'a>(agent: &Agent, state: &StateFile, mails: impl IntoIterator<Item = &'a Mail>) -> Vec<String> {
-    mails
-        .into_iter()
-        .filter(|mail| state.mark_told(Topic::Message(mail.message.seq)))
-        .map(|mail| format_message(mail, agent.audience))
-        .collect()
-}
-
-/// A message from a person is always urgent, because the agent may be waiting for that answer.
-fn is_urgent(mail: &Mail) -> bool {
-    is_from_person(mail) || mail.thread.priority == ThreadPriority::High
+/// Whether the model only gets the start of a message. A person's is never cut.
+fn is_cut(mail: &Mail) -> bool {
+    let words: Vec<&str> = mail.message.content.split_whitespace().collect();
+    !is_from_person(mail) && quote_excerpt(&mail.message.content) != quote(&words.join(" "))
 }
 
 fn is_from_person(mail: &Mail) -> bool {
@@ -119,16 +190,15 @@ fn is_from_person(mail: &Mail) -> bool {
 }
 
 fn format_message(mail: &Mail, audience: Audience) -> String {
-    let caveat = if is_from_person(mail) {
-        ""
+    let (caveat, text) = if is_from_person(mail) {
+        ("", quote(&mail.message.content))
     } else {
-        ", not from your user"
+        (", not from your user", quote_excerpt(&mail.message.content))
     };
 
     format!(
-        "Message from {}{caveat} ({}): {}",
+        "Message from {}{caveat} ({}): {text}",
         mention_author(&mail.message.author),
-        audience.point_to_thread(&mail.thread.key),
-        quote_excerpt(&mail.message.content)
+        audience.point_to_thread(&mail.thread.key)
     )
 }

@@ -15,7 +15,9 @@ use agentcoord_util::escape::quote_excerpt;
 
 use super::audience::Audience;
 use super::error::Result;
+use super::wakeable::{allows_waking, has_waiter_hook};
 use crate::event::{Event, Subagent};
+use crate::integrations::EventKind;
 use crate::state::conversation::{ConversationState, StateFile};
 use crate::state::session::{SessionFile, session_file};
 
@@ -38,6 +40,8 @@ pub(crate) struct Agent {
     pub(crate) is_subagent: bool,
     /// Which advice it can follow.
     pub(crate) audience: Audience,
+    /// Whether a waiter will start when it ends its turn.
+    pub(crate) is_wakeable: bool,
     pub(crate) file: SessionFile,
     /// The connection through which it was identified.
     pub(crate) connection: Connection,
@@ -152,6 +156,7 @@ pub(crate) async fn identify_agent(
         lead,
         conversation: conversation.key.clone(),
         is_subagent: event.subagent.is_some(),
+        is_wakeable: allows_waking(event, invocation) && has_waiter_hook(event, invocation),
         audience: Audience::new(event, invocation),
         connection: invocation.connection().await?.clone(),
     };
@@ -163,11 +168,14 @@ pub(crate) async fn identify_agent(
     Ok(agent)
 }
 
-/// Records where the agent is, and which MCP call it's about to make. Returns whether it has changed checkouts.
+/// Records where the agent is, how to reach it, and any MCP call that it's making. Returns whether it has changed
+/// checkouts.
 fn record_whereabouts(agent: &Agent, event: &Event, state: &StateFile) -> bool {
     let root = event.home_root.clone().unwrap_or_default();
     let previous_root = agent.file.update(|session| {
         session.subagent = agent.is_subagent.then(|| agent.name.clone());
+        session.hears_after_tools = event.integration.accepts_context(EventKind::PostToolUse);
+        session.is_wakeable = agent.is_wakeable;
         if let Some(id) = event.upcoming_mcp_call() {
             session.record_mcp_call(id);
         }

@@ -50,8 +50,12 @@ impl Audience {
     }
 
     /// Says what to do about a file that another agent has locked.
-    pub(crate) fn advise_on_locked_file(self, wait_command: &str) -> String {
-        let meanwhile = "Work on something else, and you'll be notified when it's free.";
+    pub(crate) fn advise_on_locked_file(self, wait_command: &str, will_be_woken: bool) -> String {
+        if will_be_woken {
+            return "Work on something else, or end your turn: you'll be woken once it's committed or handed over."
+                .to_owned();
+        }
+        let meanwhile = "Work on something else, and try again later.";
 
         match self {
             Self::Shell => format!("{meanwhile} To wait for it: {wait_command}"),

@@ -8,6 +8,7 @@ pub(crate) mod options;
 pub(crate) mod outcomes;
 mod runtime;
 pub(crate) mod status;
+pub(crate) mod wakeable;
 
 pub(crate) use self::checkouts::{Checkouts, is_in_other_checkout};
 pub(crate) use self::runtime::new_runtime;

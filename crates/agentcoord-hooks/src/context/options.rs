@@ -22,7 +22,7 @@ pub struct HookOptions {
     /// How the hook was called.
     pub call: HookCall,
     /// Starts watching for the coding agent to give up on the hook. It's called inside a Tokio runtime, just before a
-    /// permission prompt starts to wait, so that the approval can be withdrawn.
+    /// hook starts to wait for a person or for news.
     pub watch_for_cancellation: fn() -> io::Result<Cancellation>,
 }
 

@@ -5,6 +5,7 @@
 //! see the [`EventHandler`], only the parts of it that they need.
 
 mod event_handler;
+mod news;
 mod session;
 mod tool_use;
 mod turn;

@@ -13,7 +13,7 @@ use crate::context::agent::{is_inside_agentcoord_command, refresh_registration};
 use crate::context::audience::Audience;
 use crate::context::error::Result;
 use crate::event::Event;
-use crate::integrations::Reply;
+use crate::integrations::{EventKind, Reply};
 use crate::state::cleanup::sweep;
 use crate::state::conversation::StateFile;
 use crate::state::session::session_file;
@@ -66,6 +66,15 @@ impl EventHandler {
         if self.event.subagent.is_some() {
             let subagent = self.identify_agent().await?;
             self.finish_turn(&subagent);
+
+            // Only Claude Code is known to let a hook keep a subagent going.
+            if self.event.sender == "claude"
+                && self.event.kind == EventKind::SubagentStop
+                && let Some(Reply::ContinueTurn(mut lines)) = self.extend_turn_for_news(&subagent).await?
+            {
+                lines.push("Only your last message is passed on, so end with your full report again.".to_owned());
+                return Ok(Reply::ContinueTurn(lines));
+            }
 
             let session = subagent.owner.session;
             self.state.update(|state| state.subagents.remove(&session));

@@ -9,7 +9,7 @@ use agentcoord::settings::HookMode;
 
 use super::event_handler::EventHandler;
 use crate::briefing::landings::announce_landings;
-use crate::briefing::messages::peek_urgent_messages;
+use crate::briefing::messages::Urgency;
 use crate::briefing::reinstall::announce_reinstalls;
 use crate::build_slot::{release_build_slot, wait_for_build_slot};
 use crate::context::agent::Agent;
@@ -174,7 +174,7 @@ impl EventHandler {
         }
 
         lines.extend(announce_freed_files(&agent, &self.state, &self.settings().state_dir).await?);
-        lines.extend(peek_urgent_messages(&agent, &self.invocation, &self.state).await?);
+        lines.extend(self.deliver_news(&agent, Urgency::Notice).await?);
         lines.extend(announce_landings(&agent, &self.event, &self.invocation));
         lines.extend(announce_reinstalls(&agent, self.checkouts()));
         Ok(Reply::from_lines(&lines))

@@ -6,7 +6,8 @@ use agentcoord::settings::Settings;
 
 use super::event_handler::EventHandler;
 use crate::briefing::landings::{announce_failed_landings, announce_landings, list_queued_tasks};
-use crate::briefing::messages::{peek_urgent_messages, read_all_messages};
+use crate::briefing::messages::Urgency;
+use crate::briefing::news::reset_wakes;
 use crate::briefing::reinstall::announce_reinstalls;
 use crate::context::agent::Agent;
 use crate::context::audience::Audience;
@@ -21,17 +22,21 @@ impl EventHandler {
     pub(super) async fn on_user_prompt(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
         self.record_idleness(&agent, false);
+        dismiss_waiter(&agent);
+        if !self.event.is_automatic_prompt {
+            reset_wakes(&agent).await;
+        }
         set_activity(&agent, &self.event, Activity::Working).await?;
 
         // Some coding agents don't report that the user has interrupted a turn.
         self.finish_turn(&agent);
 
         let locks = agent.held_locks(&agent.store().await?).await?;
-        let mut lines = read_all_messages(&agent, &self.invocation, &self.state).await?;
-        lines.extend(self.foreign_changes(&agent).report(&locks)?);
+        let mut lines = self.foreign_changes(&agent).report(&locks)?;
 
         self.committed_locks(&agent).release_among(&locks).await?;
         lines.extend(announce_freed_files(&agent, &self.state, &self.settings().state_dir).await?);
+        lines.extend(self.deliver_news(&agent, Urgency::Low).await?);
         lines.extend(announce_landings(&agent, &self.event, &self.invocation));
         lines.extend(announce_reinstalls(&agent, self.checkouts()));
         Ok(Reply::from_lines(&lines))
@@ -53,16 +58,16 @@ impl EventHandler {
             return Ok(Reply::ContinueTurn(failures));
         }
 
-        // A turn that we've already extended must be allowed to end. In a team, the last message is the agent's report.
-        if !self.event.is_stop_hook_active && !agent.is_in_team() {
-            let messages = peek_urgent_messages(&agent, &self.invocation, &self.state).await?;
-            if !messages.is_empty() {
-                return Ok(Reply::ContinueTurn(messages));
-            }
+        if let Some(reply) = self.extend_turn_for_news(&agent).await? {
+            return Ok(reply);
+        }
 
-            if let Some(reminder) = remind_of_unfinished_work(&agent, &locks, self.settings(), &self.state).await? {
-                return Ok(Reply::ContinueTurn(vec![reminder]));
-            }
+        // A reminder is no reason to extend a turn twice.
+        if !self.event.is_stop_hook_active
+            && !agent.is_in_team()
+            && let Some(reminder) = remind_of_unfinished_work(&agent, &locks, self.settings(), &self.state).await?
+        {
+            return Ok(Reply::ContinueTurn(vec![reminder]));
         }
 
         self.record_idleness(&agent, true);
@@ -74,6 +79,7 @@ impl EventHandler {
     pub(super) async fn on_interrupt(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
         self.finish_turn(&agent);
+        dismiss_waiter(&agent);
 
         self.record_idleness(&agent, true);
         set_activity(&agent, &self.event, Activity::Idle).await?;
@@ -102,6 +108,11 @@ impl EventHandler {
         self.authorship(agent).abandon();
         self.running_commands(agent).finish_turn();
     }
+}
+
+/// Makes the last turn's waiter exit, so that it can't restart a turn that the person has interrupted.
+fn dismiss_waiter(agent: &Agent) {
+    agent.file.update(|session| session.waiter = None);
 }
 
 /// Reminds the agent of its explicit locks and its tasks, once per conversation.

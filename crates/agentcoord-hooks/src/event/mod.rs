@@ -17,6 +17,10 @@ use serde_json::Value;
 use self::change::{Change, ShellCommand};
 use crate::integrations::{EventKind, Integration};
 
+/// The last line of news that starts or extends a turn. Coding agents report such text as a prompt, and this tells it
+/// from a person's.
+pub(crate) const NEWS_FOOTER: &str = "(Delivered by AgentCoord.)";
+
 /// Something that has happened, or is about to happen, in a coding agent's conversation.
 #[derive(Clone, Debug)]
 pub struct Event {
@@ -37,6 +41,8 @@ pub struct Event {
     pub(crate) home_root: Option<PathBuf>,
     /// The start of what the user typed, unless it's a slash command.
     pub(crate) prompt: Option<Redacted>,
+    /// Whether the prompt came from a hook or a background task, rather than from a person.
+    pub(crate) is_automatic_prompt: bool,
     pub(crate) change: Change,
     pub(crate) tool: Option<String>,
     pub(crate) tool_call_id: Option<String>,

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::change::Change;
-use super::{Event, Subagent, ToolCall};
+use super::{Event, NEWS_FOOTER, Subagent, ToolCall};
 use crate::integrations::{EventKind, INTEGRATIONS, Integration};
 
 /// Events can be large, because they contain the new text of a file.
@@ -103,6 +103,7 @@ impl Event {
             cwd: find_text(json, fields.cwd).map_or_else(|| PathBuf::from("."), PathBuf::from),
             home_root: None,
             prompt: find_prompt(json),
+            is_automatic_prompt: json["prompt"].as_str().is_some_and(is_automatic),
             change,
             tool: find_text(json, fields.tool),
             tool_call_id: find_text(json, &TOOL_CALL_ID_POINTERS),
@@ -152,7 +153,12 @@ impl<'a> ToolUse<'a> {
 /// Returns what the user typed, unless it's a slash command.
 fn find_prompt(json: &Value) -> Option<Redacted> {
     let prompt = find_text(json, &["/prompt"])?;
-    (!prompt.starts_with('/')).then(|| redact::prose(&prompt))
+    (!prompt.starts_with('/') && !is_automatic(&prompt)).then(|| redact::prose(&prompt))
+}
+
+fn is_automatic(prompt: &str) -> bool {
+    // Claude Code uses this tag for anything that has finished in the background.
+    prompt.starts_with("<task-notification>") || prompt.contains(NEWS_FOOTER)
 }
 
 /// Returns the first non-empty string that one of the JSON pointers leads to.

@@ -289,7 +289,7 @@ impl Heads {
 
 /// Returns the root of the repository or submodule that has this file, and the file's name there. Outside git, or in a
 /// checkout that has been deleted, there is none.
-fn locate(checkout_root: &Path, path: &LockPath) -> Option<(PathBuf, RepoPath)> {
+pub(super) fn locate(checkout_root: &Path, path: &LockPath) -> Option<(PathBuf, RepoPath)> {
     let file = checkout_root.join(path.as_str());
     let root = find_root(file.parent()?).filter(|root| root.starts_with(checkout_root))?;
 

@@ -17,6 +17,7 @@ use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration::format_ahead;
 use agentcoord_util::escape::{mention, quote_path};
 
+use super::awaited_files::await_files;
 use super::committed::CommittedLocks;
 use super::foreign_changes::ForeignChanges;
 use super::objection::Rejection;
@@ -102,9 +103,11 @@ impl Locker<'_> {
                         tracing::debug!(?paths, "refusing a change to locked files");
                         self.release_new_locks(&grants).await?;
                         remember_refused_files(self.state, &checkout, &paths);
+                        // The refusal must stand even if this fails.
+                        let will_be_woken = await_files(self.agent, root, &checkout, &paths).await.unwrap_or(false);
 
                         let wait_command = self.format_wait_command(root, &paths);
-                        let advice = self.agent.audience.advise_on_locked_file(&wait_command);
+                        let advice = self.agent.audience.advise_on_locked_file(&wait_command, will_be_woken);
                         let message = format!("{reason} Nothing was changed. {advice}");
                         return Ok(LockOutcome::Refused(Rejection { message, cause }));
                     }

@@ -17,11 +17,12 @@
 //! - [`foreign_changes`] warns the agent when something else has changed a file that it holds;
 //! - [`trial_merge`] finds out whether overlapping [`open_changes`] really conflict;
 //! - [`committed`] releases the locks on files that have been committed, unless they're in a [`pending_commit`];
-//! - [`refused_files`] announces that a file it was refused is now free.
+//! - [`refused_files`] announces that a file it was refused is now free, and [`awaited_files`] whether that wakes it.
 //!
 //! [`running_commands`] tracks shell commands from one event to the other, and [`authorship`] records what tools change.
 
 pub(crate) mod authorship;
+pub(crate) mod awaited_files;
 pub(crate) mod command_changes;
 pub(crate) mod committed;
 pub(crate) mod foreign_changes;

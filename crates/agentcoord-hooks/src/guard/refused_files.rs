@@ -5,7 +5,7 @@ use std::path::Path;
 
 use agentcoord::Store;
 use agentcoord::core::boxed;
-use agentcoord::core::ids::Id;
+use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::lock::LockPath;
 use agentcoord_util::escape::mention;
 
@@ -40,33 +40,49 @@ pub(crate) async fn announce_freed_files(agent: &Agent, state: &StateFile, state
     let store = agent.store().await?;
     let own_path = agent.owner_path(&store).await?;
     let mut freed_files = Vec::new();
-    // A set, because the same path may have become free in several checkouts.
-    let mut freed_paths = BTreeSet::new();
 
     for file in &refused_files {
         if let Some((checkout, path)) = file.split()
-            && is_free(&store, &own_path, &checkout.parse()?, &LockPath::parse(path)?).await?
+            && list_blockers(&store, &own_path, &checkout.parse()?, &LockPath::parse(path)?)
+                .await?
+                .is_empty()
         {
-            freed_files.push(file);
-            freed_paths.insert(mention(path));
+            freed_files.push(file.clone());
         }
     }
-    if freed_files.is_empty() {
-        return Ok(None);
-    }
-
-    state.update(|state| state.refused_files.retain(|file| !freed_files.contains(&file)));
-
-    let paths = Vec::from_iter(freed_paths).join(", ");
-    Ok(Some(format!(
-        "Files you were blocked from editing are now free: {paths}"
-    )))
+    Ok(announce_files(agent, state, &freed_files))
 }
 
-/// Whether nobody but the owner at `own_path` and its ancestors holds the file in this checkout.
-async fn is_free(store: &Store, own_path: &str, checkout: &Id, path: &LockPath) -> Result<bool> {
-    let overlapping = store.locks().around(path).await?;
-    let mut locks = overlapping.into_iter().flat_map(|(_, state)| state.holders);
+/// Says that these files are free, and stops waiting for them.
+pub(crate) fn announce_files(agent: &Agent, state: &StateFile, files: &[FileKey]) -> Option<String> {
+    if files.is_empty() {
+        return None;
+    }
+    state.update(|state| state.refused_files.retain(|file| !files.contains(file)));
+    agent
+        .file
+        .update(|session| session.awaited_files.retain(|file, _| !files.contains(file)));
 
-    Ok(locks.all(|lock| own_path.starts_with(&lock.owner) || is_in_other_checkout(&lock, checkout)))
+    // A set, because the same path may have become free in several checkouts.
+    let paths: BTreeSet<String> = files
+        .iter()
+        .filter_map(FileKey::split)
+        .map(|(_, path)| mention(path))
+        .collect();
+    let paths = Vec::from_iter(paths).join(", ");
+    Some(format!("Files you were blocked from editing are now free: {paths}"))
+}
+
+/// Lists the locks on a file in this checkout, apart from those of the owner at `own_path` and its ancestors.
+pub(super) async fn list_blockers(
+    store: &Store,
+    own_path: &str,
+    checkout: &Id,
+    path: &LockPath,
+) -> Result<BTreeSet<Token>> {
+    let overlapping = store.locks().around(path).await?;
+    let locks = overlapping.into_iter().flat_map(|(_, state)| state.holders);
+
+    let blockers = locks.filter(|lock| !own_path.starts_with(&lock.owner) && !is_in_other_checkout(lock, checkout));
+    Ok(blockers.map(|lock| lock.number).collect())
 }

@@ -16,6 +16,7 @@ mod plan;
 mod planner;
 pub mod probe;
 mod project_commands;
+mod waking;
 
 pub use self::detect::detect_coding_agents;
 pub use self::edit::is_our_git_hook;
@@ -25,3 +26,4 @@ pub use self::gaps::{Gap, Protection, find_gaps};
 pub use self::plan::{Plan, Report};
 pub use self::planner::{plan_install, plan_removal};
 pub use self::project_commands::{ProjectCommand, find_configured, propose_commands};
+pub use self::waking::turn_on_waking;

@@ -14,6 +14,7 @@
 
 /// Where a coding agent looks for hooks.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "the only values are in a static table")]
 pub(crate) enum HookConfig {
     /// Entries in a JSON file that's shared with the user's own settings.
     Json(JsonHookConfig),

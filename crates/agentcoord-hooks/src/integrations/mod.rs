@@ -107,10 +107,12 @@ impl Integration {
 
     /// Whether a hook can keep the model from ending its turn.
     pub(crate) fn can_continue_turn(&self) -> bool {
-        matches!(
-            self.response_format,
-            ResponseFormat::Claude | ResponseFormat::Gemini | ResponseFormat::Cursor
-        )
+        // Our plugins use Claude Code's format, but ignore the response at the end of a turn.
+        matches!(self.hooks, HookConfig::Json(_))
+            && matches!(
+                self.response_format,
+                ResponseFormat::Claude | ResponseFormat::Gemini | ResponseFormat::Cursor
+            )
     }
 
     /// Looks up a tool of this coding agent, or of the guest whose short name is `sender`.
@@ -129,9 +131,14 @@ impl Integration {
         self.tool_kind(self.short_name, tool_name) == Some(ToolKind::Question)
     }
 
-    /// Encodes a reply the way this coding agent expects it. `None` means that the hook prints nothing.
-    pub fn encode_reply(&self, event_name: &str, reply: Reply) -> Option<Response> {
-        self.response_format.encode(event_name, reply)
+    /// Encodes a reply the way `sender` expects it. `None` means that the hook prints nothing.
+    pub fn encode_reply(&self, sender: &str, event_name: &str, reply: Reply) -> Option<Response> {
+        let format = if sender == "copilot" {
+            ResponseFormat::Copilot
+        } else {
+            self.response_format
+        };
+        format.encode(event_name, reply)
     }
 
     /// Builds an event like the ones this coding agent sends, for testing that its hooks work.

@@ -64,6 +64,7 @@ pub enum Response {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ResponseFormat {
     Claude,
+    Copilot,
     Gemini,
     Cursor,
     Cline,
@@ -80,6 +81,7 @@ impl ResponseFormat {
 
         let json = match self {
             Self::Claude => encode_for_claude(event_name, reply),
+            Self::Copilot => encode_for_copilot(event_name, reply),
             Self::Gemini => encode_for_gemini(event_name, reply),
             Self::Cursor => encode_for_cursor(reply),
             Self::Cline => encode_for_cline(reply),
@@ -103,6 +105,16 @@ fn encode_for_claude(event_name: &str, reply: Reply) -> Option<Value> {
         }
     };
     Some(json!({"hookSpecificOutput": output}))
+}
+
+/// Copilot CLI understands Claude Code's decisions, but after most events it only looks for text at the top level.
+fn encode_for_copilot(event_name: &str, reply: Reply) -> Option<Value> {
+    let mut json = encode_for_claude(event_name, reply)?;
+
+    if let Some(text) = json.pointer("/hookSpecificOutput/additionalContext").cloned() {
+        json["additionalContext"] = text;
+    }
+    Some(json)
 }
 
 fn encode_for_gemini(event_name: &str, reply: Reply) -> Option<Value> {

@@ -9,6 +9,7 @@ use agentcoord::core::boxed;
 use agentcoord::settings::{HookMode, Overrides, Settings};
 use agentcoord_caller::Conversation;
 use agentcoord_util::environment::Environment;
+use agentcoord_util::escape::escape_line;
 
 use super::delivery::{combine_replies, deliver};
 use super::outage::{HookFailure, investigate_failure, reply_to_failure, reply_without_settings};
@@ -18,6 +19,7 @@ use crate::context::error::{HookError, Result};
 use crate::context::new_runtime;
 use crate::context::options::HookOptions;
 use crate::context::outcomes::RECORDING_TIMEOUT;
+use crate::context::wakeable::allows_waking;
 use crate::dispatch::EventHandler;
 use crate::event::Event;
 use crate::event::targets::{Effort, RepoChanges, group_by_repo};
@@ -56,6 +58,10 @@ pub fn handle_event(mut event: Event, options: &HookOptions) -> Option<Response>
     }
     let conversation = Conversation::from_hook_event(event.sender, &event.session_id, environment);
 
+    if options.call == HookCall::Wake {
+        return wait_to_wake(&event, &conversation, options);
+    }
+
     // Each repository locks its own files. If one refuses, the locks in the others stay until they expire.
     let repos = predict_changes(&event, home_workspace, environment);
     let directories: Vec<PathBuf> = repos.iter().map(|changes| changes.directory.clone()).collect();
@@ -80,7 +86,7 @@ pub fn handle_event(mut event: Event, options: &HookOptions) -> Option<Response>
         }
     }
 
-    event.integration.encode_reply(&event.name, reply)
+    event.integration.encode_reply(event.sender, &event.name, reply)
 }
 
 /// Returns the response to give if [`handle_event`] hangs or panics, so that a tool never runs unchecked in silence.
@@ -99,7 +105,31 @@ pub fn response_if_abandoned(event: &Event) -> Option<Response> {
         "AgentCoord couldn't check this tool call in time, so it may change files that other agents hold. To list \
          them: {list}"
     );
-    event.integration.encode_reply(&event.name, Reply::from_line(warning))
+    event
+        .integration
+        .encode_reply(event.sender, &event.name, Reply::from_line(warning))
+}
+
+/// Waits after a turn, and returns the response that wakes the agent if there's a reason to.
+fn wait_to_wake(event: &Event, conversation: &Conversation, options: &HookOptions) -> Option<Response> {
+    // The ordinary hook gets the same event, and reports any problem with the settings or the backend.
+    let settings = resolve_settings(&event.cwd, options).ok()?;
+    let period = settings.wake_period()?;
+    if event.kind != EventKind::Stop || settings.hook_mode() == HookMode::Off {
+        return None;
+    }
+
+    let handler = EventHandler::new(event, RepoChanges::default(), conversation, settings, options);
+    if !allows_waking(event, &handler.invocation) {
+        return None;
+    }
+
+    let news = new_runtime().and_then(|runtime| runtime.block_on(handler.wait_for_news(period)));
+    let lines = news
+        .inspect_err(|error| tracing::debug!(%error, "could not wait for news"))
+        .ok()??;
+    let escaped: Vec<String> = lines.iter().map(|line| escape_line(line)).collect();
+    Some(Response::Fail(escaped.join("\n")))
 }
 
 /// Works out what an event changes. If that takes too long for a command, what the command spells out still counts.

@@ -242,8 +242,6 @@ pub(crate) struct OpenPrompt {
 pub(crate) enum Topic<'a> {
     /// Edits aren't protected, because of an error with this code.
     Unprotected { error_code: &'a str },
-    /// The board message with this sequence number.
-    Message(u64),
     /// Another agent's file was removed. The version tells this removal from earlier ones.
     RemovedFile { file: &'a FileKey, version: u64 },
     /// A file conflicts with another agent's version of it.
@@ -252,15 +250,10 @@ pub(crate) enum Topic<'a> {
     UnfinishedWork,
 }
 
-impl Topic<'_> {
-    const MESSAGE_PREFIX: &'static str = "message ";
-}
-
 impl fmt::Display for Topic<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unprotected { error_code } => f.write_str(error_code),
-            Self::Message(sequence) => write!(f, "{}{sequence}", Self::MESSAGE_PREFIX),
             Self::RemovedFile { file, version } => write!(f, "removed {} {version}", file.0),
             Self::MergeConflict { path, other_agent } => write!(f, "conflict {path} {other_agent}"),
             Self::UnfinishedWork => f.write_str("reminder"),
@@ -277,10 +270,6 @@ impl ToldTopics {
     /// Returns false if the topic was already there.
     pub(crate) fn insert(&mut self, topic: Topic<'_>) -> bool {
         self.0.insert(topic.to_string())
-    }
-
-    pub(crate) fn forget_messages(&mut self) {
-        self.0.retain(|key| !key.starts_with(Topic::MESSAGE_PREFIX));
     }
 }
 
@@ -321,7 +310,6 @@ mod tests {
 
         for (topic, key) in [
             (Topic::Unprotected { error_code: "STALE" }, "STALE"),
-            (Topic::Message(7), "message 7"),
             (conflict, "conflict a.rs bob"),
             (Topic::UnfinishedWork, "reminder"),
         ] {

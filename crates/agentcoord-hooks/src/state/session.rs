@@ -1,18 +1,25 @@
 //! The state file of one agent's session. Unlike a conversation's, it's small, and commands can find it from the backend's
 //! records.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
-use agentcoord::core::ids::Id;
+use agentcoord::core::agent::ProcessIdentity;
+use agentcoord::core::ids::{Csn, Id, Token};
+use agentcoord::core::lock::LockPath;
 use agentcoord::state_file::CacheFile;
-use agentcoord_git::raw_path;
+use agentcoord_git::{CommitId, raw_path};
 use serde::{Deserialize, Serialize};
+
+use super::conversation::FileKey;
 
 pub(super) const DIRECTORY_NAME: &str = "hook-sessions";
 
 /// A call only has to be remembered until it starts, but a model can make many at once.
 const MAX_MCP_CALLS: usize = 64;
+
+/// How often other agents can start or extend a session's turn, for each prompt from its person.
+pub const MAX_WAKES: u32 = 5;
 
 pub(crate) type SessionFile = CacheFile<SessionState>;
 
@@ -32,9 +39,44 @@ pub(crate) struct SessionState {
     pub(crate) root: PathBuf,
     /// The coding agent's IDs for its latest calls to our MCP tools.
     pub(crate) mcp_calls: VecDeque<String>,
+    /// The messages that it has been shown, but that may still be in its inbox.
+    pub(crate) shown_messages: BTreeSet<Id>,
+    /// The IDs of the approvals that it has requested, until it hears the decision.
+    pub(crate) approvals: BTreeSet<String>,
+    /// Whether its model sees what hooks say after a tool call.
+    pub(crate) hears_after_tools: bool,
+    /// Whether a waiter will start when it ends its turn.
+    pub(crate) is_wakeable: bool,
+    /// The one process that may wake it.
+    pub(crate) waiter: Option<ProcessIdentity>,
+    /// The files that it has been refused since its person's last prompt, if it's wakeable.
+    pub(crate) awaited_files: BTreeMap<FileKey, AwaitedFile>,
+    /// How often other agents have started or extended its turn since that prompt.
+    pub(crate) wakes: u32,
+    /// The thread that tells people that it has reached [`MAX_WAKES`].
+    pub(crate) limit_thread: Option<String>,
+}
+
+/// A file that an agent is waiting for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct AwaitedFile {
+    #[serde(with = "raw_path")]
+    pub(crate) root: PathBuf,
+    pub(crate) checkout: Id,
+    pub(crate) path: LockPath,
+    /// The commit that was checked out when we last saw that the file wasn't ready.
+    pub(crate) head: Option<CommitId>,
+    /// The locks that were last in its way, apart from those that have been released. An expired one stays here.
+    pub(crate) locks: BTreeSet<Token>,
+    /// How much of the event log `locks` accounts for.
+    pub(crate) checked_up_to: Csn,
 }
 
 impl SessionState {
+    pub(crate) fn has_wakes_left(&self) -> bool {
+        self.wakes < MAX_WAKES
+    }
+
     pub(crate) fn record_mcp_call(&mut self, id: &str) {
         self.mcp_calls.push_front(id.to_owned());
         self.mcp_calls.truncate(MAX_MCP_CALLS);

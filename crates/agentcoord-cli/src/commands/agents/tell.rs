@@ -6,12 +6,12 @@ use agentcoord::core::principal::Principal;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_team::SEAT_ROLE;
 
-use crate::commands::agents::view::idle_hint;
 use crate::commands::board::view::PostedView;
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::board::send_post;
+use crate::operations::delivery::note_delivery;
 
 /// Arguments for `agents tell`.
 #[derive(Debug, clap::Args)]
@@ -42,14 +42,12 @@ async fn tell_agent(context: &Context, typed_name: &str, text: String) -> Result
 
     let mut body = OpenThread::new(extract_title(&text), Some(text));
     body.to = vec![Principal::Agent(name).to_string()];
-    // A coding agent reads an urgent message before its turn ends.
+    // Even an agent without hooks is shown an urgent message, by its next command.
     body.priority = ThreadPriority::High;
     let posted = send_post(context, body.seal()).await?;
+    note_delivery(context, &posted).await;
 
     let agent = context.store().await?.agents().find(name).await?;
-    if let Some(hint) = idle_hint(&agent) {
-        context.note(&hint);
-    }
     if agent.role == SEAT_ROLE && agent.tasks == 0 {
         context.note(&format!(
             "{name} has no task, so it only sees this if it gets another; to reach a task, run: agentcoord tell TASK MESSAGE"

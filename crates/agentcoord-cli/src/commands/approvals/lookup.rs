@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use agentcoord::Asked;
-use agentcoord::core::approval::ApprovalDetail;
+use agentcoord::core::approval::{ApprovalDetail, ApprovalStatus};
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::op::Actor;
+use agentcoord_hooks::{Reach, track_approval};
 use tokio::time::Instant;
 
 use super::view::OneApproval;
@@ -35,9 +36,26 @@ pub(super) async fn wait_for_verdict(
 ) -> Result<OneApproval, CliError> {
     let connection = context.connection().await?;
     let deadline = max_wait.map(|wait| Instant::now() + wait);
+
+    // If the wait is cut short, the agent's hooks announce the decision instead.
+    track(context, actor, asked, ApprovalStatus::Pending);
     let verdict = connection.verdict(actor, asked, deadline);
     let verdict = context.interruptible("a person's decision", max_wait, verdict).await?;
+    track(context, actor, asked, verdict.status);
+
+    if verdict.status == ApprovalStatus::Pending
+        && let Actor::Session(session) = actor
+        && Reach::read(&context.settings().state_dir, session).is_some_and(|reach| reach.is_wakeable)
+    {
+        context.note("instead of waiting, you can end your turn: you'll be woken by the decision");
+    }
 
     let detail = find_approval(context, &verdict.key).await?;
     OneApproval::for_verdict(connection, detail, verdict.consumed).await
+}
+
+fn track(context: &Context, actor: &Actor, asked: &Asked, status: ApprovalStatus) {
+    if let Actor::Session(session) = actor {
+        track_approval(&context.settings().state_dir, session, asked.id(), status);
+    }
 }

@@ -7,6 +7,7 @@ use super::view::PostedView;
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::operations::board::send_post;
+use crate::operations::delivery::note_delivery;
 
 /// Arguments for `board post`.
 #[derive(Debug, clap::Args)]
@@ -58,5 +59,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
     body.to = args.to;
     body.key = args.key;
 
-    send_post(context, body.seal()).await.map(PostedView::from)
+    let posted = send_post(context, body.seal()).await?;
+    note_delivery(context, &posted).await;
+    Ok(posted.into())
 }

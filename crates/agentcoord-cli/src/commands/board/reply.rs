@@ -10,6 +10,7 @@ use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::board::{find_thread_to_change, send_post};
+use crate::operations::delivery::note_delivery;
 use crate::operations::tasks::lookup::find_task;
 
 /// Arguments for `board reply`.
@@ -52,6 +53,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
         ..PostMessage::new(thread.key, text)
     };
     let posted = send_post(context, body.seal()).await?;
+    note_delivery(context, &posted).await;
 
     if let Some(branch) = find_reviewed_branch(&posted.thread).map(shell_quote) {
         context.note(&format!(

@@ -1,11 +1,12 @@
 //! `init`: sets up this repository for coding agents, or removes that setup.
 
 mod proposal;
+mod waking;
 
 use agentcoord::Workspace;
 use agentcoord::settings::keys::{CHECK, SETUP_INPUTS};
 use agentcoord::settings::{Channel, REPOSITORY_FILE, Settings};
-use agentcoord_caller::is_agent;
+use agentcoord_caller::{is_agent, require_person};
 use agentcoord_check::{Detected, detect_commands};
 use agentcoord_hooks::install::{
     self, ChangeKind, Consumer, Edited, FileChange, Gap, Plan, Protection, Report, find_configured,
@@ -56,6 +57,10 @@ pub(crate) struct Args {
     /// Remove the hooks and the MCP server configuration
     #[arg(long)]
     remove: bool,
+    /// Also wake an idle Claude Code for messages, approvals and files (recommended, but spends tokens). This sets
+    /// hooks.wake in your own settings
+    #[arg(long, conflicts_with_all = ["remove", "dry_run"])]
+    wake: bool,
 }
 
 fn parse_integration(name: &str) -> Result<&'static Integration, String> {
@@ -64,8 +69,12 @@ fn parse_integration(name: &str) -> Result<&'static Integration, String> {
     Integration::find(name).ok_or_else(|| format!("use one of {}", Integration::list_names()))
 }
 
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(context: &Context, mut args: Args) -> Result<View, CliError> {
     let settings = context.settings();
+    if args.wake {
+        require_person(settings, "init --wake")?;
+    }
+
     let workspace = Workspace::discover(&settings.cwd, Some(&settings.state_dir))?;
     let own_check = find_configured(settings, CHECK);
     let mut proposal = detect_commands(&workspace.root, own_check);
@@ -78,7 +87,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         context.note(&adopted.to_string());
     }
 
-    let plan = choose_plan(context, &args, &workspace, &mut proposal)?;
+    let plan = choose_plan(context, &mut args, &workspace, &mut proposal)?;
+    if args.wake {
+        waking::turn_on(context)?;
+    }
     let had_changes = plan.has_changes();
     let report = if args.dry_run {
         plan.preview()
@@ -92,7 +104,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         lacks_check: !args.remove && own_check.is_none() && proposal.check.is_none(),
         report,
         gaps: Vec::new(),
-        hint: None,
+        hints: Vec::new(),
         next_step: None,
     };
     if args.remove {
@@ -104,7 +116,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     if !args.dry_run && has_agent {
         view.gaps = install::find_gaps(settings);
     }
-    view.hint = choose_hint(settings, &view.report);
+    view.hints.extend(choose_hint(settings, &view.report));
+    if !args.wake && waking::should_offer(settings, &view.report.files) && output::stdout_is_terminal() {
+        view.hints.push(waking::HINT);
+    }
     if view.report.skipped.is_empty() {
         let next_step = if had_changes && args.dry_run {
             "Next: run this again without --dry-run to write these files."
@@ -120,10 +135,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     Ok(view)
 }
 
-/// Plans the changes, and has the user confirm them unless the flags say otherwise.
+/// Plans the changes, and has the user confirm them unless the flags say otherwise. Their answer can set `--wake`.
 fn choose_plan(
     context: &Context,
-    args: &Args,
+    args: &mut Args,
     workspace: &Workspace,
     proposal: &mut Detected,
 ) -> Result<Plan, CliError> {
@@ -156,15 +171,24 @@ fn choose_plan(
         }
 
         let files = describe_files(plan.files(), true);
+        let offers_waking = !args.remove && !args.wake && waking::should_offer(settings, plan.files());
+        let offer = if offers_waking { waking::OFFER } else { "" };
         let question = if is_editable {
             let commands = describe_proposal(settings, proposal);
-            format!("{files}{commands}Make these changes?{}", describe_choices(proposal))
+            format!(
+                "{files}{commands}{offer}Make these changes?{}",
+                describe_choices(proposal)
+            )
         } else {
-            format!("{files}Make these changes? [y/N]")
+            format!("{files}{offer}Make these changes? [y/N]")
         };
 
         match input::ask(context, &question)?.as_deref() {
             Some("y" | "yes") => return Ok(plan),
+            Some("w") if offers_waking => {
+                args.wake = true;
+                return Ok(plan);
+            }
             Some("e") if is_editable => proposal::edit(context, proposal)?,
             Some("t") if is_editable && proposal.check.is_some() => proposal::try_out(context, proposal)?,
             Some(_) => return Err(unconfirmed_error("you declined, so nothing was written")),
@@ -217,7 +241,7 @@ pub(crate) struct View {
     #[serde(rename = "unprotected")]
     gaps: Vec<Gap>,
     #[serde(skip)]
-    hint: Option<&'static str>,
+    hints: Vec<&'static str>,
     /// Whether the list of files was already shown, in the confirmation prompt.
     #[serde(skip)]
     was_listed: bool,
@@ -279,7 +303,7 @@ impl Render for View {
         for gap in &self.gaps {
             page.toned(Tone::Warn, describe_gap(gap));
         }
-        if let Some(hint) = self.hint {
+        for &hint in &self.hints {
             page.toned(Tone::Faint, hint);
         }
         if let Some(next_step) = self.next_step {

@@ -78,7 +78,7 @@ impl View {
             None => page.line("  It won't complete a task."),
         }
         self.show_auto_merged(page);
-        page.line("You'll be notified of the outcome. Before you finish, wait for your landings: agentcoord land");
+        page.line("A later command reports the outcome. Before you finish, wait for your landings: agentcoord land");
     }
 
     fn show_failed_check(&self, failure: &FailedCheck, page: &mut Page) {

@@ -1,0 +1,52 @@
+//! Tells commands when news will reach an agent, so that they only promise what will happen.
+
+use std::path::Path;
+
+use agentcoord::core::approval::ApprovalStatus;
+use agentcoord::core::ids::Id;
+use agentcoord::process::{self, Liveness};
+
+use crate::state::session::session_file;
+
+/// How the hooks on this machine can get news to an agent.
+#[derive(Clone, Copy, Debug)]
+pub struct Reach {
+    /// Whether its model sees what they say after a tool call.
+    pub hears_after_tools: bool,
+    /// Whether a waiter starts whenever it ends a turn.
+    pub is_wakeable: bool,
+    /// Whether one is waiting right now.
+    pub has_waiter: bool,
+    /// Whether other agents may still wake it. People always may.
+    pub has_wakes_left: bool,
+}
+
+impl Reach {
+    /// Returns `None` unless hooks in this clone act for the session.
+    #[must_use]
+    pub fn read(state_dir: &Path, session: &Id) -> Option<Self> {
+        let state = session_file(state_dir, session).read_existing()?;
+
+        Some(Self {
+            hears_after_tools: state.hears_after_tools,
+            is_wakeable: state.is_wakeable,
+            has_wakes_left: state.has_wakes_left(),
+            has_waiter: state
+                .waiter
+                .is_some_and(|waiter| process::is_alive(&waiter) == Liveness::Alive),
+        })
+    }
+}
+
+/// Records that an agent has seen its approval in this state. If that's pending, its hooks will announce the decision.
+pub fn track_approval(state_dir: &Path, session: &Id, id: &str, status: ApprovalStatus) {
+    let file = session_file(state_dir, session);
+    if !file.path().exists() {
+        return;
+    }
+
+    file.update(|state| match status {
+        ApprovalStatus::Pending => state.approvals.insert(id.to_owned()),
+        _ => state.approvals.remove(id),
+    });
+}
