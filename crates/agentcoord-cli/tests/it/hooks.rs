@@ -328,7 +328,7 @@ fn messages_are_delivered_once_and_urgent_ones_after_a_tool_call() {
     one.fire("SessionStart");
     let recipient = format!("@{}", one.name());
     let ada = one.terminal.agent("ada");
-    ada.data(&["board", "post", "Later", "read this later", "--to", &recipient]);
+    ada.data(&["board", "post", "Later", "read this later", "--to", "role:agent"]);
     assert_eq!(one.shell("PostToolUse", "ls"), Value::Null);
 
     ada.data(&[

@@ -69,7 +69,7 @@ fn file_with_two_locks_is_listed_once() {
 
     for text in [
         scene.terminal.run(&["locks"]).stdout,
-        scene.terminal.run(&["agents", "show", &one.name()]).stdout,
+        scene.terminal.data(&["agents"]).to_string(),
         shell_of(&one).run(&["me"]).stdout,
         one.fire("SessionStart").to_string(),
         two.fire("SessionStart").to_string(),

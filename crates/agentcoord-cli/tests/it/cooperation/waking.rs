@@ -163,7 +163,7 @@ fn other_agents_get_five_turns_for_each_prompt_and_the_inbox_says_so() {
             .terminal
             .run(&["inbox"])
             .stdout
-            .matches("since your last prompt")
+            .matches("Paused after being woken")
             .count()
     };
 
@@ -249,9 +249,7 @@ fn waiter_ends_with_a_newer_one_a_prompt_or_its_session() {
     let newer = go_idle(&replaced);
     prompt(&prompted, "Go on");
     ended.fire("SessionEnd");
-    scene
-        .terminal
-        .data(&["agents", "evict", &evicted.name(), "-m", "gone", "--yes"]);
+    scene.terminal.data(&["agents", "evict", &evicted.name(), "-m", "gone"]);
 
     assert_eq!(waiters.map(finish), [None, None, None, None]);
     post(&scene.terminal, &replaced.name(), "Hello");

@@ -84,7 +84,7 @@ fn every_change_of_a_held_file_is_told() {
 
 /// A command changes a file in another checkout than its own, by a name that its text does not show.
 #[test]
-fn changes_in_other_checkouts_are_told_too() {
+fn change_in_another_checkout_is_only_reported_to_its_holder() {
     let scene = Scene::new();
     let holder = scene.agent("claude-code", "holder", "../linked");
     let other = scene.agent("claude-code", "other", ".");
@@ -92,12 +92,7 @@ fn changes_in_other_checkouts_are_told_too() {
     holder.edited("src/a.rs");
     assert_eq!(other.shell("PreToolUse", "python3 gen.py"), Value::Null);
     change(&scene.path("../linked/src/a.rs"));
-    let answer = other.shell("PostToolUse", "python3 gen.py");
-    let linked = scene.path("../linked").canonicalize().unwrap().join("src/a.rs");
-    assert!(
-        told(&answer).starts_with(&format!("{}, which claude-", linked.display())),
-        "{answer}"
-    );
+    assert_eq!(other.shell("PostToolUse", "python3 gen.py"), Value::Null);
     assert!(told(&holder.shell("PostToolUse", "true")).contains("src/a.rs, which you hold, was changed"));
     assert_eq!(holder.shell("PostToolUse", "true"), Value::Null, "once");
 }
