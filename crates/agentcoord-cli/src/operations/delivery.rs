@@ -13,6 +13,18 @@ use crate::error::CliError;
 
 /// Adds the notes for a message that has just been posted.
 pub(crate) async fn note_delivery(context: &Context, post: &SentPost) {
+    // Finding out takes a few round trips.
+    if post.reply.duplicate
+        || post
+            .thread
+            .audience
+            .iter()
+            .flatten()
+            .all(|address| *address == post.author)
+    {
+        return;
+    }
+
     // The message has been sent, and an error would make its author send it again.
     for note in describe_delivery(context, post).await.unwrap_or_default() {
         context.note(&note);
@@ -24,9 +36,6 @@ async fn describe_delivery(context: &Context, post: &SentPost) -> Result<Vec<Str
     let message = store.messages(&post.thread, post.reply.messages.saturating_sub(1), 1);
     let (mut messages, agents) = tokio::try_join!(biased; message, store.agents().list(false))?;
     let recipients = messages.pop().map(|message| message.to).unwrap_or_default();
-    if recipients.is_empty() || post.reply.duplicate {
-        return Ok(Vec::new());
-    }
 
     let is_from_person = Principal::parse_person(&post.author).is_some();
     let mut notes = Vec::new();

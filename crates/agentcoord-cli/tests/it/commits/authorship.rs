@@ -199,7 +199,7 @@ fn plain_git_cannot_take_unfinished_work() {
     let refusal = ann.shell(1, "git add src/a; git commit -m work");
     assert!(refusal.contains(&format!("src/b ({})", bob.name())), "{refusal}");
 
-    bob.run_unseen("agentcoord locks release --all");
+    bob.run_unseen("agentcoord locks release src/b");
     ann.shell(1, "git commit -m work");
     ann.commit();
     assert_eq!(checkout.last_commit(), "M src/a");

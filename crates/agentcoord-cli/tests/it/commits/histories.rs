@@ -150,7 +150,10 @@ impl Story {
         if self.random.one_in(2) {
             self.agent(name).pause();
         } else {
-            self.agent(name).run_unseen("agentcoord locks release --all");
+            // `--all` would keep the uncommitted files.
+            let list = "agentcoord locks --mine -o id";
+            let script = format!("{list} | while read -r file; do agentcoord locks release \"./$file\"; done; true");
+            self.agent(name).run_unseen(&script);
         }
     }
 
