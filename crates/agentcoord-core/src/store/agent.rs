@@ -392,7 +392,7 @@ pub(super) fn describe_agent(
         busy_for,
         started_at: session.started_at,
         ended: session.ended_at.map(|at| (at, session.reason.unwrap_or_default())),
-        locks: held.locks.iter().flat_map(|lock| lock.paths.iter().cloned()).collect(),
+        locks: held.list_paths(),
         tasks: held.tasks.len(),
         waiting_for: (!waits.is_empty()).then(|| waits.join("; ")),
     }

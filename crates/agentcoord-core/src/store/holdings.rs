@@ -1,6 +1,6 @@
 //! Reads what sessions hold and wait for, and how their handlers are doing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{try_join, try_join_all, try_join5};
 
@@ -45,6 +45,13 @@ impl Holdings {
 
     pub(super) fn is_empty(&self) -> bool {
         self.locks.is_empty() && self.tasks.is_empty()
+    }
+
+    /// Lists each locked path once, even if it has both an explicit lock and a hook's.
+    pub(super) fn list_paths(&self) -> Vec<LockPath> {
+        let mut seen = BTreeSet::new();
+        let paths = self.locks.iter().flat_map(|lock| &lock.paths);
+        paths.filter(|path| seen.insert(*path)).cloned().collect()
     }
 
     /// Lists the handlers that are neither waiting nor busy, quietest first.

@@ -17,6 +17,10 @@ use serde_json::Value;
 use self::change::{Change, ShellCommand};
 use crate::integrations::{EventKind, Integration};
 
+/// The last line of news that starts or extends a turn. Coding agents report such text as a prompt, and this tells it
+/// from a person's.
+pub(crate) const NEWS_FOOTER: &str = "(Delivered by AgentCoord.)";
+
 /// Something that has happened, or is about to happen, in a coding agent's conversation.
 #[derive(Clone, Debug)]
 pub struct Event {
@@ -33,9 +37,14 @@ pub struct Event {
     pub(crate) reported_session_id: String,
     pub(crate) subagent: Option<Subagent>,
     pub(crate) cwd: PathBuf,
+    /// The root of the checkout that contains `cwd`, once that has been looked up.
+    pub(crate) home_root: Option<PathBuf>,
     /// The start of what the user typed, unless it's a slash command.
     pub(crate) prompt: Option<Redacted>,
+    /// Whether the prompt came from a hook or a background task, rather than from a person.
+    pub(crate) is_automatic_prompt: bool,
     pub(crate) change: Change,
+    pub(crate) tool: Option<String>,
     pub(crate) tool_call_id: Option<String>,
     /// The tool call that a permission prompt is about, unless only the user at the terminal can answer it.
     pub(crate) permission_request: Option<ToolCall>,
@@ -76,6 +85,14 @@ impl Event {
 
     pub(crate) fn subagent_id(&self) -> Option<&str> {
         self.subagent.as_ref().map(|subagent| subagent.id.as_str())
+    }
+
+    /// The ID of the call, if one of our own MCP tools is about to run.
+    pub(crate) fn upcoming_mcp_call(&self) -> Option<&str> {
+        if self.kind != EventKind::PreToolUse || !self.tool.as_ref()?.contains("agentcoord") {
+            return None;
+        }
+        self.tool_call_id.as_deref()
     }
 
     /// A key that's the same in the events before and after a shell command.
