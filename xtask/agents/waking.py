@@ -1,7 +1,7 @@
 """Checks that real coding agents hear each other without a person as their messenger.
 
-Each model is a generator that yields its next tool calls, or none to end its turn, and is sent whatever it has been told
-since. It only ends its turn to wait for something if we've promised to wake it.
+Each model is a generator that yields its next tool calls, or none to end its turn, and is sent whatever it has been
+told since. It only ends its turn to wait for something if we've promised to wake it.
 """
 
 import json
@@ -175,7 +175,7 @@ def chatter(server: Any) -> None:
 
 
 def run_unattended(agent: Any, server: Any) -> None:
-    """An agent that can't be woken hears a message after reading a file, and the waiter doesn't keep it from exiting."""
+    """An agent that can't be woken hears a message after reading a file, and exits despite the waiter."""
     office = Office(f"{type(agent).__name__}-unattended", server)
 
     def reader() -> Model:
