@@ -59,7 +59,7 @@ const LIMITS: &str = "
 /// How long a coding agent can go without an edit or a command before the timeline treats it as interrupted.
 -history/src/timeline/sessions.rs MAX_TURN_SILENCE; // ms
 /// Number of recent events copied from SQLite when a workspace switches back to Redis.
-/src/failover/failback/copy.rs COPIED_EVENTS;
+/src/failover/failback/mod.rs COPIED_EVENTS;
 /// Maximum rows per section in the text output of `report`.
 -cli/src/commands/report/layout.rs MAX_ROWS;
 
