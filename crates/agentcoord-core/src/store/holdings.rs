@@ -73,7 +73,7 @@ impl Holdings {
         waits.dedup();
         // An agent that already has a task isn't held up by the wait for another.
         if self.wants_task && self.tasks.is_empty() {
-            waits.push("a task".to_owned());
+            waits.insert(0, "a task".to_owned());
         }
         for (key, requested_at) in &self.approvals {
             if last_acquired_at.is_none_or(|at| at <= *requested_at) {
