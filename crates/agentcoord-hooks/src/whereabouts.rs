@@ -16,7 +16,7 @@ pub struct CallOrigin {
     pub subagent: Option<String>,
     /// The root of the caller's checkout, unless that's the server's own.
     pub checkout: Option<PathBuf>,
-    /// Whether the call may have come from a different checkout.
+    /// Whether the call may be about a different checkout.
     pub is_uncertain: bool,
 }
 
@@ -30,10 +30,13 @@ pub fn find_call_origin(server: &Settings, conversation_key: &str, call_id: Opti
     let main_agent = agents.iter().find(|agent| agent.subagent.is_none());
     let root = known_caller.or(main_agent).map_or(&server.root, |agent| &agent.root);
 
+    // An agent can work in a worktree by its path, without ever moving there.
+    let may_mean_another = |agent: &SessionState| agent.root != *root || agent.has_worked_elsewhere;
+
     let mut origin = CallOrigin {
         subagent: known_caller.and_then(|agent| agent.subagent.clone()),
         checkout: None,
-        is_uncertain: known_caller.is_none() && agents.iter().any(|agent| agent.root != *root),
+        is_uncertain: known_caller.map_or_else(|| agents.iter().any(may_mean_another), may_mean_another),
     };
     if *root == server.root {
         return origin;

@@ -142,8 +142,7 @@ impl<'a> Unread<'a> {
     }
 
     fn rate(&self, mail: &Mail) -> Urgency {
-        let is_automatic = mail.message.number == 1 && mail.thread.tags.iter().any(|tag| tag == AUTOMATIC_TAG);
-        let is_direct = !is_automatic && mail.message.to.contains(&self.agent.board_address());
+        let is_direct = !is_automatic(mail) && mail.message.to.contains(&self.agent.board_address());
 
         match (is_direct, is_from_person(mail)) {
             (true, true) => Urgency::FromPerson,
@@ -185,6 +184,16 @@ fn is_cut(mail: &Mail) -> bool {
     !is_from_person(mail) && quote_excerpt(&mail.message.content) != quote(&words.join(" "))
 }
 
+fn is_automatic(mail: &Mail) -> bool {
+    mail.message.number == 1 && mail.thread.tags.iter().any(|tag| tag == AUTOMATIC_TAG)
+}
+
+/// Returns the thread's title if it's part of this message, and the text doesn't repeat it.
+fn find_own_title(mail: &Mail) -> Option<&str> {
+    let title = mail.thread.title.as_str();
+    (mail.message.number == 1 && !is_automatic(mail) && !mail.message.content.starts_with(title)).then_some(title)
+}
+
 fn is_from_person(mail: &Mail) -> bool {
     Principal::parse_person(&mail.message.author).is_some()
 }
@@ -196,8 +205,10 @@ fn format_message(mail: &Mail, audience: Audience) -> String {
         (", not from your user", quote_excerpt(&mail.message.content))
     };
 
+    let title = find_own_title(mail).map_or_else(String::new, |title| format!(", titled {}", quote(title)));
+
     format!(
-        "Message from {}{caveat} ({}): {text}",
+        "Message from {}{caveat} ({}){title}: {text}",
         mention_author(&mail.message.author),
         audience.point_to_thread(&mail.thread.key)
     )

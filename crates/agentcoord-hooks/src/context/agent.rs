@@ -179,6 +179,7 @@ fn record_whereabouts(agent: &Agent, event: &Event, state: &StateFile) -> bool {
         if let Some(id) = event.upcoming_mcp_call() {
             session.record_mcp_call(id);
         }
+        session.has_worked_elsewhere &= session.root == root;
         std::mem::replace(&mut session.root, root.clone())
     });
 

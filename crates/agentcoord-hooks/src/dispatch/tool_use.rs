@@ -78,6 +78,11 @@ impl EventHandler {
             (LockOutcome::Locked, None) => {}
         }
         self.authorship(&agent).begin();
+
+        let home = self.event.home_root.as_ref();
+        if self.changes.checkouts.keys().any(|root| Some(root) != home) {
+            agent.file.update(|session| session.has_worked_elsewhere = true);
+        }
         Ok(Reply::from_lines(&warnings))
     }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use agentcoord_system::files::real;
-use toml_edit::{Document, Item};
+use toml_edit::{Document, Item, Value};
 
 use super::error::ConfigError;
 use super::file_change::{ChangeKind, FileChange};
@@ -26,9 +26,10 @@ fn add_setting(text: &str) -> Result<String, ConfigError> {
     // The file was valid when the command read its settings.
     let settings = Document::parse(text).map_err(|_| ConfigError::ChangedSincePlanned)?;
     let setting = format!("wake = {RECOMMENDED_PERIOD}");
+    let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
     let Some(hooks) = settings.get("hooks") else {
-        let gap = if text.is_empty() { "" } else { "\n" };
-        return Ok(format!("{text}{gap}[hooks]\n{setting}\n"));
+        let gap = if text.is_empty() { "" } else { newline };
+        return Ok(format!("{text}{gap}[hooks]{newline}{setting}{newline}"));
     };
 
     let mut text = text.to_owned();
@@ -39,9 +40,13 @@ fn add_setting(text: &str) -> Result<String, ConfigError> {
             let header_end = text[start..]
                 .find(['\r', '\n'])
                 .map_or(text.len(), |length| start + length);
-            text.insert_str(header_end, &format!("\n{setting}"));
+            text.insert_str(header_end, &format!("{newline}{setting}"));
         }
-        (None, _) => text.insert_str(start, &format!("hooks.{setting}\n")),
+        (None, Item::Value(Value::InlineTable(table))) if !table.is_dotted() => {
+            let comma = if table.is_empty() { "" } else { "," };
+            text.insert_str(start + 1, &format!(" {setting}{comma}"));
+        }
+        (None, _) => text.insert_str(start, &format!("hooks.{setting}{newline}")),
     }
 
     match Document::parse(text.as_str()) {
@@ -63,9 +68,10 @@ mod tests {
             ("[hooks] # mine\na = 1", "[hooks] # mine\nwake = \"1h\"\na = 1"),
             ("hooks.a = 1", "hooks.wake = \"1h\"\nhooks.a = 1"),
             ("hooks = { wake = '0' }", "hooks = { wake = \"1h\" }"),
+            ("hooks = { a = 1 }", "hooks = { wake = \"1h\", a = 1 }"),
+            ("[hooks]\r\n", "[hooks]\r\nwake = \"1h\"\r\n"),
         ] {
             assert_eq!(add_setting(before).as_deref(), Ok(after));
         }
-        assert!(add_setting("hooks = { a = 1 }").is_err());
     }
 }

@@ -37,6 +37,8 @@ pub(crate) struct SessionState {
     /// The root of the checkout that its last event came from. It's empty if that was outside any workspace.
     #[serde(with = "raw_path")]
     pub(crate) root: PathBuf,
+    /// Whether it has changed files in another checkout since it came to `root`.
+    pub(crate) has_worked_elsewhere: bool,
     /// The coding agent's IDs for its latest calls to our MCP tools.
     pub(crate) mcp_calls: VecDeque<String>,
     /// The messages that it has been shown, but that may still be in its inbox.

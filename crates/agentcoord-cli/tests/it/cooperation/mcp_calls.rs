@@ -74,6 +74,24 @@ fn land_needs_to_know_its_caller_if_agents_are_in_different_checkouts() {
 }
 
 #[test]
+fn land_is_refused_if_its_caller_has_worked_in_a_worktree_without_entering_it() {
+    let scene = prepare_branches();
+    let claude = start_claude(&scene, "one");
+    let mut server = Server::start(&claude);
+    claude.run("cd ../linked && echo more > a.rs && git commit -qam more");
+
+    assert_says(
+        &server.call_as(&claude, "land", &json!({})).unwrap_err(),
+        "nothing was landed",
+    );
+
+    server
+        .call_as(&enter_worktree(&scene, &claude), "land", &json!({}))
+        .unwrap();
+    assert_says(&scene.git(".", &["show", "main:a.rs"]), "more");
+}
+
+#[test]
 fn subagents_call_tools_as_themselves() {
     let scene = Scene::new();
     let claude = start_claude(&scene, "one");

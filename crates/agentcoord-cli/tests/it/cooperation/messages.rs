@@ -30,6 +30,9 @@ fn direct_message_arrives_once_after_a_tool_or_before_the_turn_ends() {
     assert_says(&receipt, "after its next tool call");
     assert_eq!(read_a_file(&claude), "");
 
+    heron.data(&["board", "post", "Don't deploy", "until Friday", "--to", &name]);
+    assert_says(&read_a_file(&claude), r#"titled "Don't deploy": "until Friday""#);
+
     for is_extended in [false, true] {
         post(&heron, &name, "One more thing");
         let stop = json!({"hook_event_name": "Stop", "cwd": PLACE, "stop_hook_active": is_extended});
