@@ -169,6 +169,12 @@ async fn planned_failover_loses_nothing_if_writes_are_paused_first() {
         wait::until_async("some tasks", async || created.get() >= 3).await;
         // These are the steps in docs/guides/redis.md.
         assert_eq!(primary.command(&["CLIENT", "PAUSE", "30000", "WRITE"]), "+OK");
+        let mut admin = redis::Client::open(primary.url()).unwrap().get_connection().unwrap();
+        wait::until_async("the replica to catch up", async || {
+            let (_, sent, replicas): (String, u64, Vec<Vec<String>>) = redis::cmd("ROLE").query(&mut admin).unwrap();
+            replicas[0][2] == sent.to_string()
+        })
+        .await;
         wait::until_async("Sentinel to start a failover", async || {
             sentinel.command(&["SENTINEL", "FAILOVER", "main"]) == "+OK"
         })
