@@ -10,7 +10,7 @@ use agentcoord::core::record::{Event, TaskRecord};
 use agentcoord::core::table::Table;
 use agentcoord::core::task::TaskStatus;
 use agentcoord_testkit::redis_server::RedisServer;
-use agentcoord_testkit::wait;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use super::misconfiguration::assert_refused;
 use crate::failover::hosts::{assert_locks_survive, open_session, restart_entries};
@@ -157,7 +157,7 @@ async fn planned_failover_loses_nothing_if_writes_are_paused_first() {
     let sentinel = RedisServer::start_sentinel("main", &primary);
 
     let env = TestEnv::shared_at(&format!("redis+sentinel://127.0.0.1:{}/main", sentinel.port()));
-    let client = open_session(&env, "api").await;
+    let client = env.session("api").patience(TEST_TIMEOUT).await.unwrap();
     let created = Cell::new(0);
     let create_tasks = wait::until_async("the client to use the new primary", async || {
         client.create_task(NewTask::titled("job")).await.unwrap();

@@ -11,7 +11,6 @@ use agentcoord_testkit::traffic::{Traffic, count_connections};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use tokio::task::JoinSet;
 
-use crate::failover::hosts::open_session;
 use crate::test_env::TestEnv;
 
 /// Enough events for a trim to be worthwhile.
@@ -65,7 +64,7 @@ async fn log_is_only_trimmed_near_a_limit() {
             connection.upkeep().await;
             assert_eq!(oldest_event(&connection).await, Csn(1));
         } else {
-            let _leader = open_session(&env, "ada").await;
+            let _leader = env.session("ada").await.unwrap();
             wait::until_async("a trim", async || oldest_event(&connection).await >= Csn(oldest)).await;
             assert!(oldest_event(&connection).await < Csn(400), "the newest events stay");
         }
@@ -169,7 +168,7 @@ async fn idle_workers_use_two_connections_and_few_commands() {
 async fn last_free_permit_is_the_only_one_requested() {
     let server = RedisServer::start();
     let env = TestEnv::shared_at(&server.url());
-    let semaphore = open_session(&env, "ada").await.semaphore("model", 32);
+    let semaphore = env.session("ada").await.unwrap().semaphore("model", 32);
     let mut held = Vec::new();
     for _ in 0..31 {
         held.push(semaphore.acquire().await.unwrap());
