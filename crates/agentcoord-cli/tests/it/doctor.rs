@@ -379,25 +379,26 @@ fn suspended_writer_is_named_until_it_is_resumed() {
         checks.lines().find(|line| line.contains("backend")).unwrap().to_owned()
     };
 
-    // While SQLite's own lock is taken, a writer waits for it with ours in hand.
-    let database = crate::audit::open_database(&repository);
-    database.execute_batch("BEGIN IMMEDIATE").unwrap();
-    let mut writer = terminal.start(&["tasks", "add", "Gets suspended"]);
-    let pid = writer.0.id().to_string();
-    let lock_file = Path::new(database.path().unwrap()).with_file_name("writer.lock");
-    wait::until("the write lock", || {
-        std::fs::read_to_string(&lock_file).unwrap().trim() == pid
+    // A signal takes effect a little later, by which time the writer may have let go of the lock.
+    wait::until_ok("`doctor` to name a writer that was suspended in time", || {
+        // While SQLite's own lock is taken, a writer waits for it with ours in hand.
+        let database = crate::audit::open_database(&repository);
+        database.execute_batch("BEGIN IMMEDIATE").unwrap();
+        let mut writer = terminal.start(&["tasks", "add", "Gets suspended"]);
+        let pid = writer.0.id().to_string();
+        let lock_file = Path::new(database.path().unwrap()).with_file_name("writer.lock");
+        wait::until("the write lock", || {
+            std::fs::read_to_string(&lock_file).unwrap().trim() == pid
+        });
+        writer.signal(Signal::STOP);
+        drop(database);
+
+        let line = check_backend();
+        writer.signal(Signal::CONT);
+        writer.wait();
+
+        let is_named = line.contains(&format!("resume it with `fg` or `kill -CONT {pid}`"));
+        is_named.then_some(()).ok_or(line)
     });
-    writer.signal(Signal::STOP);
-    drop(database);
-
-    let line = check_backend();
-    assert!(
-        line.contains(&format!("resume it with `fg` or `kill -CONT {pid}`")),
-        "{line}"
-    );
-
-    writer.signal(Signal::CONT);
-    writer.wait();
     assert!(check_backend().starts_with("ok"));
 }
