@@ -73,7 +73,7 @@ pub(crate) fn announce_files(agent: &Agent, state: &StateFile, files: &[FileKey]
     Some(format!("Files you were blocked from editing are now free: {paths}"))
 }
 
-/// Lists the locks on a file in this checkout, apart from those of the owner at `own_path` and its ancestors.
+/// Lists the locks on a file in this checkout, unless the owner at `own_path` or an ancestor holds them.
 pub(super) async fn list_blockers(
     store: &Store,
     own_path: &str,

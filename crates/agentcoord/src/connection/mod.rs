@@ -250,8 +250,8 @@ impl Connection {
         self.inner.link.weak_upkeep()
     }
 
-    /// Returns a background thread, and a connection for this client on that thread's link. They're those of `upkeep`,
-    /// or new ones if its sessions have ended.
+    /// Returns a background thread, and a connection for this client on that thread's link. It reuses `upkeep`'s,
+    /// or starts new ones if its sessions have ended.
     pub(crate) fn share_upkeep(&self, upkeep: &WeakUpkeep) -> Result<(Arc<Background>, Self)> {
         let Some(upkeep) = upkeep.upgrade() else {
             return Ok((Arc::new(Background::start()?), self.sibling()));

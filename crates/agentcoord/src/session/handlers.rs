@@ -54,7 +54,7 @@ impl Handlers {
         })
     }
 
-    /// Finds the handler that a call comes from: that of `claim`, or else the one that the current Tokio task is running.
+    /// Finds the calling handler: the one working on `claim`, or else the one that the current Tokio task is running.
     pub(super) fn find_caller(self: &Arc<Self>, claim: Option<Token>) -> Option<Handler> {
         match claim {
             Some(token) if self.running.lock().contains_key(&token) => Some(Handler {

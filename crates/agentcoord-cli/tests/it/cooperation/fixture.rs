@@ -24,7 +24,7 @@ pub(super) fn prompt(agent: &Conversation, text: &str) -> String {
     told(&agent.answer(json!({"hook_event_name": "UserPromptSubmit", "cwd": PLACE, "prompt": text}))).to_owned()
 }
 
-/// Returns what the model is told after a tool that changes nothing.
+/// Returns what the model sees after a tool that changes nothing.
 pub(super) fn read_a_file(agent: &Conversation) -> String {
     told(&agent.tool("PostToolUse", "Read", json!({}))).to_owned()
 }
@@ -33,14 +33,14 @@ pub(super) fn shell_of(agent: &Conversation) -> Terminal {
     agent.terminal.clone().variable("CLAUDE_CODE_SESSION_ID", agent.session)
 }
 
-/// Sends a message, and returns what its author is told.
+/// Sends a message, and returns the notes for its author.
 pub(super) fn post(author: &Terminal, recipient: &str, text: &str) -> String {
     let output = author.run(&["board", "post", "Note", text, "--to", recipient]);
     assert_eq!(output.exit, 0, "{}", output.text());
     output.text()
 }
 
-/// Returns the approval's ID, and what the agent is told.
+/// Returns the approval's ID, and the output that the agent sees.
 pub(super) fn request_approval(agent: &Conversation) -> (String, String) {
     let output = shell_of(agent).run(&["approvals", "request", "deploy", "Ship it"]);
     (output.stdout.split(' ').next().unwrap().to_owned(), output.text())
