@@ -1,10 +1,11 @@
 #!/bin/sh
 # Runs one of the README's quick starts as a new user would: in a new repository, with an empty home directory.
 #
-#     quick-start.sh               runs the CLI's quick start, and has `team` land a small plan
-#     quick-start.sh COMMAND...    runs a library's quick start, and checks that it completed its task
+#     quick-start.sh                          runs the CLI's quick start, and has `team` land a small plan
+#     quick-start.sh COMMAND...               runs a library's quick start, and checks that it completed its task
+#     quick-start.sh --workflow COMMAND...    runs a workflow with an approval, and checks that it survives a kill
 #
-# Both need `agentcoord` on the PATH.
+# They all need `agentcoord` on the PATH.
 set -eu
 readme=$(cd "$(dirname "$0")/.." && pwd)/README.md
 home=$(mktemp -d)
@@ -48,16 +49,30 @@ END
     as_new_user git rev-list --count --grep '^AgentCoord-Task:' main | grep -qx 2
 }
 
-# Runs a program, and approves its requests until it exits.
-run_and_approve() {
-    as_new_user "$@" &
+# Prints a task's saved calls to `step`, each with the time that it was saved.
+print_saved_steps() {
+    as_new_user agentcoord tasks show "$1" --json | grep -o '"kind":"step","saved_at":"[^"]*"'
+}
+
+# Kills a workflow while it waits for its approval, and checks that another process finishes it from there.
+kill_and_resume() {
+    # A shell function would run in a subshell, and `$!` wouldn't be the program.
+    env -i HOME="$home" PATH="$PATH" "$@" &
     program=$!
-    while sleep 1 && kill -0 "$program" 2>/dev/null; do
-        for request in $(as_new_user agentcoord -o id approvals list); do
-            as_new_user agentcoord approve "$request" --by ada
-        done
+    until request=$(as_new_user agentcoord -o id approvals list) && [ -n "$request" ]; do
+        kill -0 "$program"
+        sleep 1
     done
-    wait "$program"
+    kill -9 "$program"
+    wait "$program" || [ $? -eq 137 ]
+
+    task=$(as_new_user agentcoord -o id tasks list --status waiting --status active --status ready)
+    steps=$(print_saved_steps "$task")
+    as_new_user agentcoord approve "$request" --by ada
+    as_new_user "$@"
+
+    as_new_user agentcoord -o id tasks list --status completed | grep -x "$task"
+    [ "$(print_saved_steps "$task")" = "$steps" ] || { echo "error: a saved step ran again" >&2 && exit 1; }
 }
 
 enter_new_repository() {
@@ -77,7 +92,10 @@ if [ $# -eq 0 ]; then
 
     enter_new_repository team
     land_plan
+elif [ "$1" = --workflow ]; then
+    shift
+    kill_and_resume "$@"
 else
-    run_and_approve "$@"
+    as_new_user "$@"
     as_new_user agentcoord tasks list --status completed | grep "Add a /health endpoint"
 fi

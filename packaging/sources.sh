@@ -19,15 +19,19 @@ trap 'rm -rf "$place"' EXIT
 export CARGO_TARGET_DIR="$checkout/target/sources" CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
 rm -rf "$CARGO_TARGET_DIR"/debug/.fingerprint/agentcoord* "$CARGO_TARGET_DIR/package"
 
-# Builds and runs the Rust quick start in a new project. The argument is TOML that completes its dependencies.
+# Builds and runs the Rust quick start and the guide's workflow in a new project. The argument is TOML that completes its
+# dependencies.
 run_rust_quick_start() {
     rm -rf "$place/user"
     cargo new --quiet --vcs none "$place/user"
     cp "$checkout/examples/quick_start.rs" "$place/user/src/main.rs"
+    mkdir "$place/user/src/bin"
+    awk '/^```/ { is_rust = /rust/; next } is_rust' "$checkout/docs/guides/workflows.md" >"$place/user/src/bin/workflow.rs"
     printf '%s\n' 'tokio = { version = "1", features = ["macros", "rt-multi-thread"] }' "$1" >>"$place/user/Cargo.toml"
 
     cargo build --quiet --manifest-path "$place/user/Cargo.toml"
     "$checkout/packaging/quick-start.sh" "$CARGO_TARGET_DIR/debug/user"
+    "$checkout/packaging/quick-start.sh" --workflow "$CARGO_TARGET_DIR/debug/workflow"
 }
 
 cargo package --quiet --workspace --exclude xtask --exclude agentcoord-testkit --exclude agentcoord-python \
@@ -58,4 +62,4 @@ python3 -m venv venv
 AGENTCOORD_PROFILE=dev venv/bin/pip install --quiet --disable-pip-version-check "git+file://$checkout"
 test -x venv/bin/agentcoord
 PATH=$place/venv/bin:$PATH
-"$checkout/packaging/quick-start.sh" python "$checkout/examples/quick_start.py"
+"$checkout/packaging/quick-start.sh" --workflow python "$checkout/examples/quick_start.py"
