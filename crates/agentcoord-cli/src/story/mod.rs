@@ -11,5 +11,5 @@ pub(crate) use self::actions::{LatestActions, catch_up, print_action, print_sess
 pub(crate) use self::logs::LogFile;
 #[cfg(feature = "serve")]
 pub(crate) use self::placement::read_run_of;
-pub(crate) use self::placement::{list_missing_work, read_placement};
+pub(crate) use self::placement::{Placement, list_missing_work};
 pub(crate) use self::view::StoryView;

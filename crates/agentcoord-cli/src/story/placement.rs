@@ -27,32 +27,58 @@ pub(crate) async fn read_run_of(context: &Context, watch: &mut RunWatch, task: &
     })
 }
 
-/// The queue has a task as done whatever happens to its work. This lists the IDs of those whose work is missing in the
-/// latest run of any of `tasks`, each with the word for that.
+/// Lists the IDs of the completed tasks whose work is missing in the latest run of any of `tasks`, each with the word for
+/// that.
 pub(crate) async fn list_missing_work(context: &Context, tasks: &[Task]) -> HashMap<String, &'static str> {
-    let done = tasks
+    let latest = tasks
         .iter()
-        .filter(|task| task.status == TaskStatus::Completed && is_part_of_run(task));
-    let mut words = HashMap::new();
-    if let Some(latest) = done.filter(|task| !is_dropped(task)).max_by_key(|task| task.seq)
-        && let Some(branch) = target_of(latest)
-        && let Ok(repository) = Repository::open(context)
-        && let Ok(Some(run)) = read_brief_state(repository.land_context(context), branch).await
-    {
-        let missing = run
-            .tasks
-            .into_iter()
-            .filter(|task| matches!(task.fate, Fate::Missing { .. }));
-        words.extend(missing.map(|task| (task.name.id, describe_fate(&task.fate))));
-    }
-    words
+        .filter(|task| task.status == TaskStatus::Completed && is_part_of_run(task) && !is_dropped(task))
+        .max_by_key(|task| task.seq);
+    let Some(branch) = latest.and_then(|task| target_of(task)) else {
+        return HashMap::new();
+    };
+    let Ok(repository) = Repository::open(context) else {
+        return HashMap::new();
+    };
+
+    let run = read_brief_state(repository.land_context(context), branch).await;
+    let run = run.unwrap_or_else(|error| {
+        context.note(&format!(
+            "could not check whether {branch} still has its finished work: {error}"
+        ));
+        None
+    });
+    run.into_iter()
+        .flat_map(|run| run.tasks)
+        .filter_map(|task| Some((task.name.id, describe_missing(&task.fate)?)))
+        .collect()
 }
 
-/// Returns a sentence about a team's task that has landed.
-pub(crate) async fn read_placement(context: &Context, task: &Task) -> Option<String> {
-    if !task.status.is_final() {
-        return None;
+/// The queue has a task as done whatever happens to its work, so people see this word instead.
+fn describe_missing(fate: &Fate) -> Option<&'static str> {
+    matches!(fate, Fate::Missing { .. }).then(|| describe_fate(fate))
+}
+
+/// Where a team's finished task has left its work. For any other task, this is empty.
+#[derive(Default)]
+pub(crate) struct Placement {
+    pub(crate) sentence: Option<String>,
+    /// Replaces the task's state in the queue if its work is missing.
+    pub(crate) word: Option<&'static str>,
+}
+
+impl Placement {
+    pub(crate) async fn read(context: &Context, task: &Task) -> Self {
+        if !task.status.is_final() {
+            return Self::default();
+        }
+        let Some((run, position)) = read_run_of(context, &mut RunWatch::default(), task).await else {
+            return Self::default();
+        };
+        let current = &run.tasks[position];
+        Self {
+            sentence: RunReport(&run).describe_placement(current),
+            word: describe_missing(&current.fate).filter(|_| !is_dropped(task)),
+        }
     }
-    let (run, position) = read_run_of(context, &mut RunWatch::default(), task).await?;
-    RunReport(&run).describe_placement(&run.tasks[position])
 }

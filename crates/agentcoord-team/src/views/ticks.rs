@@ -17,12 +17,20 @@ use crate::state::{Delivery, Fate, RunState, Tips, read_state};
 pub async fn list_tracked_parts(context: LandContext<'_>) -> Result<BTreeMap<String, Vec<TrackedPart>>> {
     let refs = Refs::new(context);
     let branch = refs.git().current_branch()?;
-    let mut records = Records(&refs).list()?;
+    let mut results = Records(&refs).read_all()?;
     // Someone may have dropped a task in another clone. Ticking also works offline, with what's known here.
-    if records.iter().any(|record| record.is_pushed) {
+    if results.iter().flatten().any(|record| record.is_pushed) {
         match Records(&refs).fetch() {
-            Ok(()) => records = Records(&refs).list()?,
+            Ok(()) => results = Records(&refs).read_all()?,
             Err(error) => tracing::warn!(%error, "could not fetch the latest records of the runs"),
+        }
+    }
+
+    let mut records = Vec::new();
+    for result in results {
+        match result {
+            Ok(record) => records.push(record),
+            Err(error) => tracing::warn!("ignoring a team's run: {error}"),
         }
     }
     // The runs of the current branch are sorted last, so that they replace the others in `plans`.

@@ -14,7 +14,7 @@ use crate::exit::Exit;
 use crate::operations::tasks::lookup::find_task;
 use crate::output::{self, Format, Page, Tone, json};
 use crate::process::StopConditions;
-use crate::story::{LogFile, catch_up, print_action, print_session_command, read_placement};
+use crate::story::{LogFile, Placement, catch_up, print_action, print_session_command};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A log has at most this many actions, unless a plain command prints nothing but very short lines.
@@ -54,7 +54,9 @@ impl Follower<'_> {
             let actions = self.read_new_actions(key)?;
 
             let text = match context.options().format {
-                Format::Table => self.describe(&detail, &actions, read_placement(context, &detail.task).await),
+                Format::Table => {
+                    self.describe(&detail, &actions, Placement::read(context, &detail.task).await.sentence)
+                }
                 Format::Id => actions.iter().map(|action| format!("{}\n", action.number)).collect(),
                 Format::Json | Format::Jsonl => actions.iter().map(to_json_line).collect(),
             };

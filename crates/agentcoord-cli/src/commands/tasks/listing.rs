@@ -156,7 +156,10 @@ impl TaskList {
         Ok(Self {
             items: items
                 .into_iter()
-                .map(|task| TaskView::from(task).with_word_from(&missing))
+                .map(|task| {
+                    let word = missing.remove(&task.key);
+                    TaskView::from(task).with_word(word)
+                })
                 .collect(),
             cursor,
             total,

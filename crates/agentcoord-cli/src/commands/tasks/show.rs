@@ -1,7 +1,5 @@
 //! `tasks show`.
 
-use std::collections::HashMap;
-
 use super::follow::follow;
 use super::view::{OneTask, WorkflowView};
 use crate::context::Context;
@@ -9,7 +7,7 @@ use crate::error::CliError;
 use crate::operations::tasks::lookup::find_task;
 use crate::output::origin::load_titles;
 use crate::output::{Answer, IntoAnswer};
-use crate::story::{LatestActions, StoryView, list_missing_work, read_placement};
+use crate::story::{LatestActions, Placement, StoryView};
 
 /// Arguments for `tasks show`.
 #[derive(Debug, clap::Args)]
@@ -42,22 +40,18 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     };
     // Like the story, this is only for people.
     let placement = match story {
-        Some(_) => read_placement(context, &task.task).await,
-        None => None,
+        Some(_) => Placement::read(context, &task.task).await,
+        None => Placement::default(),
     };
-    let mut missing = HashMap::new();
-    if placement.is_some() {
-        missing = list_missing_work(context, std::slice::from_ref(&task.task)).await;
-    }
 
     let workflow = WorkflowView::read(&context.store().await?, &task.task, args.all).await?;
 
     let mut view = OneTask::full(task, dependency_results);
-    view.task = view.task.with_word_from(&missing);
+    view.task = view.task.with_word(placement.word);
     load_titles(context.connection().await?, Vec::from_iter(&mut view.task.parent)).await?;
     view.task.workflow = Some(workflow);
     view.story = story;
-    view.placement = placement;
+    view.placement = placement.sentence;
     view.transcript = transcript;
     Ok(view.into_answer())
 }

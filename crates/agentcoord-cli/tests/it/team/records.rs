@@ -63,7 +63,16 @@ fn damaged_record_is_named_and_hides_no_other_run() {
 
     run(project, 0, "agentcoord status").assert_mentions(&[name, "team/plan has stopped"]);
     run(project, 5, "agentcoord report team/other").assert_mentions(&[name]);
+    run(project, 0, "agentcoord tasks tick --dry-run").assert_mentions(&[name]);
     run(project, 0, "agentcoord land team/plan");
+
+    // The queue alone can't tell whether a finished task's work is still there.
+    run(
+        project,
+        0,
+        "git update-ref refs/agentcoord/runs/plan main; agentcoord tasks",
+    )
+    .assert_mentions(&["could not check whether team/plan still has"]);
 }
 
 #[test]

@@ -6,8 +6,6 @@ mod one;
 mod wait;
 mod workflow;
 
-use std::collections::HashMap;
-
 use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
 use agentcoord::core::json::JsonText;
@@ -81,9 +79,9 @@ pub(crate) struct TaskView {
 }
 
 impl TaskView {
-    /// Shows people the word that `words` has for its ID, if any, instead of its state in the queue.
-    pub(super) fn with_word_from(mut self, words: &HashMap<String, &'static str>) -> Self {
-        self.word = words.get(&self.id).unwrap_or(&self.word);
+    /// Shows people this word, if there is one, instead of its state in the queue.
+    pub(super) fn with_word(mut self, word: Option<&'static str>) -> Self {
+        self.word = word.unwrap_or(self.word);
         self
     }
 
