@@ -143,11 +143,15 @@ fn may_be_review(need: &Need) -> bool {
 
 /// Lists the path of each plan that `team` has run, with the tasks of that run.
 pub(crate) async fn list_tracked_parts(context: &Context) -> Result<BTreeMap<String, Vec<TrackedPart>>, CliError> {
-    match Repository::open(context) {
-        Ok(repository) => Ok(agentcoord_team::list_tracked_parts(repository.land_context(context)).await?),
-        // Outside a repository, there are no runs.
-        Err(_) => Ok(BTreeMap::new()),
+    // Outside a repository, there are no runs.
+    let Ok(repository) = Repository::open(context) else {
+        return Ok(BTreeMap::new());
+    };
+    let (plans, errors) = agentcoord_team::list_tracked_parts(repository.land_context(context)).await?;
+    for error in errors {
+        context.note(&format!("a team's run may be missing or out of date here: {error}"));
     }
+    Ok(plans)
 }
 
 /// Opens the repository if a team has ever run in it. Most have had none, and this spares them from running git.

@@ -5,24 +5,28 @@ use std::collections::BTreeMap;
 use agentcoord_land::LandContext;
 use agentcoord_plan::{Boxes, Obstacle, PlanFile, TrackedPart};
 
-use crate::error::Result;
+use crate::error::{Result, TeamError};
 use crate::git::refs::Refs;
 use crate::plan::{SavedPlan, Turnover, read_copy};
 use crate::record::{Records, RunRecord};
 use crate::state::{Delivery, Fate, RunState, Tips, read_state};
 
-/// Lists the path of each plan that has been run, with the tasks of that run.
+/// Lists the path of each plan that has been run, with the tasks of that run, and an error for any records that
+/// can't be fetched or read.
 ///
 /// If several runs have had the same path, the one that's based on the current branch counts.
-pub async fn list_tracked_parts(context: LandContext<'_>) -> Result<BTreeMap<String, Vec<TrackedPart>>> {
+pub async fn list_tracked_parts(
+    context: LandContext<'_>,
+) -> Result<(BTreeMap<String, Vec<TrackedPart>>, Vec<TeamError>)> {
     let refs = Refs::new(context);
     let branch = refs.git().current_branch()?;
+    let mut errors = Vec::new();
     let mut results = Records(&refs).read_all()?;
     // Someone may have dropped a task in another clone. Ticking also works offline, with what's known here.
     if results.iter().flatten().any(|record| record.is_pushed) {
         match Records(&refs).fetch() {
             Ok(()) => results = Records(&refs).read_all()?,
-            Err(error) => tracing::warn!(%error, "could not fetch the latest records of the runs"),
+            Err(error) => errors.push(error),
         }
     }
 
@@ -30,7 +34,7 @@ pub async fn list_tracked_parts(context: LandContext<'_>) -> Result<BTreeMap<Str
     for result in results {
         match result {
             Ok(record) => records.push(record),
-            Err(error) => tracing::warn!("ignoring a team's run: {error}"),
+            Err(error) => errors.push(error),
         }
     }
     // The runs of the current branch are sorted last, so that they replace the others in `plans`.
@@ -42,7 +46,7 @@ pub async fn list_tracked_parts(context: LandContext<'_>) -> Result<BTreeMap<Str
             plans.insert(path, list_parts(context, record).await?);
         }
     }
-    Ok(plans)
+    Ok((plans, errors))
 }
 
 async fn list_parts(context: LandContext<'_>, mut record: RunRecord) -> Result<Vec<TrackedPart>> {
