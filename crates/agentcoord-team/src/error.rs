@@ -48,7 +48,11 @@ pub enum TeamError {
     SecretInMessage,
 
     #[error("{branch} has been merged or deleted, so its work can no longer be changed there")]
-    AlreadyMerged { branch: String, plan: Option<String> },
+    AlreadyMerged {
+        branch: String,
+        plan: Option<String>,
+        command: String,
+    },
 
     #[error("dropping a task from {branch} was interrupted, so its work is still there")]
     DropInterrupted { branch: String, leftover: String },

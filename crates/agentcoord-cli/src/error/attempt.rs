@@ -67,7 +67,6 @@ impl<'a> LandFlags<'a> {
 
     /// Returns the command for a run's branch, without the options that `land RUN` refuses.
     pub(crate) fn command_for_run(mut self, branch: &str) -> String {
-        self.keep_removed = false;
         self.task = None;
         format!("{} {}", self.command(), shell_quote(branch))
     }

@@ -58,17 +58,13 @@ impl From<TeamError> for CliError {
                 .next("to write to the agent that has it", "agentcoord tell AGENT MESSAGE")
                 .next("to give a team more work", "agentcoord tell RUN MESSAGE")
                 .next("to undo work that has been committed", "git revert COMMIT"),
-            TeamError::AlreadyMerged { plan, .. } => {
-                let team = format!(
-                    "agentcoord team {}",
-                    plan.as_deref().map(shell_quote).unwrap_or_default()
-                );
+            TeamError::AlreadyMerged { plan, command, .. } => {
                 let purpose = match &plan {
                     Some(plan) => format!("for a change, add an item to {plan}, and run"),
                     None => "for a change, add a task, and run".to_owned(),
                 };
                 refused
-                    .next(purpose, team.trim_end())
+                    .next(purpose, command)
                     .next("to undo a merged commit", "git revert COMMIT")
             }
             TeamError::DropInterrupted { leftover, .. } => refused
@@ -249,6 +245,15 @@ impl Attempt<'_> {
             (TeamError::Land(error), _) => self.explain(error),
             (TeamError::NoSuchRun { known, .. }, Self::Run { flags, .. }) => {
                 explain_unknown_run(message, &known, flags)
+            }
+            (
+                error @ TeamError::BaseRewritten {
+                    has_runs_work: true, ..
+                },
+                Self::Run { branch, mut flags },
+            ) => {
+                flags.keep_removed = true;
+                CliError::from(error).next("or to land all of the run again", flags.command_for_run(branch))
             }
             (error, _) => error.into(),
         }

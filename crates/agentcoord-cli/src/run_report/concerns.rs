@@ -142,6 +142,9 @@ fn examine<'a>(report: RunReport<'a>, task: &'a RunTask) -> Concern<'a> {
                 commit.short()
             ));
         }
+        Fate::Landed { .. } if report.0.delivery == Delivery::Unclear && !task.is_merged => {
+            concern.points.extend(report.describe_placement(task));
+        }
         Fate::Lost => concern
             .points
             .push(format!("{state}; if it didn't come from a plan, add it again")),

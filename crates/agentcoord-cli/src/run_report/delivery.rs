@@ -18,7 +18,7 @@ impl RunReport<'_> {
 
         Some(match self.0.delivery {
             _ if self.0.list_merged_drops().next().is_some() => {
-                format!("An older copy of {branch} has been merged into {base}, with work that you've dropped.")
+                format!("{base} has work that you've dropped from {branch}.")
             }
             Delivery::Empty | Delivery::Direct => return None,
             Delivery::Unmerged if has_merged_work => format!("{branch} has more work that hasn't reached {base} yet."),
@@ -31,7 +31,7 @@ impl RunReport<'_> {
             Delivery::Unclear => {
                 format!("It's unclear whether {branch} has been merged: {base} only matches part of it.")
             }
-            Delivery::Deleted => format!("{branch} was deleted before it reached {base}."),
+            Delivery::Deleted => format!("{branch} has been deleted, and {base} doesn't have its work."),
         })
     }
 
@@ -54,7 +54,7 @@ impl RunReport<'_> {
                 format!("Its work has been changed by hand, so check whether {place} still has what you wanted.")
             }
             (Fate::Missing { .. }, Delivery::Deleted) => {
-                format!("Its work was removed with {branch}, before it reached {base}.")
+                format!("Its work was removed with {branch}, and {base} doesn't have it.")
             }
             (Fate::Missing { .. }, _) => format!("Its work has been removed, so {place} doesn't have it."),
             (Fate::Landed { .. }, delivery) if task.is_merged || delivery == Delivery::Direct => {
@@ -81,9 +81,14 @@ impl RunReport<'_> {
             Some(NextStep::TakeCommits(command)) => Some(("Pull its new commits", command)),
             Some(NextStep::Push(command)) => Some(("Push your rewrite", command)),
             Some(NextStep::Settle(command)) => Some(("If the rest is unwanted", command)),
+            Some(NextStep::Restore(command)) => Some(("Restore its branch", command)),
         };
         let pull_request = self.0.pull_request.clone().map(|link| ("Get the PR merged", link));
-        let land = self.0.land_command.clone().map(|command| ("Land it", command));
+        let purpose = match self.0.delivery {
+            Delivery::Unclear => "If you want the rest",
+            _ => "Land it",
+        };
+        let land = self.0.land_command.clone().map(|command| (purpose, command));
         [step, pull_request, land].into_iter().flatten().collect()
     }
 }

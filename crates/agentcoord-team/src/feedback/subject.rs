@@ -103,11 +103,13 @@ impl<'a> Subject<'a> {
         let record = &self.record;
         let tips = Tips::read(self.context, record)?.at(self.tip.as_ref(), self.base.as_ref());
         let is_earlier = entry.map_or(Ok(false), |entry| self.is_from_earlier_run(entry))?;
+        let state = read_state(self.context, record, tips)?;
 
-        if is_earlier || !read_state(self.context, record, tips)?.takes_feedback() {
+        if is_earlier || !state.takes_feedback() {
             return Err(TeamError::AlreadyMerged {
                 branch: record.target.clone(),
                 plan: record.plan.clone(),
+                command: state.standing.command,
             });
         }
         Ok(())

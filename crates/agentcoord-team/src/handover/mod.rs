@@ -45,7 +45,7 @@ pub struct Handover<'a> {
 
 impl<'a> Handover<'a> {
     /// Finds the run that has this target, and makes sure that no runner is working on it.
-    pub async fn open(context: LandContext<'a>, branch: &str, uses_pull_request: bool) -> Result<Self> {
+    pub async fn open(context: LandContext<'a>, branch: &str, options: &Options) -> Result<Self> {
         let refs = Refs::new(context);
         Records(&refs).fetch()?;
         let (mut record, base) = find_run_and_base(&refs, branch)?;
@@ -59,14 +59,16 @@ impl<'a> Handover<'a> {
 
         let tip = guards::find_reviewed_tip(&refs, branch)?;
         let on_base = context.landing_on(&base);
-        refs.ensure_base_is_intact(
-            record.list_landed().map(|(_, commit)| commit),
-            branch,
-            &tip,
-            &base,
-            &on_base.resolve_target()?,
-        )?;
-        let base_tip = on_base.fetch_target_for(uses_pull_request)?;
+        if !options.keeps_removed {
+            refs.ensure_base_is_intact(
+                record.list_landed().map(|(_, commit)| commit),
+                branch,
+                &tip,
+                &base,
+                &on_base.resolve_target()?,
+            )?;
+        }
+        let base_tip = on_base.fetch_target_for(options.uses_pull_request)?;
 
         // A runner that was killed hasn't recorded its landings.
         let store = context.invocation.store().await?;
@@ -75,7 +77,7 @@ impl<'a> Handover<'a> {
         let state = read_state(context, &record, tips.clone())?;
 
         // A pull request gets its own review, and its branch may have been deleted by merging it.
-        if !uses_pull_request {
+        if !options.uses_pull_request {
             guards::ensure_not_landed_elsewhere(&refs, &record, &state, &tip, (&base, &base_tip))?;
             if tips.pull_request.is_none() {
                 guards::ensure_review_is_not_bypassed(&state, &base, tips.pushed)?;
@@ -101,18 +103,13 @@ impl<'a> Handover<'a> {
         })
     }
 
-    /// Returns the path of the run's plan.
-    pub fn plan(&self) -> Option<&str> {
-        self.record.plan.as_deref()
-    }
-
     /// Names the whole run after its plan. If it has just one task, a squash can keep that task's own message.
     fn name_run(&self, is_squashed: bool) -> Result<Option<String>> {
         let subjects = self.list_subjects()?;
         if let Some(title) = self.plan.as_ref().and_then(LandedPlan::title) {
             return Ok(Some(to_subject(&title, &subjects)));
         }
-        let title = match (&subjects[..], self.plan()) {
+        let title = match (&subjects[..], &self.record.plan) {
             ([], _) => return Ok(None),
             ([_], _) if is_squashed => return Ok(None),
             ([only], _) => return Ok(Some(only.clone())),

@@ -169,14 +169,23 @@ impl Team {
             return Ok(Situation::StartFromBase(base));
         }
 
-        self.refs.ensure_base_is_intact(
+        let has_base = self.refs.git().is_ancestor(&base.commit, tip)?;
+        let intact = self.refs.ensure_base_is_intact(
             survey.record.list_landed().map(|(_, commit)| commit),
             &self.target,
             tip,
             &base.branch,
             &base.commit,
-        )?;
-        if !self.refs.git().is_ancestor(&base.commit, tip)? {
+        );
+        match intact {
+            // The person has undone a merge of this run, and wants more work on it. `land` still asks before it returns.
+            Err(TeamError::BaseRewritten {
+                has_runs_work: true, ..
+            }) if has_base => {}
+            result => result?,
+        }
+
+        if !has_base {
             Ok(Situation::BaseHasMoved { base, tip })
         } else if base.commit == *tip {
             Ok(Situation::StartFromBase(base))

@@ -106,6 +106,12 @@ impl Team {
             }
             _ => {}
         }
+        // Undoing a landing takes away its ticks, but that's no request to do the work again.
+        if state.delivery == Delivery::Unmerged && record.merged_at.is_some() {
+            for entry in record.entries.iter_mut().filter(|entry| !entry.is_earlier) {
+                entry.ticked_in = None;
+            }
+        }
         // Without a base, the target is the person's own branch, which is never forced.
         if keeps_target && base.is_some() && !self.options.starts_over {
             self.refs.ensure_review_is_kept(&target)?;

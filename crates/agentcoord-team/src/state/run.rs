@@ -95,7 +95,7 @@ pub enum Delivery {
     Merged,
     /// The base has some of the work, and git can't tell whether the rest has been rejected.
     Unclear,
-    /// The branch has been deleted without being merged.
+    /// The branch has been deleted, and the base has none of its work.
     Deleted,
     /// The tasks land on a branch of the person's own, so there's nothing to merge.
     Direct,
@@ -123,6 +123,8 @@ pub enum NextStep {
     AwaitPullRequest,
     /// It may have been merged. The command says that it has, and keeps the branch under another name.
     Settle(String),
+    /// Its landing has been undone. The command brings back its branch.
+    Restore(String),
 }
 
 /// How a run that has stopped went.

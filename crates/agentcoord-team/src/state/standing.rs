@@ -187,11 +187,20 @@ fn write_command(context: LandContext<'_>, record: &RunRecord, start: Option<Las
     }
 
     let words: Vec<String> = arguments.iter().map(|word| shell_quote(word)).collect();
-    let command = format!("agentcoord {}", words.join(" "));
-    if dir == settings.cwd {
-        return command;
+    let mut command = format!("agentcoord {}", words.join(" "));
+    if dir != settings.cwd {
+        command = format!("cd {} && {command}", shell_quote(&dir.to_string_lossy()));
     }
-    format!("cd {} && {command}", shell_quote(&dir.to_string_lossy()))
+    let checked_out = context.checkout.git.current_branch().unwrap_or_default();
+    leave_branch_first(record, checked_out.as_deref(), command)
+}
+
+/// Neither `team` nor `land` works while the run's own branch is checked out.
+pub(super) fn leave_branch_first(record: &RunRecord, checked_out: Option<&str>, command: String) -> String {
+    match &record.base {
+        Some(base) if checked_out == Some(&record.target) => format!("git switch {} && {command}", shell_quote(base)),
+        _ => command,
+    }
 }
 
 fn open(dir: &Path) -> DurableFile<LastStart> {

@@ -18,7 +18,7 @@ use crate::error::LandFlags;
 pub(crate) struct Args {
     /// The branch of a team's run, such as team/plan, to land on the branch that the run started from [default: the
     /// branch that's checked out]
-    #[arg(value_name = "RUN", conflicts_with_all = ["wait", "no_wait", "task", "next", "keep_removed"])]
+    #[arg(value_name = "RUN", conflicts_with_all = ["wait", "no_wait", "task", "next"])]
     pub(super) run: Option<String>,
     /// Squash the branch into a single commit
     #[arg(long)]

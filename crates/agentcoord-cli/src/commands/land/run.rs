@@ -26,10 +26,23 @@ pub(super) async fn land_run(
 ) -> Result<View, CliError> {
     let flags = args.flags();
     let attempt = Attempt::Run { branch, flags };
-    let handover = Handover::open(queue, branch, args.pr).await;
+    let mut options = Options {
+        is_squashed: args.squash,
+        uses_pull_request: args.pr,
+        keeps_removed: args.keep_removed,
+        auto_merge: AutoMergeScope::of(context.settings()),
+        ..Options::default()
+    };
+    let handover = Handover::open(queue, branch, &options).await;
     let handover = handover.map_err(|error| attempt.explain_team_error(error))?;
     let base = &handover.base;
-    let options = build_options(context, branch, args).await;
+
+    // The run's report becomes the pull request's description. A run can land without one.
+    if args.pr
+        && let Ok(run) = read_run(context, branch).await
+    {
+        options.description = Some(RunReport(&run).to_markdown());
+    }
 
     let mut signals = Signals::catch_termination()?;
     let progress_row = if context.options().quiet {
@@ -55,24 +68,6 @@ pub(super) async fn land_run(
         ));
     }
     Ok(view)
-}
-
-async fn build_options(context: &Context, branch: &str, args: &Args) -> Options {
-    // The run's report becomes the pull request's description. A run can land without one.
-    let mut description = None;
-    if args.pr
-        && let Ok(run) = read_run(context, branch).await
-    {
-        description = Some(RunReport(&run).to_markdown());
-    }
-
-    Options {
-        is_squashed: args.squash,
-        uses_pull_request: args.pr,
-        auto_merge: AutoMergeScope::of(context.settings()),
-        description,
-        ..Options::default()
-    }
 }
 
 /// Builds the result for a branch that has landed or didn't need to, and an error for any other outcome. `again` is the
@@ -117,13 +112,11 @@ fn view_landing(
 
 /// Adds the two ways of bringing a run's branch up to date with its base.
 fn suggest_merging_base(error: CliError, handover: &Handover<'_>, branch: &str, again: &str) -> CliError {
-    let plan = handover.plan().map(shell_quote).unwrap_or_default();
-
     // Each start of a run merges its base, with an agent's help if that conflicts or fails the check.
     error
         .next(
-            format!("to have an agent bring {branch} up to date, repeat your"),
-            format!("agentcoord team {plan}"),
+            format!("to have an agent bring {branch} up to date"),
+            &handover.state.standing.command,
         )
         .next("and then", again)
         .next(
@@ -203,7 +196,7 @@ fn describe_items(context: &Context, run: &RunState) {
         list(Fate::is_changed_by_hand),
     );
     note(
-        "these items were dropped after an older copy had been merged, so make sure that they're unticked",
+        "these dropped items had already been merged, so check whether this has removed their work, and untick them",
         run.list_merged_drops().map(|task| &task.name).collect(),
     );
     note(

@@ -53,7 +53,7 @@ fn merge_that_was_undone_or_outdated_is_not_taken_for_a_success() {
         0,
         &format!("{drop}; git merge -q --squash pushed; git commit -q --no-edit"),
     );
-    run(project, 8, "agentcoord inbox --check").assert_mentions(&["An older copy"]);
+    run(project, 8, "agentcoord inbox --check").assert_mentions(&["main has work that you've dropped"]);
     let report = run(project, 0, "agentcoord report team/plan");
     let undo = report.stdout.split('`').nth(1).unwrap();
     run(
@@ -61,6 +61,37 @@ fn merge_that_was_undone_or_outdated_is_not_taken_for_a_success() {
         0,
         &format!("{undo} --no-edit; test ! -e T2; agentcoord inbox --check"),
     );
+}
+
+#[test]
+fn advice_gets_a_late_change_to_main() {
+    let project = &project(&["T1"], "touch $task");
+    let follow = |exit, script: &str, command| {
+        let output = run(project, exit, script);
+        run(project, 0, output.find_command(command));
+        output
+    };
+    run(project, 0, "git tag before; team; git tag pushed team/plan");
+    save_state(project);
+
+    // The person lands the run, and then thinks of something.
+    run(project, 0, "agentcoord land team/plan");
+    run(project, 5, "agentcoord tell T1 More").assert_mentions(&["-- sh "]);
+    follow(
+        0,
+        "git reset -q --hard before; agentcoord report team/plan",
+        "git branch",
+    );
+    follow(0, "git switch -q team/plan; agentcoord tell T1 More", "git switch");
+    follow(5, "agentcoord land team/plan", "agentcoord land");
+    assert_eq!(project.files(), "Follow PLAN.md T1 f");
+
+    // Someone merges a copy from before the change.
+    restore_state(project);
+    let merge = "git merge -q --squash pushed; git commit -qm Improve";
+    run(project, 0, &format!("agentcoord tell T1 More; team; {merge}"));
+    follow(0, "agentcoord report team/plan", "agentcoord land").assert_mentions(&["main doesn't match it"]);
+    assert_eq!(project.files(), "Follow PLAN.md T1 f");
 }
 
 #[test]

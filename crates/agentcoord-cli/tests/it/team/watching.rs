@@ -97,7 +97,7 @@ fn dashboard_says_where_the_work_is_and_refuses_what_comes_too_late() {
         server
             .get("/runs/team/plan?open=1")
             .body
-            .contains("deleted before it reached main")
+            .contains("has been deleted, and main")
     );
     project.sh("repo", &format!("git merge -q --squash {tip}; git commit -q --no-edit"));
     assert!(server.get("/tasks/T1").body.contains("Its work is on main."));

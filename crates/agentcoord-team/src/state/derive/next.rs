@@ -4,19 +4,22 @@ use agentcoord_system::quote::shell_quote;
 
 use crate::state::facts::RunFacts;
 use crate::state::run::{Delivery, NextStep, RunState};
+use crate::state::standing::leave_branch_first;
 use crate::state::task::Fate;
 use crate::state::tips::PushedCopy;
 
 /// Returns the next step, and the command that lands the run if that would work.
 pub(super) fn choose_next_step(facts: &RunFacts, state: &RunState) -> (Option<NextStep>, Option<String>) {
     if let Some(step) = find_obstacle(facts, state) {
-        return (Some(step), None);
+        // Only the person knows whether the rest was rejected. With a remote, `land` may find that it was, and refuse.
+        let can_land = matches!(step, NextStep::Settle(_)) && !facts.record.is_pushed;
+        return (Some(step), can_land.then(|| facts.to_land("agentcoord land")));
     }
 
     let any = |test: fn(&Fate) -> bool| state.tasks.iter().any(|task| test(&task.fate));
     let has_work = any(|fate| matches!(fate, Fate::Landed { .. }) || fate.is_changed_by_hand());
     let can_land = state.delivery == Delivery::Unmerged && (has_work || !state.unplanned.is_empty());
-    let land = can_land.then(|| facts.off_the_branch(&format!("agentcoord land {}", shell_quote(&state.target))));
+    let land = can_land.then(|| facts.to_land("agentcoord land"));
 
     // A question or a failure has advice of its own. Missing work makes `team` ask, whereas `land` just leaves it out.
     let can_continue =
@@ -40,6 +43,13 @@ fn find_obstacle(facts: &RunFacts, state: &RunState) -> Option<NextStep> {
         && let (Some(base), Some(fetched)) = (&state.base, &facts.tips.fetched_base)
     {
         return Some(NextStep::Pull(facts.to_pull(base, &fetched.remote, &fetched.branch)));
+    }
+    // A pushed record may name a landing that this clone has yet to fetch.
+    if state.delivery == Delivery::Deleted
+        && !facts.record.is_pushed
+        && let Some(merged) = &facts.record.merged_at
+    {
+        return Some(NextStep::Restore(format!("git branch {branch} {}", merged.short())));
     }
     if state.delivery == Delivery::Unmerged {
         match &facts.tips.pushed {
@@ -72,9 +82,7 @@ fn find_obstacle(facts: &RunFacts, state: &RunState) -> Option<NextStep> {
             return Some(NextStep::AwaitPullRequest);
         }
         // Waiting would get it merged without the latest work.
-        return Some(NextStep::Land(
-            facts.off_the_branch(&format!("{} {branch}", request.command)),
-        ));
+        return Some(NextStep::Land(facts.to_land(&request.command)));
     }
     if state.delivery == Delivery::Unclear && facts.tips.has_local_branch {
         let spare = shell_quote(&facts.spare_name);
@@ -89,17 +97,13 @@ impl RunFacts {
         if self.standing.is_listening && self.record.entries.iter().any(|entry| entry.outcome.is_none()) {
             return NextStep::Wait;
         }
-        NextStep::Continue(self.off_the_branch(&self.standing.command))
+        NextStep::Continue(self.standing.command.clone())
     }
 
-    /// Neither `team` nor `land` works while the run's own branch is checked out.
-    fn off_the_branch(&self, command: &str) -> String {
-        match &self.record.base {
-            Some(base) if self.checked_out.as_ref() == Some(&self.record.target) => {
-                format!("git switch {} && {command}", shell_quote(base))
-            }
-            _ => command.to_owned(),
-        }
+    /// Completes a `land` command with the run's branch.
+    fn to_land(&self, command: &str) -> String {
+        let command = format!("{command} {}", shell_quote(&self.record.target));
+        leave_branch_first(&self.record, self.checked_out.as_deref(), command)
     }
 
     /// Writes the command that brings a remote's branch into a `local` one, and leaves the person where they are.

@@ -38,10 +38,10 @@ const REVIEWS: &[(&str, &str, &[Given], &str)] = &[
     ("T+ T+",    "A+ A?",    &[Proven(Proof::Squash)],    "merged: merged merged, superseded"),
 
     // If the base only has part of it, the person has to say whether the rest was rejected.
-    ("T+ T+",    "T+ A-",    &[],                         "unclear: merged landed, settle"),
-    ("T+ T+",    "A+ A?",    &[],                         "unclear: merged landed, settle"),
-    ("T+ T+",    "A+ A-",    &[Proven(Proof::Squash)],    "unclear: merged landed, settle"),
-    ("T+ T+",    "A? A-",    &[Proven(Proof::PartialSquash)], "unclear: landed landed, settle"),
+    ("T+ T+",    "T+ A-",    &[],                         "unclear: merged landed, settle or land"),
+    ("T+ T+",    "A+ A?",    &[],                         "unclear: merged landed, settle or land"),
+    ("T+ T+",    "A+ A-",    &[Proven(Proof::Squash)],    "unclear: merged landed, settle or land"),
+    ("T+ T+",    "A? A-",    &[Proven(Proof::PartialSquash)], "unclear: landed landed, settle or land"),
     ("T+ T+",    "T+ A-",    &[FirstIsShared],            "unmerged: merged landed, land"),
     ("T+",       "A?",       &[],                         "unmerged: landed, land"),
 
