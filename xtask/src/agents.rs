@@ -47,7 +47,8 @@ pub(crate) fn prepare(which: Which) -> Result<()> {
 /// Has real coding agents compete for the same file.
 pub(crate) fn meet() -> Result<()> {
     let place = place();
-    command::run(&mut command::cargo(&["build", "-p", "agentcoord-cli"]))?;
+    // The examples bring in the dev-dependencies, so this reuses the tests' build.
+    command::run(&mut command::cargo(&["build", "--workspace", "--bins", "--examples"]))?;
     fs::create_dir_all(place.join("bin"))?;
     fs::copy(
         command::root().join("target/debug/agentcoord"),
