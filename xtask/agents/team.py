@@ -167,7 +167,7 @@ def do_chores(agent: Any, is_allowed: bool, server: Any) -> None:
         check(task["state"] == "landed" and task["remarks"] == [] and "tested one" in str(server.results), said)
         check(run(scene, "git show team/plan:src/a.rs; git ls-tree team/plan a.rs b.rs") == BEFORE.upper(), said)
     else:
-        refused = {Codex: "git mv", Opencode: ".env"}.get(kind, "python3 format.py")
+        refused = {Codex: "outside its sandbox", Opencode: ".env"}.get(kind, "python3 format.py")
         check(any("refused" in remark and refused in remark for remark in task["remarks"]), said)
 
 

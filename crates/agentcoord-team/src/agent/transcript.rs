@@ -88,6 +88,11 @@ impl Transcript {
     pub(super) fn read_stderr(&mut self, line: &str) {
         let retry_log = self.product.and_then(|product| product.retry_log);
         self.is_held_up |= retry_log.is_some_and(|words| line.contains(words));
+
+        let escalation_log = self.product.and_then(|product| product.escalation_log);
+        if escalation_log.is_some_and(|words| line.contains(words)) {
+            self.record(AgentEvent::Refusal("run a command outside its sandbox".to_owned()));
+        }
         append(&mut self.stderr, line);
     }
 

@@ -28,6 +28,7 @@ pub(super) const PRODUCT: Product = Product {
     reports_cost: true,
     statuses: &[],
     retry_log: None,
+    escalation_log: None,
 };
 
 fn decode(event: &Value) -> Vec<AgentEvent> {

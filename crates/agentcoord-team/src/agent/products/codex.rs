@@ -39,6 +39,7 @@ pub(super) const PRODUCT: Product = Product {
     reports_cost: false,
     statuses: &[],
     retry_log: None,
+    escalation_log: Some("cannot ask for escalated permissions"),
 };
 
 /// The settings and options that choose an approval policy, or may do so.

@@ -26,6 +26,7 @@ pub(super) const PRODUCT: Product = Product {
     reports_cost: false,
     statuses: &[],
     retry_log: None,
+    escalation_log: None,
 };
 
 fn decode(event: &Value) -> Vec<AgentEvent> {

@@ -27,6 +27,7 @@ pub(super) const PRODUCT: Product = Product {
     reports_cost: false,
     statuses: &[(173, 429), (145, 401), (41, 401)],
     retry_log: None,
+    escalation_log: None,
 };
 
 fn decode(event: &Value) -> Vec<AgentEvent> {

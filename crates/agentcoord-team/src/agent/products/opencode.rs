@@ -32,6 +32,7 @@ pub(super) const PRODUCT: Product = Product {
     reports_cost: true,
     statuses: &[],
     retry_log: Some("message=\"stream error\""),
+    escalation_log: None,
 };
 
 fn decode(event: &Value) -> Vec<AgentEvent> {

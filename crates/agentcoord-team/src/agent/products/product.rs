@@ -44,4 +44,6 @@ pub struct Product {
     pub(in crate::agent) statuses: &'static [(i32, u64)],
     /// What it logs before it retries a request, if it waits out a usage limit without any other sign.
     pub(in crate::agent) retry_log: Option<&'static str>,
+    /// What it logs when it refuses to run a command outside its sandbox, if it reports no event for that.
+    pub(in crate::agent) escalation_log: Option<&'static str>,
 }
