@@ -178,7 +178,7 @@ impl Team {
             &base.commit,
         );
         match intact {
-            // The person has undone a merge of this run, and wants more work on it. `land` still asks before it returns.
+            // The person has undone a merge of this run. It can continue, but landing it takes `--keep-removed`.
             Err(TeamError::BaseRewritten {
                 has_runs_work: true, ..
             }) if has_base => {}

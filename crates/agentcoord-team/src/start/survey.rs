@@ -106,7 +106,7 @@ impl Team {
             }
             _ => {}
         }
-        // Undoing a landing takes away its ticks, but that's no request to do the work again.
+        // Undoing a landing also unticks the plan, which doesn't mean that the work should be redone.
         if state.delivery == Delivery::Unmerged && record.merged_at.is_some() {
             for entry in record.entries.iter_mut().filter(|entry| !entry.is_earlier) {
                 entry.ticked_in = None;
