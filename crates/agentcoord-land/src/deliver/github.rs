@@ -80,6 +80,12 @@ impl Listing {
         Some(&self.find(number, "MERGED")?.merge_commit.as_ref()?.oid)
     }
 
+    /// Returns whether a pull request was merged while its branch was at `head`.
+    pub(super) fn was_merged_at(&self, head: &CommitId) -> bool {
+        let mut nodes = self.pull_requests.nodes.iter();
+        nodes.any(|node| node.state == "MERGED" && node.head_ref_oid.as_ref() == Some(head))
+    }
+
     fn find(&self, number: u64, state: &str) -> Option<&Node> {
         let mut nodes = self.pull_requests.nodes.iter();
         nodes.find(|node| node.number == number && node.state == state)

@@ -59,11 +59,11 @@ impl PullRequest<'_> {
     ) -> Result<Option<CommitId>> {
         let github = GitHub::for_remote(self.git, self.remote, self.interrupt)?;
         // Nothing is pushed unless gh works. A reviewer may also have merged an earlier version during the check.
-        github.list(self.branch, self.interrupt)?;
+        let earlier = github.list(self.branch, self.interrupt)?;
         if self.has_target_moved(state)? {
             return Ok(None);
         }
-        self.push()?;
+        self.push(&earlier)?;
 
         let listing = self.ensure_open(&github, &state.base)?;
         let not_found = || LandError::PullRequest("gh opened a pull request, but GitHub doesn't list it".to_owned());
@@ -193,8 +193,9 @@ impl PullRequest<'_> {
         }
     }
 
-    /// Replaces the branch on the remote, unless it has commits that we've never had.
-    fn push(&self) -> Result<()> {
+    /// Replaces the branch on the remote, unless it has commits that we've never had, and that none of its `earlier`
+    /// pull requests has merged. By default, GitHub keeps a branch after merging it.
+    fn push(&self, earlier: &Listing) -> Result<()> {
         let git = self.git;
         let name = branch_ref(self.branch);
         let last_pushed = pushed_ref(self.remote, self.branch);
@@ -211,6 +212,7 @@ impl PullRequest<'_> {
 
         if let Some(theirs) = &theirs
             && git.find_commit(&last_pushed)?.as_ref() != Some(theirs)
+            && !earlier.was_merged_at(theirs)
             && !self.is_known(theirs)?
         {
             return Err(LandError::RemoteBranchChanged {
