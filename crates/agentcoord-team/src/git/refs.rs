@@ -8,10 +8,7 @@ use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord_git::{
     Attributes, Checkout, CommitId, Git, GitError, Interrupt, RepoPath, TreeEntry, TreeId, branch_ref,
 };
-use agentcoord_land::{
-    Delivery, LandContext, LandError, Target, ensure_nothing_is_restored, find_free_name, follow, push_branch,
-    record_merge,
-};
+use agentcoord_land::{Delivery, LandContext, LandError, Target, find_free_name, follow, push_branch, record_merge};
 use agentcoord_system::files;
 use agentcoord_util::digest::short_digest;
 
@@ -283,32 +280,6 @@ impl Refs {
         let name = find_free_name(git, &format!("{branch}-earlier"))?;
         git.update_refs([(branch_ref(&name), Some(old))])?;
         Ok(Some(name))
-    }
-
-    /// Fails if `branch`, at `tip`, has commits that have since been amended or taken off `base`, which is at `current`.
-    /// `landed` has the commits of its run's tasks.
-    pub(crate) fn ensure_base_is_intact<'a>(
-        &self,
-        landed: impl Iterator<Item = &'a CommitId>,
-        branch: &str,
-        tip: &CommitId,
-        base: &str,
-        current: &CommitId,
-    ) -> Result<()> {
-        let base = Target {
-            branch: base.to_owned(),
-            delivery: self.remote.clone().map_or(Delivery::Local, Delivery::Push),
-        };
-        match ensure_nothing_is_restored(self.git(), &base, current, tip) {
-            Err(LandError::RestoresRemoved(returning)) => Err(TeamError::BaseRewritten {
-                branch: branch.to_owned(),
-                has_runs_work: !self.git().filter_ancestors(landed, &returning.last)?.is_empty(),
-                returning,
-            }),
-            // The caller has a better message for that.
-            Err(LandError::UnrelatedHistory) => Ok(()),
-            result => Ok(result?),
-        }
     }
 
     /// Like [`Git::is_ancestor`], for a commit that may have been garbage-collected or never fetched.

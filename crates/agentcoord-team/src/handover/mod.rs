@@ -24,7 +24,7 @@ use crate::git::refs::Refs;
 use crate::handover::review::close_review;
 use crate::record::dir::name_task_branch;
 use crate::record::{EntryKind, Records, RunRecord};
-use crate::state::{self, RunState, read_state};
+use crate::state::{self, RunState, ensure_base_is_intact, read_state};
 use crate::team::lock_runner;
 
 /// A run that's about to be landed. No runner can start on it in the meantime.
@@ -60,13 +60,7 @@ impl<'a> Handover<'a> {
         let tip = guards::find_reviewed_tip(&refs, branch)?;
         let on_base = context.landing_on(&base);
         if !options.keeps_removed {
-            refs.ensure_base_is_intact(
-                record.list_landed().map(|(_, commit)| commit),
-                branch,
-                &tip,
-                &base,
-                &on_base.resolve_target()?,
-            )?;
+            ensure_base_is_intact(&refs, &record, (branch, &tip), (&base, &on_base.resolve_target()?))?;
         }
         let base_tip = on_base.fetch_target_for(options.uses_pull_request)?;
 

@@ -10,6 +10,7 @@ use crate::error::{Result, TeamError};
 use crate::git::refs::Position;
 use crate::plan::{Ticker, Versions, parse};
 use crate::record::{Entry, RunRecord};
+use crate::state::ensure_base_is_intact;
 use crate::team::Team;
 
 /// Where the target has to go.
@@ -170,12 +171,11 @@ impl Team {
         }
 
         let has_base = self.refs.git().is_ancestor(&base.commit, tip)?;
-        let intact = self.refs.ensure_base_is_intact(
-            survey.record.list_landed().map(|(_, commit)| commit),
-            &self.target,
-            tip,
-            &base.branch,
-            &base.commit,
+        let intact = ensure_base_is_intact(
+            &self.refs,
+            &survey.record,
+            (&self.target, tip),
+            (&base.branch, &base.commit),
         );
         match intact {
             // The person has undone a merge of this run. It can continue, but landing it takes `--keep-removed`.

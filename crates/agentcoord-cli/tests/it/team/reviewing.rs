@@ -65,7 +65,7 @@ fn merge_that_was_undone_or_outdated_is_not_taken_for_a_success() {
 
 #[test]
 fn advice_gets_a_late_change_to_main() {
-    let project = &project(&["T1"], "touch $task");
+    let project = &project(&["T1", "T2"], "touch $task");
     let follow = |exit, script: &str, command| {
         let output = run(project, exit, script);
         run(project, 0, output.find_command(command));
@@ -75,23 +75,25 @@ fn advice_gets_a_late_change_to_main() {
     save_state(project);
 
     // The person lands the run, and then thinks of something.
-    run(project, 0, "agentcoord land team/plan");
-    run(project, 5, "agentcoord tell T1 More").assert_mentions(&["-- sh "]);
-    follow(
-        0,
-        "git reset -q --hard before; agentcoord report team/plan",
-        "git branch",
-    );
-    follow(0, "git switch -q team/plan; agentcoord tell T1 More", "git switch");
-    follow(5, "agentcoord land team/plan", "agentcoord land");
-    assert_eq!(project.files(), "Follow PLAN.md T1 f");
+    for flag in ["", "--squash"] {
+        run(project, 0, &format!("agentcoord land team/plan {flag}"));
+        run(project, 5, "agentcoord tell T1 More").assert_mentions(&["-- sh "]);
+        follow(
+            0,
+            "git reset -q --hard before; agentcoord report team/plan",
+            "git branch",
+        );
+        follow(0, "git switch -q team/plan; agentcoord tell T1 More", "git switch");
+        follow(5, "agentcoord land team/plan", "agentcoord land");
+        assert_eq!(project.files(), "Follow PLAN.md T1 T2 f");
+        restore_state(project);
+    }
 
     // Someone merges a copy from before the change.
-    restore_state(project);
     let merge = "git merge -q --squash pushed; git commit -qm Improve";
     run(project, 0, &format!("agentcoord tell T1 More; team; {merge}"));
     follow(0, "agentcoord report team/plan", "agentcoord land").assert_mentions(&["main doesn't match it"]);
-    assert_eq!(project.files(), "Follow PLAN.md T1 f");
+    assert_eq!(project.files(), "Follow PLAN.md T1 T2 f");
 }
 
 #[test]
