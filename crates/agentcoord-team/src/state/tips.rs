@@ -21,6 +21,8 @@ pub(crate) struct Tips {
     /// The remote's copy of the base, if it has commits that `base` lacks, or may have merged the pull request.
     pub(crate) fetched_base: Option<Upstream>,
     pub(crate) pull_request: Option<OpenPullRequest>,
+    /// Whether the branch has changes that its pull request lacks.
+    pub(crate) is_pull_request_behind: bool,
     /// Whether other machines may have landed commits that this clone has yet to fetch.
     pub(crate) may_be_behind: bool,
 }
@@ -56,10 +58,18 @@ impl Tips {
         };
 
         // A new branch may track the one that it was created from, which is no copy of it.
-        if let Some(upstream) = find_upstream(refs, &record.target)?
-            && upstream.branch == record.target
+        let copy = find_upstream(refs, &record.target)?.filter(|upstream| upstream.branch == record.target);
+        if let Some(copy) = &copy {
+            tips.add_pushed_copy(refs, record, copy.clone())?;
+        }
+        if let (Some(request), Some(tip)) = (&tips.pull_request, &tips.branch)
+            && *tip != request.tip
         {
-            tips.add_pushed_copy(refs, record, upstream)?;
+            // The new commits may have been pulled from the pull request, or pushed to it with git.
+            tips.is_pull_request_behind = match &copy {
+                Some(copy) => !refs.is_merged(tip, &copy.commit)?,
+                None => true,
+            };
         }
         if let Some(base) = &record.base {
             tips.add_base(refs, record, base)?;

@@ -78,11 +78,11 @@ fn find_obstacle(facts: &RunFacts, state: &RunState) -> Option<NextStep> {
         });
     }
     if let (Some(_), Some(request)) = (&state.pull_request, &facts.tips.pull_request) {
-        if state.tip.as_ref() == Some(&request.tip) {
-            return Some(NextStep::AwaitPullRequest);
-        }
         // Waiting would get it merged without the latest work.
-        return Some(NextStep::Land(facts.to_land(&request.command)));
+        if facts.tips.is_pull_request_behind {
+            return Some(NextStep::Land(facts.to_land(&request.command)));
+        }
+        return Some(NextStep::AwaitPullRequest);
     }
     if state.delivery == Delivery::Unclear && facts.tips.has_local_branch {
         let spare = shell_quote(&facts.spare_name);

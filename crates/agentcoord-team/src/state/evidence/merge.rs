@@ -3,6 +3,7 @@
 use agentcoord_git::{Attributes, CommitId};
 use agentcoord_land::has_landed;
 
+use super::presence::{Presence, Testimony};
 use crate::error::Result;
 use crate::git::refs::Refs;
 use crate::plan::TrackedPlan;
@@ -24,14 +25,31 @@ pub(in crate::state) enum Proof {
     Complete,
 }
 
-pub(super) fn find_proof(refs: &Refs, record: &RunRecord, tip: &CommitId, base: &CommitId) -> Result<Proof> {
+pub(super) fn find_proof(
+    refs: &Refs,
+    record: &RunRecord,
+    on_branch: &Testimony,
+    tip: &CommitId,
+    base: &CommitId,
+) -> Result<Proof> {
     if refs.is_merged(tip, base)? {
         return Ok(Proof::Complete);
     }
 
     let git = refs.git();
     let landed = record.list_landed().map(|(entry, _)| entry);
-    let items: Vec<&Entry> = landed.filter(|entry| entry.kind() == EntryKind::Item).collect();
+    let mut items: Vec<&Entry> = landed.filter(|entry| entry.kind() == EntryKind::Item).collect();
+
+    // `land --pr` leaves an item open if a person has removed or changed its work, so a squash may lack that tick.
+    let is_done = |entry: &&Entry| {
+        on_branch
+            .get(&entry.mark)
+            .is_none_or(|one| one.judge() == Presence::Present)
+    };
+    if items.iter().any(is_done) {
+        items.retain(is_done);
+    }
+
     let plan = record.plan.as_deref().and_then(|name| TrackedPlan::new(refs, name));
     let (Some(plan), Some(fork)) = (plan, git.merge_base(base, tip)?) else {
         return Ok(Proof::None);

@@ -68,12 +68,13 @@ impl Evidence {
         }
         let Some(base) = &tips.base else { return Ok(evidence) };
 
-        evidence.on_base = inquiry.examine_base(tips.branch.as_ref(), base)?;
+        evidence.on_base = inquiry.examine_base(tips.branch.as_ref(), &evidence.on_branch, base)?;
         if evidence.on_base.has_recorded_end {
             return Ok(evidence);
         }
         if let Some(fetched) = &tips.fetched_base {
-            evidence.on_fetched_base = Some(inquiry.examine_base(tips.branch.as_ref(), &fetched.commit)?);
+            evidence.on_fetched_base =
+                Some(inquiry.examine_base(tips.branch.as_ref(), &evidence.on_branch, &fetched.commit)?);
         }
         evidence.leftovers = list_leftovers(refs, record, tips)?;
         Ok(evidence)
@@ -81,7 +82,7 @@ impl Evidence {
 }
 
 impl Inquiry<'_> {
-    fn examine_base(&self, branch: Option<&CommitId>, base: &CommitId) -> Result<BaseEvidence> {
+    fn examine_base(&self, branch: Option<&CommitId>, on_branch: &Testimony, base: &CommitId) -> Result<BaseEvidence> {
         let refs = self.refs;
         let mut evidence = BaseEvidence {
             tasks: self.ask_history(base)?,
@@ -107,7 +108,7 @@ impl Inquiry<'_> {
         }
 
         if let Some(tip) = branch.or(self.left_at.as_ref()) {
-            evidence.proof = find_proof(refs, self.record, tip, base)?;
+            evidence.proof = find_proof(refs, self.record, on_branch, tip, base)?;
             if evidence.proof == Proof::None
                 && let Some(fork) = refs.git().merge_base(tip, base)?
             {

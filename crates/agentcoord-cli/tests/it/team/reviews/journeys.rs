@@ -54,4 +54,9 @@ pub(super) const JOURNEYS: &[(u32, Start, &[Step])] = &[
     (39, Usual, &[Reword(T1), SquashByHand, Land]),
     (40, Usual, &[RemoveCommit(T3), MergeByHand]),
     (41, Usual, &[Push, ReviewerDeletesFile, Server(Squash), Pull, NextPlan]),
+
+    // A reviewer adds a commit to an open pull request.
+    (42, Usual, &[OpenPullRequest, ReviewerEdits(T3), Fetch]),
+    (43, Usual, &[ServerKeepsBranches, OpenPullRequest, ReviewerEdits(T3), Server(Squash), Pull, NextPlan, LandByPullRequest]),
+    (44, Usual, &[DropTask(T2), Fixup(T1), SquashByHand, OpenPullRequest, ReviewerEdits(T3), Server(Squash), Pull]),
 ];

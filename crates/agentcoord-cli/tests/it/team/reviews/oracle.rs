@@ -51,10 +51,13 @@ fn list_right_deliveries(run: &Run, files: &Files) -> &'static [Delivery] {
     let has_some = |work: &Work| run.tasks.iter().any(|task| work.contains_key(task));
     let is_left_behind = |task| !files.base.contains_key(task) && !run.changed.contains(task);
     let is_changed = !run.changed.is_empty();
+    let is_unrecognizable = run.has_lost_trailers && files.base.keys().all(|task| run.is_changed_by_hand(*task));
 
     match (&files.branch, has_some(&files.base), has_some(&files.upstream)) {
         (Some(branch), true, _) if branch.keys().any(is_left_behind) => &[Unclear],
         (Some(_), true, _) if is_changed && !run.is_landed => &[Merged, Unclear],
+        // Without the branch, a trailer or any task's own lines, nothing ties the base to the run.
+        (None, true, _) if is_unrecognizable && !run.is_landed => &[Merged, Unclear],
         (_, true, _) => &[Merged],
         (Some(_), false, true) if is_changed => &[Unpulled, Unclear],
         (_, false, true) => &[Unpulled],
@@ -71,7 +74,8 @@ fn list_right_advice(delivery: Delivery, run: &Run, files: &Files) -> &'static [
 
     match delivery {
         Delivery::Unpulled => &[Some(Pull)],
-        Delivery::Unclear => &[Some(Settle)],
+        Delivery::Unclear if files.branch.is_some() => &[Some(Settle)],
+        Delivery::Unclear => &[None],
         Delivery::Unmerged => match (files.lacks_review, run.has_pull_request) {
             (true, _) if is_told => &[Some(TakeCommits), Some(Continue)],
             (true, true) => &[Some(TakeCommits), Some(AwaitPullRequest)],

@@ -83,10 +83,11 @@ impl Report {
     }
 
     pub(super) fn awaits_review(&self) -> bool {
-        matches!(
-            self.delivery,
-            Delivery::Unmerged | Delivery::Unpulled | Delivery::Unclear
-        )
+        match self.delivery {
+            Delivery::Unmerged | Delivery::Unpulled => true,
+            Delivery::Unclear => self.next.is_some(),
+            _ => false,
+        }
     }
 
     pub(super) fn list_tasks(&self, fate: Fate) -> Vec<Task> {
