@@ -48,11 +48,7 @@ fn advise_on_delivery(error: &LandError, again: &str) -> Vec<Next> {
             vec![Next::new("show who holds the lock", "agentcoord locks")]
         }
         LandError::Diverged { branch, remote } => {
-            let pull = format!(
-                "git pull --rebase --autostash {} {}",
-                shell_quote(remote),
-                shell_quote(branch)
-            );
+            let pull = to_pull_command(remote, branch);
             let purpose = format!("to keep that, run this where {branch} is checked out");
             vec![compare(remote, branch), Next::new(purpose, pull)]
         }
@@ -261,7 +257,11 @@ fn advise_on_run(error: &LandError, branch: &str, mut flags: LandFlags<'_>) -> V
 }
 
 fn to_pull_command(remote: &str, branch: &str) -> String {
-    format!("git pull --rebase {} {}", shell_quote(remote), shell_quote(branch))
+    format!(
+        "git pull --rebase --autostash {} {}",
+        shell_quote(remote),
+        shell_quote(branch)
+    )
 }
 
 /// Returns the command that drops the commits from a branch, or lets a person choose if they're among its own.
