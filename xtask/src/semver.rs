@@ -75,7 +75,9 @@ fn unpack_release(dir: &Path) -> Result<PathBuf> {
 fn document(root: &Path, target_dir: &Path) -> Result<PathBuf> {
     let mut doc = command::cargo(&["doc", "--quiet", "--locked", "--no-deps", "--lib"]);
     doc.args(CRATES.map(|name| format!("--package={name}")));
-    doc.arg("--target-dir").arg(target_dir).current_dir(root);
+    // The release is unpacked inside this checkout. From there, cargo would have to merge both their configurations.
+    doc.arg("--manifest-path").arg(root.join("Cargo.toml"));
+    doc.arg("--target-dir").arg(target_dir);
     // Rustdoc's JSON output is unstable.
     command::run(doc.env("RUSTC_BOOTSTRAP", "1").env("RUSTDOCFLAGS", RUSTDOC_FLAGS))?;
     Ok(target_dir.join("doc"))
