@@ -68,7 +68,9 @@ fn run_carries_on_in_review_and_takes_a_reviewers_commit_without_touching_main()
     project.sh("repo", &run_item("two"));
 
     let refusal = project.expect("repo", 5, "agentcoord land team/plan");
-    project.sh("repo", find_advice(&refusal, "git "));
+    // An uncommitted edit mustn't get in the way of the advice.
+    project.sh("repo", &format!("echo draft >> log; {}", find_advice(&refusal, "git ")));
+    assert_eq!(project.sh("repo", "tail -n 1 log; git restore log"), "draft");
     let waiting = project.expect("repo", 5, find_advice(&refusal, "agentcoord land"));
     assert!(waiting.contains("/ann/shop/pull/1 is open"), "{waiting}");
     assert_eq!(project.sh("repo", "git branch --show-current"), "main");
@@ -110,6 +112,25 @@ fn merge_on_the_server_ends_the_review_of_a_run() {
         project.sh("repo", find_advice(&waiting, "agentcoord land"));
         assert_eq!(project.sh("repo", "git branch --list 'team/*'"), "");
     }
+}
+
+#[test]
+fn next_run_replaces_a_merged_branch_unless_it_has_gained_a_commit_since() {
+    let project = Project::new("");
+    open_run_for_review(&project);
+    as_reviewer(&project, "team/plan", "append one better");
+    project.github.state().merge(0, "SQUASH").unwrap();
+    project.github.state().is_blocked = false;
+    project.sh("repo", &format!("git pull --quiet origin main; {}", run_item("two")));
+
+    project.sh("reviewer", "append one late; git push --quiet");
+    project.expect("repo", 5, "agentcoord land team/plan --pr");
+    assert_eq!(project.on_server("git show team/plan:one"), "better late");
+
+    project.sh("reviewer", "git push --quiet --force origin HEAD~:team/plan");
+    project.sh("repo", "agentcoord land team/plan --pr");
+    project.assert_main_has("log one two");
+    assert_eq!(project.on_server("git show main:one"), "better");
 }
 
 #[test]

@@ -59,6 +59,7 @@ const REVIEWS: &[(&str, &str, &[Given], &str)] = &[
 
     // Only the remote ends a pull request.
     ("T+",       "A-",       &[PullRequest],              "unmerged: landed, await_pull_request"),
+    ("T+",       "A-",       &[PullRequest, Unpushed],    "unmerged: landed, land"),
     ("T+",       "T+",       &[PullRequest, Fetched("A-")], "merged: merged, await_pull_request"),
     ("T+",       "A-",       &[PullRequest, Fetched("T+")], "unpulled: landed, pull"),
     ("T+",       "T+",       &[PullRequest],              "merged: merged"),
@@ -101,6 +102,8 @@ enum Given {
     Fetched(&'static str),
     ReviewerHasPushed,
     PullRequest,
+    /// The branch has changes that its pull request lacks.
+    Unpushed,
     Running,
     Stopped(Stop),
     /// One more task, which waits for the one before it.
@@ -240,6 +243,7 @@ fn build_facts(on_branch: &str, on_base: &str, givens: &[Given]) -> RunFacts {
                     command: String::new(),
                 });
             }
+            Unpushed => facts.tips.is_pull_request_behind = true,
             Running => facts.standing.is_running = true,
             Stopped(stop) => facts.last_stop.get_or_insert_with(LastStop::default).stopped = Some(stop),
             Open => add_entry(&mut facts, None),
