@@ -22,7 +22,7 @@ use crate::report;
 /// A rule's name, and the function that checks it.
 type Rule = (&'static str, fn(&Tree) -> Result<Vec<String>>);
 
-const RULES: [Rule; 19] = [
+const RULES: [Rule; 20] = [
     ("dependency edges", dependencies::edges),
     ("no import cycles", circles::circles),
     ("independent commands", thin_cli::independent_commands),
@@ -34,6 +34,7 @@ const RULES: [Rule; 19] = [
     ("test names", sources::names_of_tests),
     ("no leftovers", sources::no_leftovers),
     ("key strings", boundaries::key_strings),
+    ("task facts", boundaries::task_facts),
     ("systems", boundaries::systems),
     ("root files", files::root),
     ("changelog", files::changelog),

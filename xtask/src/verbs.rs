@@ -55,9 +55,17 @@ fn parts(folder: &std::path::Path) -> Result<Vec<String>> {
     if !folder.is_dir() {
         return Ok(Vec::new());
     }
-    fs::read_dir(folder)?
-        .map(|entry| Ok(fs::read_to_string(entry?.path())?))
-        .collect()
+
+    let mut texts = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        if path.is_dir() {
+            texts.extend(parts(&path)?);
+        } else {
+            texts.push(fs::read_to_string(path)?);
+        }
+    }
+    Ok(texts)
 }
 
 /// Parses lines of the form `noun/verb: Request,` into `(request, noun/verb)` pairs.

@@ -6,6 +6,8 @@ mod claim;
 mod create;
 mod dependency;
 mod edit;
+#[doc(hidden)]
+pub mod facts;
 mod issue;
 mod record;
 mod retry;
@@ -25,6 +27,8 @@ pub use claim::{Claim, ClaimRef, ClaimTask, ClaimedTask, ConfirmTask, WithdrawTa
 pub use create::{CreateTasks, Created, CreatedTask, NewTask};
 pub use dependency::{Blocker, Dependency, DependencyRecord, DependencyState, Dependent};
 pub use edit::EditTask;
+#[doc(inline)]
+pub use facts::{StepWait, TaskFacts, WaitCause};
 pub use issue::Issue;
 pub use record::{FailedAttemptRecord, TaskRecord, TaskTicketRecord};
 pub use retry::{FailTask, RedriveTask};

@@ -3,8 +3,8 @@
 mod record;
 mod wait;
 
-pub use record::{Origin, SavedStep, StepKind};
 pub(crate) use record::{RETRY_KIND, StepRecord, step_key, steps_of, steps_of_kind};
+pub use record::{SavedStep, StepKind};
 use serde::{Deserialize, Serialize};
 pub use wait::{Awaited, Wait};
 
@@ -12,6 +12,8 @@ use crate::approval::{ApprovalRef, RequestApproval};
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix, Token};
 use crate::op::{Blob, Verb};
+#[doc(inline)]
+pub use crate::task::facts::Origin;
 use crate::task::{CreateTasks, Created, NewTask, TaskChanged};
 use crate::time::LeaseMs;
 use crate::{check, limits};
@@ -220,7 +222,7 @@ impl ParkTask {
             token,
             kind: wait.kind(),
             name: wait.step.clone(),
-            note: wait.to_note(),
+            note: wait.to_string(),
         }
     }
 }

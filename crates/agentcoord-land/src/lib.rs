@@ -57,5 +57,5 @@ pub use submission::{
     WorkerError,
 };
 pub use submit::{Draft, OpenPullRequest, Plan, Request, TaskChoice};
-pub use target::{Delivery, Target, is_target_tag, target_of, target_tag};
+pub use target::{Delivery, Target};
 pub use worker::{LandingWorker, summarize_log, to_landing_result};

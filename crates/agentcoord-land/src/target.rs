@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use agentcoord::core::task::Task;
 use agentcoord_git::{CommitId, Git, GitError, Interrupt, branch_ref};
 use serde::{Deserialize, Serialize};
 
@@ -11,24 +10,6 @@ use crate::error::{LandError, Result};
 const USUAL_NAMES: [&str; 3] = ["main", "master", "trunk"];
 const FETCH_ATTEMPTS: u32 = 4;
 const FETCH_RETRY_DELAY: Duration = Duration::from_millis(100);
-
-/// A task with this tag lands on the branch that follows, whoever works on it.
-const TAG_PREFIX: &str = "onto:";
-
-/// Returns the tag that makes a task land on a branch.
-pub fn target_tag(branch: &str) -> String {
-    format!("{TAG_PREFIX}{branch}")
-}
-
-/// Returns whether a tag names a target.
-pub fn is_target_tag(tag: &str) -> bool {
-    tag.starts_with(TAG_PREFIX)
-}
-
-/// Returns the branch that a task has to land on, if it names one.
-pub fn target_of(task: &Task) -> Option<&str> {
-    task.tags.iter().find_map(|tag| tag.strip_prefix(TAG_PREFIX))
-}
 
 /// How a commit that has passed the check reaches the target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

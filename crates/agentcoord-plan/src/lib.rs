@@ -19,7 +19,6 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod diff;
-pub mod dropped;
 mod error;
 mod formats;
 mod graph;

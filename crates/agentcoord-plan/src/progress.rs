@@ -3,9 +3,6 @@
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::TaskStatus;
 
-/// Ends the reason of a cancellation that a later import may undo. It's stored, so it must never change.
-pub(crate) const SUSPENDED_MARK: &str = "[an import may requeue it]";
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Progress {
     /// No agent has it.
@@ -20,13 +17,11 @@ pub(crate) enum Progress {
 
 impl Progress {
     pub(crate) fn from_record(task: &TaskRecord) -> Self {
-        let has_mark = task.error.as_ref().is_some_and(|error| error.ends_with(SUSPENDED_MARK));
-
         match task.status {
             TaskStatus::Blocked | TaskStatus::Scheduled | TaskStatus::Pending => Self::Queued,
             TaskStatus::Claimed | TaskStatus::InProgress => Self::Claimed,
             TaskStatus::Completed => Self::Completed,
-            TaskStatus::Cancelled if has_mark => Self::Suspended,
+            TaskStatus::Cancelled if task.facts().is_suspended() => Self::Suspended,
             TaskStatus::Cancelled | TaskStatus::Failed | TaskStatus::Dead => Self::Abandoned,
         }
     }

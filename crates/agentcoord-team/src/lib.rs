@@ -49,8 +49,7 @@ pub use feedback::{
 pub use git::changes::{Changes, FileChange};
 pub use handover::review::{close_review, find_reviewed_branch, is_notice_tag};
 pub use handover::{Handover, Landing, PlanOutcome};
-pub use marks::{is_mark_tag, is_part_of_run};
-pub use record::{Effort, is_follow_up};
+pub use record::Effort;
 pub use run::SEAT_ROLE;
 pub use runner::listener::{Dismissal, Listener};
 pub use runner::run;

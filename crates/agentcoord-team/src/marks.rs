@@ -4,6 +4,7 @@ use std::fmt;
 
 use agentcoord::core::ids::Id;
 use agentcoord::core::task::Task;
+use agentcoord::core::task::facts::run::mark_tag;
 use agentcoord_util::digest::short_digest;
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +12,6 @@ use serde::{Deserialize, Serialize};
 pub(crate) const TRAILER: &str = "AgentCoord-Task: ";
 /// The trailer of a commit that drops a task's work from its run's branch.
 pub(crate) const DROP_TRAILER: &str = "AgentCoord-Drops: ";
-const TAG_PREFIX: &str = "item:";
 
 /// Names one piece of work in its task's tag, its branch, its job's file and its trailer.
 ///
@@ -41,11 +41,7 @@ impl Mark {
 
     /// A task that someone has added to a run by hand is marked with its own ID.
     pub(crate) fn of_task(task: &Task) -> Self {
-        let tagged = task.tags.iter().filter_map(|tag| tag.strip_prefix(TAG_PREFIX));
-        tagged
-            .map(Self::new)
-            .find(Self::is_well_formed)
-            .unwrap_or_else(|| Self::new(&task.key))
+        Self::new(task.facts().mark().unwrap_or(&task.key))
     }
 
     pub(crate) fn is_well_formed(&self) -> bool {
@@ -72,7 +68,7 @@ impl Mark {
     }
 
     pub(crate) fn to_tag(&self) -> String {
-        format!("{TAG_PREFIX}{self}")
+        mark_tag(&self.0)
     }
 
     pub(crate) fn to_trailer(&self) -> String {
@@ -96,14 +92,4 @@ impl fmt::Display for Mark {
 
 pub(crate) fn is_trailer(line: &str) -> bool {
     line.contains(TRAILER) || line.contains(DROP_TRAILER)
-}
-
-/// Returns whether a tag ties a task or a question to a run.
-pub fn is_mark_tag(tag: &str) -> bool {
-    tag.starts_with(TAG_PREFIX)
-}
-
-/// Returns whether a run's record has an entry for a task.
-pub fn is_part_of_run(task: &Task) -> bool {
-    task.tags.iter().any(|tag| is_mark_tag(tag))
 }

@@ -3,14 +3,10 @@
 use agentcoord::Store;
 use agentcoord::core::redact;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
-use agentcoord::task_state::TaskState;
 use agentcoord_util::escape::{escape_block, excerpt};
 
 use crate::error::Result;
-use crate::marks::{Mark, is_part_of_run};
-
-/// Starts the tag for each task that an agent has asked to wait for.
-pub(crate) const WAIT_TAG_PREFIX: &str = "waits-for:";
+use crate::marks::Mark;
 
 /// Lists the tasks that have one of these tags and one of these statuses. An empty list matches anything.
 pub(crate) async fn list_tasks(store: &Store, tags: &[String], statuses: &[TaskStatus]) -> Result<Vec<Task>> {
@@ -47,7 +43,7 @@ pub async fn list_open_tasks(store: &Store) -> Result<Vec<Task>> {
 pub fn drop_superseded(tasks: &mut Vec<Task>) {
     let Some(latest) = tasks
         .iter()
-        .filter(|task| is_part_of_run(task))
+        .filter(|task| task.facts().is_part_of_run())
         .map(|task| task.seq)
         .max()
     else {
@@ -56,7 +52,7 @@ pub fn drop_superseded(tasks: &mut Vec<Task>) {
     let is_over = |task: &Task| match task.status {
         TaskStatus::Completed | TaskStatus::Cancelled => true,
         // A failed task can be retried for as long as its run has it.
-        status => status.is_final() && !is_part_of_run(task),
+        status => status.is_final() && !task.facts().is_part_of_run(),
     };
     tasks.retain(|task| task.seq >= latest || !is_over(task));
 }
@@ -76,14 +72,7 @@ pub(crate) fn waits_for(task: &Task, other: &Task) -> bool {
 }
 
 pub(crate) fn list_awaited_marks(task: &Task) -> impl Iterator<Item = Mark> {
-    task.tags
-        .iter()
-        .filter_map(|tag| tag.strip_prefix(WAIT_TAG_PREFIX))
-        .map(Mark::new)
-}
-
-pub(crate) fn is_waiting_for_answer(task: &Task) -> bool {
-    TaskState::of(task) == TaskState::Waiting && task.wait().is_none()
+    task.facts().awaited_marks().map(Mark::new)
 }
 
 pub(crate) fn is_completed(task: &Task) -> bool {
@@ -98,7 +87,7 @@ pub(crate) fn can_make_progress(task: &Task, tasks: &[Task]) -> bool {
     if task.status == TaskStatus::Blocked || task.stranded {
         return false;
     }
-    !is_waiting_for_answer(task) && !is_waiting_for_others(task, tasks)
+    !task.facts().is_waiting_for_answer() && !is_waiting_for_others(task, tasks)
 }
 
 /// Makes any text fit into a task's one-line fields.

@@ -182,6 +182,7 @@ pub use agentcoord_core::{
     record::Event,
     store::Backend,
     task::{Backoff, CreatedTask, Dependency, Task as TaskInfo, TaskDetail, TaskFilter, TaskQueue, TaskStatus},
+    task::{StepWait, TaskFacts, WaitCause},
     workflow::{Awaited, SavedStep, StepKind, Wait},
 };
 

@@ -3,14 +3,8 @@
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::task::TaskStatus;
 
-/// What stands between the branch and its target in the note of a task that the merge queue holds.
-/// Releases have stored it, so it can't be reworded.
-pub const LANDING_NOTE: &str = " is in the merge queue for ";
-/// The name of the agent that holds such a task, without its number.
+/// The name of the agent that holds a task for the merge queue, without its number.
 pub const MERGE_QUEUE_AGENT: &str = "merge-queue";
-/// The note of a task that has been snoozed until a person answers a question. `team` wakes such tasks, so it's not
-/// something that anyone would give as a reason of their own.
-pub const WAITING_NOTE: &str = "agentcoord team is waiting for an answer to its agent's question";
 
 /// Whether `name` is one of the names under which the merge queue works: `merge-queue`, `merge-queue-2` and so on.
 #[must_use]
@@ -20,22 +14,6 @@ pub fn is_holder_name(name: &str) -> bool {
         .is_some_and(|suffix| suffix.is_empty() || is_number(suffix))
 }
 
-/// Writes the note of a task that the merge queue holds. Nothing else in the task's record says so, and the event log
-/// has no more than that record.
-#[must_use]
-pub fn write_landing_note(branch: &str, target: &str) -> String {
-    format!("{branch}{LANDING_NOTE}{target}")
-}
-
-/// Recognizes what [`write_landing_note`] returns.
-fn is_landing_note(note: &str) -> bool {
-    let Some((branch, target)) = note.split_once(LANDING_NOTE) else {
-        return false;
-    };
-    // Branch names have no spaces, unlike a progress note that quotes this one.
-    !branch.contains(' ') && !target.contains(' ')
-}
-
 /// Where a task stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TaskState {
@@ -43,7 +21,7 @@ pub enum TaskState {
     Active,
     /// Its branch is in the merge queue.
     Landing,
-    /// Its agent has asked a question, or its handler has stopped at a [wait](TaskRecord::wait).
+    /// Its agent has asked a question, or its handler has stopped at a [wait](crate::TaskFacts::wait).
     Waiting,
     /// It can be claimed.
     Ready,
@@ -79,10 +57,10 @@ impl TaskState {
     /// Works out a task's state.
     #[must_use]
     pub fn of(task: &TaskRecord) -> Self {
+        let facts = task.facts();
         match task.status.into() {
-            Self::Active if task.note.as_deref().is_some_and(is_landing_note) => Self::Landing,
-            Self::Scheduled if task.note.as_deref() == Some(WAITING_NOTE) => Self::Waiting,
-            Self::Scheduled if task.wait().is_some() => Self::Waiting,
+            Self::Active if facts.is_landing() => Self::Landing,
+            Self::Scheduled if facts.is_waiting_for_answer() || facts.wait().is_some() => Self::Waiting,
             state => state,
         }
     }

@@ -7,6 +7,9 @@ use super::tree::{Tree, uses};
 /// The only file that may contain Redis key names.
 const KEYS: &str = "crates/agentcoord-redis/src/keys.rs";
 
+/// The only module that may spell out the texts in which a task's facts are stored.
+const FACTS: &str = "crates/agentcoord-core/src/task/facts/";
+
 /// The code that may be platform-specific. The testkit runs servers that aren't available on Windows, and the sockets
 /// for Redis differ between systems.
 const SYSTEMS: [&str; 4] = [
@@ -23,6 +26,27 @@ pub(super) fn key_strings(tree: &Tree) -> Result<Vec<String>> {
         .filter(|f| f.path.starts_with("crates/") && !f.is_test() && f.path != KEYS);
     let sources = sources.filter(|f| f.is_rust() || f.path.ends_with(".lua"));
     Ok(sources.flat_map(|f| uses(f, &["\"ac:", "'ac:", "ac:{"])).collect())
+}
+
+/// Finds code that reads or writes a task's facts by itself, instead of using `task.facts()` and its module.
+pub(super) fn task_facts(tree: &Tree) -> Result<Vec<String>> {
+    let texts = [
+        "\"item:",
+        "\"onto:",
+        "\"plan:",
+        "\"waits-for:",
+        "\"Dropped: ",
+        "\"saved-step/",
+        " (step: ",
+        "\" was dropped",
+        "\" is in the merge queue",
+        "may requeue it]",
+        "from_key(task.",
+    ];
+    let sources = tree
+        .rust()
+        .filter(|f| f.path.starts_with("crates/") && !f.is_test() && !f.path.starts_with(FACTS));
+    Ok(sources.flat_map(|f| uses(f, &texts)).collect())
 }
 
 /// Finds platform-specific calls and conditions outside the code that may have them.
@@ -67,6 +91,14 @@ mod tests {
                 &[("crates/agentcoord-core/lua/lock/acquire.lua", "local k = 'ac:x'")]
             ) > 0
         );
+    }
+
+    #[test]
+    fn one_module_knows_how_a_tasks_facts_are_stored() {
+        holds(task_facts);
+        let text = "task.title.starts_with(\"Dropped: \")\n";
+        assert_eq!(finds(task_facts, &[("crates/agentcoord-plan/src/graph.rs", text)]), 1);
+        assert_eq!(finds(task_facts, &[(&format!("{FACTS}dropped.rs"), text)]), 0);
     }
 
     #[test]

@@ -6,12 +6,10 @@ use agentcoord::attention::{Need, NeedKind};
 use agentcoord::core::board::Mail;
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord_git::Checkout;
-use agentcoord_land::target_of;
 use agentcoord_plan::TrackedPart;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_team::{
-    Delivery, Fate, RunStanding, RunState, RunWatch, close_review, find_reviewed_branch, has_runs, is_part_of_run,
-    read_brief_state,
+    Delivery, Fate, RunStanding, RunState, RunWatch, close_review, find_reviewed_branch, has_runs, read_brief_state,
 };
 
 use super::landings::Repository;
@@ -190,7 +188,7 @@ pub(crate) async fn list_waiting_runs(context: &Context) -> Vec<RunState> {
 
 /// Adds the commands that change a team's finished work, if that's what someone has tried to retry or cancel.
 pub(crate) fn point_to_feedback(error: CliError, task: &Task) -> CliError {
-    if task.status != TaskStatus::Completed || !is_part_of_run(task) {
+    if task.status != TaskStatus::Completed || !task.facts().is_part_of_run() {
         return error;
     }
     let id = &task.key;
@@ -202,7 +200,7 @@ pub(crate) fn point_to_feedback(error: CliError, task: &Task) -> CliError {
 /// Gives the command that continues a task's run, unless a team is working on that.
 pub(crate) async fn note_how_to_continue(context: &Context, task: &Task) {
     let runs = list_unfinished_runs(context).await;
-    match runs.iter().find(|run| target_of(task) == Some(&run.branch)) {
+    match runs.iter().find(|run| task.facts().target() == Some(&run.branch)) {
         Some(run) if run.is_listening => {}
         Some(run) => _ = context.note(&format!("the team isn't running; to continue: {}", run.command)),
         None => _ = context.note("if the team has stopped, repeat the command that started it"),

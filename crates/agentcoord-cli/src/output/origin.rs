@@ -17,16 +17,17 @@ pub(crate) struct OriginView {
     title: Option<String>,
 }
 
-impl OriginView {
-    /// Reads the `key` field of a task or an approval.
-    pub(crate) fn from_key(key: Option<&str>) -> Option<Self> {
-        Origin::from_key(key).map(|origin| Self {
+impl From<Origin<'_>> for OriginView {
+    fn from(origin: Origin<'_>) -> Self {
+        Self {
             id: origin.task.to_owned(),
             step: origin.step.to_owned(),
             title: None,
-        })
+        }
     }
+}
 
+impl OriginView {
     /// Returns the task's ID, followed by its title.
     pub(crate) fn label(&self) -> String {
         match &self.title {

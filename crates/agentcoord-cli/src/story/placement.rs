@@ -3,9 +3,7 @@
 use std::collections::HashMap;
 
 use agentcoord::core::task::{Task, TaskStatus};
-use agentcoord_land::target_of;
-use agentcoord_plan::dropped::is_dropped;
-use agentcoord_team::{Fate, RunState, RunWatch, is_part_of_run, read_brief_state};
+use agentcoord_team::{Fate, RunState, RunWatch, read_brief_state};
 
 use crate::context::Context;
 use crate::operations::landings::Repository;
@@ -13,7 +11,7 @@ use crate::run_report::{RunReport, describe_fate};
 
 /// Reads the run that has a task, and the task's position in it.
 pub(crate) async fn read_run_of(context: &Context, watch: &mut RunWatch, task: &Task) -> Option<(RunState, usize)> {
-    if !is_part_of_run(task) {
+    if !task.facts().is_part_of_run() {
         return None;
     }
     // The queue may be shared with machines that have no clone.
@@ -32,9 +30,11 @@ pub(crate) async fn read_run_of(context: &Context, watch: &mut RunWatch, task: &
 pub(crate) async fn list_missing_work(context: &Context, tasks: &[Task]) -> HashMap<String, &'static str> {
     let latest = tasks
         .iter()
-        .filter(|task| task.status == TaskStatus::Completed && is_part_of_run(task) && !is_dropped(task))
+        .filter(|task| {
+            task.status == TaskStatus::Completed && task.facts().is_part_of_run() && !task.facts().is_dropped()
+        })
         .max_by_key(|task| task.seq);
-    let Some(branch) = latest.and_then(|task| target_of(task)) else {
+    let Some(branch) = latest.and_then(|task| task.facts().target()) else {
         return HashMap::new();
     };
     let Ok(repository) = Repository::open(context) else {
@@ -78,7 +78,7 @@ impl Placement {
         let current = &run.tasks[position];
         Self {
             sentence: RunReport(&run).describe_placement(current),
-            word: describe_missing(&current.fate).filter(|_| !is_dropped(task)),
+            word: describe_missing(&current.fate).filter(|_| !task.facts().is_dropped()),
         }
     }
 }

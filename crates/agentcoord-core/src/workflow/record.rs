@@ -1,4 +1,4 @@
-//! How saved steps are stored, and how approvals and subtasks point back to them.
+//! How saved steps are stored.
 //!
 //! Earlier releases can't read a new table, and drop new fields. So a step is a [`KeyRecord`] that never expires, under
 //! `saved/TASK_ID/KIND/NAME`. The shared expiry also puts a task's steps next to each other in the `idle` index.
@@ -126,32 +126,5 @@ impl SavedStep {
     #[must_use]
     pub fn saved_at(&self) -> SystemTime {
         system_time(self.saved_at)
-    }
-}
-
-/// The saved step that created an approval or a subtask.
-///
-/// It's stored in place of an idempotency key, which every release preserves. The rules therefore know whom to wake
-/// without a lookup, and other tasks pay nothing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Origin<'a> {
-    /// The short ID of the step's task.
-    pub task: &'a str,
-    /// The step's name.
-    pub step: &'a str,
-}
-
-impl<'a> Origin<'a> {
-    /// Reads the `key` field of a task or an approval. Returns `None` if no step created it.
-    #[must_use]
-    pub fn from_key(key: Option<&'a str>) -> Option<Self> {
-        let (task, step) = key?.strip_prefix("saved-step/")?.split_once('/')?;
-        Some(Self { task, step })
-    }
-
-    /// The inverse of [`Origin::from_key`].
-    #[must_use]
-    pub fn to_key(self) -> String {
-        format!("saved-step/{}/{}", self.task, self.step)
     }
 }

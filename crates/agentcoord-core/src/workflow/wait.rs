@@ -1,9 +1,9 @@
-//! What a task is waiting for, as its own record shows it.
+//! The waits that have a [`StepKind`]. These types can't gain a variant, so views use [`StepWait`] instead.
 
 use std::fmt;
 
 use super::record::StepKind;
-use crate::task::{TaskRecord, TaskStatus};
+use crate::task::{StepWait, TaskRecord, WaitCause};
 
 /// What a task is waiting for, and in which step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,65 +35,35 @@ impl Wait {
             Awaited::Time => StepKind::Sleep,
         }
     }
-
-    /// Encodes the wait as the task's note, so that listings, events and earlier releases can all show it. This is a
-    /// stored format, and can't be reworded. The rules never read it.
-    pub(super) fn to_note(&self) -> String {
-        let step = &self.step;
-        match &self.awaited {
-            Awaited::Approval(key) => format!("waiting for approval {key} (step: {step})"),
-            Awaited::Subtasks(1) => format!("waiting for 1 subtask (step: {step})"),
-            Awaited::Subtasks(count) => format!("waiting for {count} subtasks (step: {step})"),
-            Awaited::Time => format!("sleeping (step: {step})"),
-        }
-    }
-
-    fn from_note(note: &str) -> Option<Self> {
-        let (what, step) = note.strip_suffix(')')?.split_once(" (step: ")?;
-        let awaited = match what.split(' ').collect::<Vec<_>>()[..] {
-            ["waiting", "for", "approval", key] => Awaited::Approval(key.to_owned()),
-            ["waiting", "for", count, "subtask" | "subtasks"] => Awaited::Subtasks(count.parse().ok()?),
-            ["sleeping"] => Awaited::Time,
-            _ => return None,
-        };
-        Some(Self {
-            step: step.to_owned(),
-            awaited,
-        })
-    }
 }
 
 impl fmt::Display for Wait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.to_note())
+        let step = &self.step;
+        let cause = match &self.awaited {
+            Awaited::Approval(key) => WaitCause::Approval(key),
+            Awaited::Subtasks(count) => WaitCause::Subtasks(*count),
+            Awaited::Time => WaitCause::Sleep,
+        };
+        StepWait { step, cause }.fmt(f)
     }
 }
 
 impl TaskRecord {
     /// Returns what the task is waiting for, if its handler has stopped at a wait. Its status is then `Scheduled`.
+    ///
+    /// Prefer [`facts().wait()`](crate::task::TaskFacts::wait), which will also report any new kinds of wait.
     #[must_use]
     pub fn wait(&self) -> Option<Wait> {
-        if self.status != TaskStatus::Scheduled {
-            return None;
-        }
-        Wait::from_note(self.note.as_deref()?)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn waits_are_read_back_from_their_notes() {
-        let approval = Awaited::Approval("13decfa3".into());
-        for awaited in [approval, Awaited::Subtasks(1), Awaited::Subtasks(8), Awaited::Time] {
-            let wait = Wait {
-                step: "review (step: 2)".into(),
-                awaited,
-            };
-            assert_eq!(Wait::from_note(&wait.to_note()), Some(wait));
-        }
-        assert_eq!(Wait::from_note("waiting for approval 13decfa3"), None);
+        let wait = self.facts().wait()?;
+        let awaited = match wait.cause {
+            WaitCause::Approval(key) => Awaited::Approval(key.to_owned()),
+            WaitCause::Subtasks(count) => Awaited::Subtasks(count),
+            WaitCause::Sleep => Awaited::Time,
+        };
+        Some(Wait {
+            step: wait.step.to_owned(),
+            awaited,
+        })
     }
 }

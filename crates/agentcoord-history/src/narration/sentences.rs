@@ -266,7 +266,7 @@ fn describe_workflow_event(event: &Event, verb: &str, who: &str) -> Option<Strin
         }
         "park" => {
             let task = find_subject_tasks(event, verb).pop()?;
-            format!("{who} left {} {}", label_task(&task), task.wait()?)
+            format!("{who} left {} {}", label_task(&task), task.facts().wait()?)
         }
         "restart" => {
             let task = find_subject_tasks(event, verb).pop()?;

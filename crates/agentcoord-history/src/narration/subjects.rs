@@ -39,13 +39,14 @@ pub(super) fn find_subject_tasks(event: &Event, verb: &str) -> Vec<Keyed<TaskRec
 
 /// Finds the short ID of the task that a `workflow/…` event is about.
 pub(super) fn find_workflow_task(event: &Event) -> Option<String> {
-    let origin = match event.verb.strip_prefix("workflow/")? {
-        "ask" => find_subject_approval(event)?.record.key,
-        "spawn" => find_new_subtasks(event).pop()?.record.key,
-        "save" => return Some(find_saving_task(event)?.key),
-        verb => return Some(find_subject_tasks(event, verb).pop()?.key),
-    };
-    Origin::from_key(origin.as_deref()).map(|origin| origin.task.to_owned())
+    Some(match event.verb.strip_prefix("workflow/")? {
+        "ask" => Origin::from_key(find_subject_approval(event)?.record.key.as_deref())?
+            .task
+            .to_owned(),
+        "spawn" => find_new_subtasks(event).pop()?.facts().origin()?.task.to_owned(),
+        "save" => find_saving_task(event)?.key,
+        verb => find_subject_tasks(event, verb).pop()?.key,
+    })
 }
 
 /// Finds the task that has saved a function's result. Waits are saved too, but other events describe those.

@@ -4,7 +4,6 @@
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::{Event, FailedAttemptRecord, TaskRecord};
 use agentcoord::core::task::TaskStatus;
-use agentcoord::core::workflow::Origin;
 use agentcoord::task_state::{TaskState, is_holder_name};
 
 use super::entry::{Entry, Kind};
@@ -74,7 +73,7 @@ struct TaskChange<'a> {
 
 impl TaskChange<'_> {
     fn describe_creation(&self) -> Entry {
-        match Origin::from_key(self.task.key.as_deref()) {
+        match self.task.facts().origin() {
             Some(origin) => self.routine_entry(&format!("added it as a subtask of {}", origin.task)),
             None => self.routine_entry("added it"),
         }
@@ -123,7 +122,7 @@ impl TaskChange<'_> {
 
     /// Describes the task's move from one state to another.
     fn describe_new_state(&self, before: &TaskRecord) -> Option<Entry> {
-        if let Some(wait) = self.task.wait() {
+        if let Some(wait) = self.task.facts().wait() {
             return Some(self.routine_entry(&format!("left it {wait}")));
         }
 

@@ -16,7 +16,6 @@ use crate::history::Lineage;
 use crate::queue::Queue;
 use crate::shared_checkout::ensure_not_shared;
 use crate::submission::{State, Submission};
-use crate::target::target_of;
 
 /// A branch that starts a little behind the remote lands just as well.
 const MAX_FETCH_TIME: Duration = Duration::from_secs(10);
@@ -125,7 +124,7 @@ impl LandContext<'_> {
         self.ensure_can_switch(name, None).await?;
 
         // A task that names its own target overrides the caller's.
-        let onto = task.and_then(target_of).or(self.onto);
+        let onto = task.and_then(|task| task.facts().target()).or(self.onto);
         let destination = LandContext { onto, ..self }.find_destination(work, from)?;
 
         // The agent may have come back to this branch with plain git, which leaves its work set aside.

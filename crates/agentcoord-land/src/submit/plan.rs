@@ -16,7 +16,7 @@ use crate::error::{LandError, Result};
 use crate::history::{RemovedCommits, Suspect};
 use crate::queue::Contents;
 use crate::submission::{LandingFailure, Options, State, Submission};
-use crate::target::{Target, target_of};
+use crate::target::Target;
 
 /// What an earlier `land` had worked out before it stopped at a conflict, which the agent has now resolved.
 #[derive(Default)]
@@ -129,7 +129,7 @@ impl LandContext<'_> {
         // If the task has a target of its own, start again with that one. Naming the task keeps the second round from
         // inferring a different one.
         if let Some(task) = &intent.task
-            && let Some(onto) = target_of(task)
+            && let Some(onto) = task.facts().target()
             && onto != target.branch
         {
             if request.task == TaskChoice::Default {

@@ -6,6 +6,7 @@ use agentcoord::Store;
 use agentcoord::core::ids::Id;
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::table::Keyed;
+use agentcoord::core::task::facts::import::{KEY_PREFIX, SUSPENDED_MARK};
 use agentcoord::core::task::{CancelTask, NewTask, RedriveTask, SettleTask};
 
 use super::changes::{Diff, Edit, ExistingTask, PlannedTask};
@@ -15,7 +16,7 @@ use crate::error::PlanError;
 use crate::invalid_entries::MAX_LISTED_PROBLEMS;
 use crate::item::{Item, ItemState};
 use crate::matching::derive_checkpoint_id;
-use crate::progress::{Progress, SUSPENDED_MARK};
+use crate::progress::Progress;
 use crate::reporter::Reporter;
 use crate::validation::seal_and_validate;
 use crate::warning::{Mismatch, SkipReason, Warning, excerpt};
@@ -202,7 +203,7 @@ fn build_checkpoint(file: &str, depends_on: &[String]) -> NewTask {
     );
 
     NewTask {
-        key: Some(format!("import/{id}")),
+        key: Some(format!("{KEY_PREFIX}{id}")),
         id,
         description: Some(description),
         // It takes no time, and it holds up everything after it.

@@ -7,11 +7,11 @@ use std::mem;
 
 use agentcoord::Store;
 use agentcoord::core::boxed;
+use agentcoord::core::task::facts::import::replacement_key;
 
 use super::changes::{Diff, ExistingTask, PlannedTask};
 
 const LOOKUP_BATCH_TASKS: usize = 1_000;
-const KEY_PREFIX: &str = "import/";
 
 /// Gives each new task a free key, and moves those that turn out to exist to the existing tasks.
 #[boxed]
@@ -47,7 +47,7 @@ pub(super) async fn reconcile_keys(store: &Store, diff: &mut Diff) -> agentcoord
 /// Replacements are numbered, so concurrent imports still agree on them.
 async fn replace_taken_keys(store: &Store, tasks: &mut [PlannedTask]) -> agentcoord::Result<()> {
     let keys = tasks.iter_mut().filter_map(|planned| planned.task.key.as_mut());
-    let mut unchecked = Vec::from_iter(keys.map(|key| (key.replacen(KEY_PREFIX, "", 1), key)));
+    let mut unchecked = Vec::from_iter(keys.map(|key| (key.clone(), key)));
 
     for attempt in 1.. {
         if unchecked.is_empty() {
@@ -57,10 +57,10 @@ async fn replace_taken_keys(store: &Store, tasks: &mut [PlannedTask]) -> agentco
         let keys: Vec<_> = unchecked.iter().map(|(_, key)| key.as_str()).collect();
         let mut records = store.task_keys(&keys).await?.into_iter();
 
-        unchecked.retain_mut(|(stem, key)| {
+        unchecked.retain_mut(|(original, key)| {
             let is_taken = records.next().flatten().is_some();
             if is_taken {
-                **key = format!("{KEY_PREFIX}retry-{attempt}/{stem}");
+                **key = replacement_key(original, attempt);
             }
             is_taken
         });

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord::core::invisible::is_invisible;
 use agentcoord::core::limits;
+use agentcoord::core::task::facts::import::KEY_PREFIX;
 use agentcoord::core::task::{Issue, NewTask};
 use serde::Deserialize;
 use serde_json::Value;
@@ -216,7 +217,7 @@ fn parse_issue(fields: Line) -> Result<ParsedIssue, IssueError> {
     let task = seal_and_validate(NewTask {
         id: Issue::task_id(fields.number),
         // With this key, two concurrent imports create one task, and neither of them fails.
-        key: Some(format!("import/issue/{}", fields.number)),
+        key: Some(format!("{KEY_PREFIX}issue/{}", fields.number)),
         description,
         tags: labels.iter().take(limits::TAGS).map(label_to_tag).collect(),
         ..NewTask::titled(fields.title)

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use agentcoord::core::json::JsonText;
 use agentcoord::core::op::{Verb, sha256};
+use agentcoord::core::task::facts::import::KEY_PREFIX;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask};
 use agentcoord_util::duration::{self, DurationError};
 use agentcoord_util::priority::{self, PriorityError};
@@ -13,9 +14,6 @@ use serde_json::value::{Number, Value};
 
 use crate::source::Line;
 use crate::source::text::{is_blank, normalize_json_whitespace};
-
-/// The prefix of the idempotency keys that are generated for lines without their own.
-const GENERATED_KEY_PREFIX: &str = "import/";
 
 /// The task on one line.
 #[derive(Debug)]
@@ -127,7 +125,7 @@ pub(crate) fn parse_line(root: &Path, line: Line<'_>) -> Result<Option<ParsedLin
 
 /// The key is stored with the task, so its form must not change.
 fn generate_key(text: &str, line_number: usize) -> String {
-    format!("{GENERATED_KEY_PREFIX}{}/{line_number}", &sha256(text.as_bytes())[..32])
+    format!("{KEY_PREFIX}{}/{line_number}", &sha256(text.as_bytes())[..32])
 }
 
 fn deserialize_fields(json: &str) -> Result<TaskFields, LineError> {

@@ -8,12 +8,12 @@ use agentcoord::core::boxed;
 use agentcoord::core::op::decode;
 use agentcoord::core::record::{DependencyRecord, Event, TaskRecord};
 use agentcoord::core::table::{Entry, Keyed, Range, Table};
+use agentcoord::core::task::facts::dropped;
 use agentcoord::core::task::{DependencyState, Task, TaskFilter, TaskStatus};
 use agentcoord::{Result, Store};
 use futures_util::future::{try_join_all, try_join3};
 
 use super::model::{GraphProgress, TaskGraph};
-use crate::dropped;
 
 /// The number of index entries in one scan.
 const SCAN_PAGE_ENTRIES: usize = 10_000;
@@ -70,7 +70,7 @@ impl GraphProgress {
             }
         }
 
-        scheduled.retain(|task| task.wait().is_some());
+        scheduled.retain(|task| task.facts().wait().is_some());
         Ok((progress, scheduled))
     }
 }
@@ -83,7 +83,7 @@ async fn list_dropped(store: &Store) -> Result<Vec<Task>> {
         ..TaskFilter::default()
     };
     let mut tasks = store.tasks().list(&filter).await?.items;
-    tasks.retain(|task| dropped::is_dropped(task));
+    tasks.retain(|task| task.facts().is_dropped());
 
     if !tasks.is_empty() {
         filter.statuses = vec![TaskStatus::Completed];
@@ -104,7 +104,7 @@ async fn list_scheduled(store: &Store) -> Result<Vec<Task>> {
     let mut tasks = Vec::new();
     loop {
         let page = store.tasks().list(&filter).await?;
-        let has_waiting = page.items.iter().any(|task| task.wait().is_some());
+        let has_waiting = page.items.iter().any(|task| task.facts().wait().is_some());
         tasks.extend(page.items);
 
         filter.cursor = page.cursor;

@@ -2,12 +2,11 @@
 
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::TaskStatus;
+use agentcoord::core::task::facts::dropped;
 use agentcoord::task_state::TaskState;
 use agentcoord_util::escape::mention;
 use agentcoord_util::text::shorten_title;
 use serde::Serialize;
-
-use crate::dropped;
 
 /// Tasks and the dependencies between them.
 ///
@@ -84,7 +83,7 @@ impl Node {
     #[must_use]
     pub fn word(&self) -> &'static str {
         match &self.task {
-            Some(task) if dropped::is_dropped(task) => dropped::WORD,
+            Some(task) if task.facts().is_dropped() => dropped::WORD,
             Some(task) if self.state != NodeState::Stuck => TaskState::of(task).word(),
             _ => self.state.word(),
         }
@@ -212,8 +211,8 @@ impl GraphProgress {
             TaskState::Landing => self.landing += 1,
             TaskState::Waiting => self.waiting += 1,
             TaskState::Dead => self.dead += 1,
-            TaskState::Done if dropped::is_dropped(task) => self.dropped += 1,
-            TaskState::Cancelled if dropped::is_dropped(task) => self.stand_ins += 1,
+            TaskState::Done if task.facts().is_dropped() => self.dropped += 1,
+            TaskState::Cancelled if task.facts().is_dropped() => self.stand_ins += 1,
             _ => {}
         }
     }

@@ -1,112 +1,22 @@
 //! The ids, keys and hashes by which later imports recognise a task.
 //!
 //! All of these are stored, and shared with other versions of AgentCoord, so they must never change.
-//!
-//! A task has no field for the [`Fingerprint`] of its item, so that's encoded in one of two names:
-//!
-//! ```text
-//! import/<task id>/<fields>/<hashes>   the idempotency key of a new task
-//! plan-<hashes>-<fields>               the name of a description that an import has updated
-//! ```
-//!
-//! `<hashes>` is the context hash followed by the text hash. `<fields>` is `p<priority>t<tags hash>`, where either
-//! value can be empty. If both are, `<fields>` is left out along with its separator.
 
 use std::collections::BTreeSet;
 
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
-use agentcoord::core::record::TaskRecord;
+use agentcoord::core::task::facts::import::{Fingerprint, HASH_DIGITS};
 
 use crate::item::Item;
 
-/// The length of each half of a fingerprint, in hex digits.
-const HASH_DIGITS: usize = 16;
-/// The prefix of the name under which an import stores an updated description.
-const DESCRIPTION_NAME_PREFIX: &str = "plan-";
-
-/// Hashes of an item as an import saw it. They show whether the item has changed since, even if someone has edited
-/// its task in the meantime.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Fingerprint {
-    pub(super) context_hash: String,
-    pub(super) text_hash: String,
-    /// This is empty if the item had no tags.
-    pub(super) tags_hash: String,
-    pub(super) priority: Option<u8>,
-}
-
-impl Fingerprint {
-    pub(super) fn from_item(item: &Item) -> Self {
-        Self {
-            context_hash: hash_context(item),
-            text_hash: hash_text(item),
-            tags_hash: hash_tags(item),
-            priority: item.priority,
-        }
+pub(super) fn fingerprint_item(item: &Item) -> Fingerprint {
+    Fingerprint {
+        context_hash: hash_context(item),
+        text_hash: hash_text(item),
+        tags_hash: hash_tags(item),
+        priority: item.priority,
     }
-
-    /// Recovers the fingerprint from the last import that updated the task, or else from the one that created it. If
-    /// there is none, the result is empty and matches no item.
-    pub(super) fn from_task(task: &TaskRecord) -> Self {
-        let from_update = task
-            .text
-            .as_ref()
-            .and_then(|name| name.strip_prefix(DESCRIPTION_NAME_PREFIX))
-            .map(|hashes| hashes.split_once('-').unwrap_or((hashes, "")));
-        // In a key without fields, the segment before the hashes is the task's id. That never starts with `p`, so it's
-        // read as no priority and no tags.
-        let from_creation = task.key.as_ref().and_then(|key| {
-            let mut segments = key.rsplit('/');
-            Some((segments.next()?, segments.next()?))
-        });
-        let (hashes, fields) = from_update.or(from_creation).unwrap_or_default();
-
-        let (context_hash, text_hash) = hashes.split_at_checked(HASH_DIGITS).unwrap_or_default();
-        let (priority, tags_hash) = fields
-            .strip_prefix('p')
-            .and_then(|fields| fields.split_once('t'))
-            .unwrap_or_default();
-        Self {
-            context_hash: context_hash.to_owned(),
-            text_hash: text_hash.to_owned(),
-            tags_hash: tags_hash.to_owned(),
-            // It's empty if the item had no priority.
-            priority: priority.parse().ok(),
-        }
-    }
-
-    /// Stores the fingerprint in a new task's idempotency key. Earlier releases only read the last segment.
-    fn to_key(&self, id: &Id) -> String {
-        let fields = self.encode_fields().map(|fields| fields + "/").unwrap_or_default();
-        format!("import/{id}/{fields}{}{}", self.context_hash, self.text_hash)
-    }
-
-    /// Stores the fingerprint in the name of an updated description.
-    pub(super) fn to_description_name(&self) -> String {
-        let fields = self
-            .encode_fields()
-            .map(|fields| format!("-{fields}"))
-            .unwrap_or_default();
-        format!(
-            "{DESCRIPTION_NAME_PREFIX}{}{}{fields}",
-            self.context_hash, self.text_hash
-        )
-    }
-
-    fn encode_fields(&self) -> Option<String> {
-        match self.priority {
-            Some(priority) => Some(format!("p{priority}t{}", self.tags_hash)),
-            None => (!self.tags_hash.is_empty()).then(|| format!("pt{}", self.tags_hash)),
-        }
-    }
-}
-
-/// Whether a task's description was last changed by something other than an import.
-pub(super) fn has_edited_description(task: &TaskRecord) -> bool {
-    task.text
-        .as_ref()
-        .is_some_and(|name| !name.starts_with(DESCRIPTION_NAME_PREFIX))
 }
 
 fn hash_tags(item: &Item) -> String {
@@ -182,7 +92,7 @@ impl IdAllocator {
             }
         };
 
-        let idempotency_key = Fingerprint::from_item(item).to_key(&id);
+        let idempotency_key = fingerprint_item(item).to_key(&id);
         TaskIdentity { id, idempotency_key }
     }
 }
@@ -214,7 +124,7 @@ mod tests {
         );
         assert_eq!(ids.allocate(&item).id.as_str(), "413be53a3d71d889cc658aff742430f6");
         assert_eq!(
-            Fingerprint::from_item(&item).to_description_name(),
+            fingerprint_item(&item).to_description_name(),
             "plan-d00aae6b7fbf77a4b6f3b08a922fbdf9"
         );
     }

@@ -6,8 +6,9 @@ use agentcoord::core::limits;
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::EditTask;
+use agentcoord::core::task::facts::import::Fingerprint;
 
-use super::identity::{Fingerprint, has_edited_description, hash_text};
+use super::identity::{fingerprint_item, hash_text};
 use crate::item::Item;
 use crate::progress::Progress;
 
@@ -34,7 +35,7 @@ pub(crate) struct ImportedTask {
 impl From<Keyed<TaskRecord>> for ImportedTask {
     fn from(record: Keyed<TaskRecord>) -> Self {
         Self {
-            fingerprint: Fingerprint::from_task(&record),
+            fingerprint: record.facts().fingerprint(),
             record,
         }
     }
@@ -59,7 +60,7 @@ impl ImportedTask {
     /// people have done to the other fields stays.
     pub(crate) fn build_edit(&self, item: &Item) -> Option<EditTask> {
         let before = &self.fingerprint;
-        let now = Fingerprint::from_item(item);
+        let now = fingerprint_item(item);
         let mut edit = EditTask::new(self.record.id.clone());
 
         let has_new_text = before.text_hash != now.text_hash;
@@ -78,7 +79,7 @@ impl ImportedTask {
         }
 
         // The new fingerprint is stored with the description, but that's no reason to replace one that a person wrote.
-        if has_new_text || !has_edited_description(&self.record) {
+        if has_new_text || !self.record.facts().has_edited_description() {
             edit = edit.description(item.description.clone());
             edit.text = edit.text.take().map(|_| now.to_description_name());
         }

@@ -206,7 +206,7 @@ mod tests {
 
     use super::*;
     use crate::formats::markdown::parse_document;
-    use crate::matching::identity::Fingerprint;
+    use crate::matching::identity::fingerprint_item;
     use crate::order::Phases;
 
     fn import(position: usize, item: &Item, status: TaskStatus) -> ImportedTask {
@@ -219,7 +219,7 @@ mod tests {
                     ..TaskRecord::default()
                 },
             },
-            fingerprint: Fingerprint::from_item(item),
+            fingerprint: fingerprint_item(item),
         }
     }
 

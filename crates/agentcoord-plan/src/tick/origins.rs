@@ -85,7 +85,6 @@ async fn read_imported_descriptions(store: &Store) -> Result<Vec<String>> {
 }
 
 fn name_imported_description(task: &Task) -> Option<String> {
-    let is_from_plan = task.record.key.as_ref()?.starts_with(&format!("import/{}/", task.id));
     let field = task.text.as_deref().unwrap_or("description");
-    is_from_plan.then(|| Blob::name("task", &task.id, field))
+    task.facts().is_from_plan().then(|| Blob::name("task", &task.id, field))
 }

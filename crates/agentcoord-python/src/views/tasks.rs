@@ -6,7 +6,8 @@ use agentcoord::ReopeningClient;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::record::FailedAttemptRecord;
 use agentcoord::core::task::{Task, TaskDetail, TaskFilter, TaskStatus};
-use agentcoord::core::workflow::{Awaited, Origin, SavedStep, StepKind, Wait};
+use agentcoord::core::workflow::{SavedStep, StepKind};
+use agentcoord::{StepWait, WaitCause};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use tokio::sync::Mutex;
@@ -127,13 +128,13 @@ impl TaskWatch {
 
 fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
     let stored = task.record;
-    let wait = stored.wait();
+    let wait = stored.facts().wait();
     let start = match &wait {
         // The time is only when the wait will be rechecked.
-        Some(wait) if wait.awaited != Awaited::Time => None,
+        Some(wait) if wait.cause != WaitCause::Sleep => None,
         _ => task.next_attempt_at.or(stored.not_before),
     };
-    let (key, parent_id) = match Origin::from_key(stored.key.as_deref()) {
+    let (key, parent_id) = match stored.facts().origin() {
         Some(origin) => (None, Some(origin.task)),
         None => (stored.key.as_deref(), None),
     };
@@ -141,11 +142,11 @@ fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
     Ok(fields!(
         py,
         id = task.key,
-        title = stored.title,
+        title = &stored.title,
         status = stored.status.word(),
         priority = stored.priority,
-        tags = stored.tags,
-        requires = stored.requires,
+        tags = &stored.tags,
+        requires = &stored.requires,
         touches = stored
             .touches
             .iter()
@@ -154,7 +155,7 @@ fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
             .collect::<Vec<_>>(),
         key = key,
         parent_id = parent_id,
-        waiting_for = wait.map(|wait| wait_record(py, &wait)).transpose()?,
+        waiting_for = wait.map(|wait| wait_record(py, wait)).transpose()?,
         attempt = stored.attempt,
         max_attempts = stored.max_attempts,
         created_by = stored.created_by,
@@ -186,14 +187,14 @@ fn detail_record(py: Python<'_>, detail: TaskDetail) -> PyResult<Object> {
     record("TaskDetail", &fields)
 }
 
-fn wait_record(py: Python<'_>, wait: &Wait) -> PyResult<Object> {
-    let approval = match &wait.awaited {
-        Awaited::Approval(id) => Some(id),
-        Awaited::Subtasks(_) | Awaited::Time => None,
+fn wait_record(py: Python<'_>, wait: StepWait<'_>) -> PyResult<Object> {
+    let approval = match wait.cause {
+        WaitCause::Approval(id) => Some(id),
+        _ => None,
     };
     record(
         "Wait",
-        &fields!(py, step = &wait.step, kind = wait.kind().word(), approval_id = approval),
+        &fields!(py, step = wait.step, kind = wait.cause.word(), approval_id = approval),
     )
 }
 

@@ -20,7 +20,7 @@ use crate::handover::{
 };
 use crate::marks::Mark;
 use crate::plan::{read_copy, untick_dropped};
-use crate::record::{Entry, Request, is_follow_up};
+use crate::record::{Entry, Request};
 use crate::state::standing::RunStanding;
 use crate::state::{Presence, find_presence};
 use crate::tasks::{quote, waits_for};
@@ -133,7 +133,7 @@ pub async fn drop_result(
 /// Reopens a follow-up if it has failed, because only an open task can be cancelled. It would hold up `land`, and has no
 /// item that could be removed instead.
 pub async fn make_cancellable(connection: &Connection, actor: &Actor, task: &Task) -> Result<()> {
-    if is_follow_up(task) && matches!(task.status, TaskStatus::Failed | TaskStatus::Dead) {
+    if task.facts().is_follow_up() && matches!(task.status, TaskStatus::Failed | TaskStatus::Dead) {
         connection.run(actor, RedriveTask { key: task.key.clone() }).await?;
     }
     Ok(())

@@ -112,7 +112,7 @@ impl Job<'_> {
             let state = match TaskState::of(task) {
                 TaskState::Ready => "not started",
                 TaskState::Active => "in progress",
-                TaskState::Waiting if task.wait().is_none() => "waiting for a person",
+                TaskState::Waiting if task.facts().is_waiting_for_answer() => "waiting for a person",
                 TaskState::Scheduled | TaskState::Blocked => "waiting",
                 state => state.word(),
             };

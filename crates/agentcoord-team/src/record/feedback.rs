@@ -9,11 +9,11 @@
 //! Everything here is a pure function of the record. Whoever applies it first, the result is the same.
 
 use agentcoord::core::ids::Id;
+use agentcoord::core::task::facts::run::FOLLOW_UP;
 use agentcoord_plan::{Part, PartKey, TaskLabel};
 use agentcoord_util::text::{shorten_title, truncate};
 use serde::{Deserialize, Serialize};
 
-use super::kind::FOLLOW_UP;
 use super::{Entry, EntryKind, Outcome, RunRecord};
 use crate::git::trailers::Trailers;
 use crate::marks::Mark;

@@ -7,14 +7,14 @@ use std::collections::HashMap;
 
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::op::Actor;
+use agentcoord::core::task::facts::dropped;
+use agentcoord::core::task::facts::run::{FOLLOW_UP, is_mark_tag};
 use agentcoord::core::task::{CancelTask, CreateTasks, EditTask, NewTask, Task};
 use agentcoord::{Connection, Error};
-use agentcoord_plan::dropped;
 
-use super::kind::FOLLOW_UP;
 use super::{Entry, RunRecord};
 use crate::error::Result;
-use crate::marks::{Mark, is_mark_tag};
+use crate::marks::Mark;
 use crate::tasks::to_note;
 
 /// Someone is waiting for a follow-up, so it goes ahead of the rest of the plan.

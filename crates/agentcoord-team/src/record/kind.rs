@@ -1,15 +1,10 @@
 //! The kinds of entry that a run has, and how they're told apart in its record and in the queue.
 
+use agentcoord::core::task::facts::run::{CATCH_UP, FOLLOW_UP};
 use agentcoord::core::task::{NewTask, Task};
 use agentcoord_plan::{Part, PartKey};
 
 use super::Entry;
-use crate::marks::is_part_of_run;
-
-/// The key of a catch-up's part, and the tag of its task.
-const CATCH_UP: &str = "catch-up";
-/// The start of a follow-up's key, and the tag of its task.
-pub(super) const FOLLOW_UP: &str = "follow-up";
 
 /// Why a run has an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,17 +17,11 @@ pub(crate) enum EntryKind {
     FollowUp,
 }
 
-/// Returns whether a task is a change that a person has asked a team for.
-pub fn is_follow_up(task: &Task) -> bool {
-    EntryKind::of_task(task) == EntryKind::FollowUp
-}
-
 impl EntryKind {
     pub(crate) fn of_task(task: &Task) -> Self {
-        let has_tag = |wanted: &str| task.tags.iter().any(|tag| tag == wanted);
-        if has_tag(CATCH_UP) {
+        if task.facts().is_catch_up() {
             Self::CatchUp
-        } else if has_tag(FOLLOW_UP) && is_part_of_run(task) {
+        } else if task.facts().is_follow_up() {
             Self::FollowUp
         } else {
             Self::Item

@@ -14,14 +14,14 @@ mod upgrade;
 use std::collections::BTreeSet;
 
 use agentcoord::core::redact;
+use agentcoord::core::task::facts::landing::target_tag;
+use agentcoord::core::task::facts::run::plan_tag;
 use agentcoord_git::CommitId;
-use agentcoord_land::target_tag;
 use agentcoord_plan::Part;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::feedback::{Message, Request, Sender};
 pub(crate) use self::kind::EntryKind;
-pub use self::kind::is_follow_up;
 pub(crate) use self::store::Records;
 use crate::agent::Cost;
 use crate::marks::Mark;
@@ -141,7 +141,7 @@ impl RunRecord {
     /// Returns the tag by which the run's tasks are found and claimed. Without a plan, that's the tag of its target.
     pub(crate) fn claim_tag(&self) -> String {
         match self.plan {
-            Some(_) => format!("plan:{}", self.name),
+            Some(_) => plan_tag(&self.name),
             None => target_tag(&self.target),
         }
     }

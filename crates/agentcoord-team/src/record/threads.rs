@@ -6,10 +6,11 @@ use agentcoord::Store;
 use agentcoord::attention::QUESTION_TAG;
 use agentcoord::core::board::{Thread, ThreadFilter, ThreadStatus};
 use agentcoord::core::redact;
+use agentcoord::core::task::facts::run::is_mark_tag;
 use agentcoord_util::escape::mention_author;
 
 use crate::error::Result;
-use crate::marks::{Mark, is_mark_tag};
+use crate::marks::Mark;
 use crate::tasks::quote;
 
 const THREADS_PER_PAGE: usize = 200;

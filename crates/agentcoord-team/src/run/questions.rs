@@ -6,15 +6,14 @@ use agentcoord::CoordinationClient;
 use agentcoord::attention::QUESTION_TAG;
 use agentcoord::core::board::{ThreadStatus, UpdateThread};
 use agentcoord::core::op::Actor;
+use agentcoord::core::task::facts::run::WAITING_FOR_ANSWER;
 use agentcoord::core::task::{TaskStatus, WakeTask};
-use agentcoord::task_state::WAITING_NOTE;
 
 use crate::error::Result;
 use crate::event::TaskName;
 use crate::marks::Mark;
 use crate::record::threads::{Question, Threads};
 use crate::run::{Release, Run};
-use crate::tasks::is_waiting_for_answer;
 use crate::team::prompt::shorten;
 
 const MAX_TITLE_BYTES: usize = 200;
@@ -22,7 +21,7 @@ pub(crate) const MAX_WAIT: Duration = Duration::from_secs(365 * 24 * 3_600);
 
 /// Returns the way to end the claim on a task that has an open question.
 pub(crate) fn until_answered() -> Release {
-    Release::Snooze(MAX_WAIT, WAITING_NOTE.to_owned())
+    Release::Snooze(MAX_WAIT, WAITING_FOR_ANSWER.to_owned())
 }
 
 /// Posts a question, and returns its thread. The reply would interrupt the seat's next task, so it's not from the seat.
@@ -50,7 +49,10 @@ pub(crate) async fn list_questions(run: &Run, mark: &Mark) -> Result<Vec<Questio
 pub(crate) async fn wake_answered(run: &Run, client: &CoordinationClient) -> Result<()> {
     let scheduled = run.list_tasks(&[TaskStatus::Scheduled]).await?;
 
-    for task in scheduled.into_iter().filter(is_waiting_for_answer) {
+    for task in scheduled
+        .into_iter()
+        .filter(|task| task.facts().is_waiting_for_answer())
+    {
         let questions = list_questions(run, &Mark::of_task(&task)).await?;
         if questions.iter().any(|question| question.answer.is_none()) {
             continue;

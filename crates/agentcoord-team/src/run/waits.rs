@@ -7,21 +7,19 @@ use std::collections::BTreeSet;
 use agentcoord::CoordinationClient;
 use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
+use agentcoord::core::task::facts::run::{WAITING_FOR_TASKS, is_wait_tag, wait_tag};
 use agentcoord::core::task::{EditTask, Task, TaskStatus, WakeTask};
 use agentcoord_plan::TaskLabel;
 
 use crate::error::Result;
 use crate::marks::Mark;
-use crate::record::EntryKind;
 use crate::run::questions::MAX_WAIT;
 use crate::run::{Release, Run};
-use crate::tasks::{WAIT_TAG_PREFIX, drop_superseded, is_open, list_awaited_marks, waits_for};
-
-const NOTE: &str = "its agent is waiting for other tasks";
+use crate::tasks::{drop_superseded, is_open, list_awaited_marks, waits_for};
 
 /// Returns the way to end the claim on a task that's waiting for others.
 pub(crate) fn until_others_are_done() -> Release {
-    Release::Snooze(MAX_WAIT, NOTE.to_owned())
+    Release::Snooze(MAX_WAIT, WAITING_FOR_TASKS.to_owned())
 }
 
 /// Finds the tasks that an agent's closing line names by their IDs or labels, as in `T1/T2` or `Task 2, Task 3`.
@@ -50,7 +48,7 @@ pub(crate) fn find_named(line: &str, mut tasks: Vec<Task>) -> Vec<Task> {
 impl Run {
     /// Lists the tasks that a task's agent has waited for, or is still waiting for.
     pub(crate) async fn list_awaited(&self, task: &Task) -> Result<Vec<Task>> {
-        if !task.tags.iter().any(|tag| tag.starts_with(WAIT_TAG_PREFIX)) {
+        if list_awaited_marks(task).next().is_none() {
             return Ok(Vec::new());
         }
         let mut tasks = self.list_tasks(&[]).await?;
@@ -81,7 +79,7 @@ impl Run {
         // Tagging it first shows the cycle to at least one of two agents that ask at once.
         self.tag_awaited(task, others).await?;
         // Every other task waits for the one that merges the base, so that one can never wait for them.
-        let has_cycle = EntryKind::of_task(task) == EntryKind::CatchUp || self.leads_to(task, others).await?;
+        let has_cycle = task.facts().is_catch_up() || self.leads_to(task, others).await?;
         if has_cycle {
             self.tag_awaited(task, &[]).await?;
         }
@@ -93,16 +91,12 @@ impl Run {
     /// A task can only have so many tags. If there's no room for all of `others`, the open ones come first, starting
     /// with the latest, which is likely to finish last. If the task is woken too early, its agent can ask again.
     async fn tag_awaited(&self, task: &Task, others: &[Task]) -> Result<()> {
-        let kept = task
-            .tags
-            .iter()
-            .filter(|tag| !tag.starts_with(WAIT_TAG_PREFIX))
-            .cloned();
+        let kept = task.tags.iter().filter(|tag| !is_wait_tag(tag)).cloned();
         let (open, done): (Vec<&Task>, Vec<&Task>) = others.iter().rev().partition(|other| is_open(other));
         let new = open
             .into_iter()
             .chain(done)
-            .map(|other| format!("{WAIT_TAG_PREFIX}{}", Mark::of_task(other)));
+            .map(|other| wait_tag(Mark::of_task(other).as_str()));
         let tags: BTreeSet<String> = kept.chain(new).take(limits::TAGS).collect();
 
         let request = EditTask::new(task.id.clone()).tags(tags.into_iter().collect());
@@ -137,7 +131,7 @@ impl Run {
     /// Wakes the tasks that have nothing left to wait for.
     pub(crate) async fn wake_waiting(&self, client: &CoordinationClient) -> Result<()> {
         for task in self.list_tasks(&[TaskStatus::Scheduled]).await? {
-            if task.note.as_deref() == Some(NOTE) && !self.list_awaited(&task).await?.iter().any(is_open) {
+            if task.facts().is_waiting_for_tasks() && !self.list_awaited(&task).await?.iter().any(is_open) {
                 client.run(WakeTask { key: task.key }).await?;
             }
         }

@@ -33,7 +33,7 @@ use crate::runner::seat::occupy_seat;
 use crate::runner::workload::Workload;
 use crate::start::started::StartedRun;
 use crate::state::RunState;
-use crate::tasks::{can_make_progress, is_completed, is_waiting_for_answer};
+use crate::tasks::{can_make_progress, is_completed};
 
 /// How often to look for answers, and for what other machines have done.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -162,7 +162,7 @@ async fn recover<'run>(run: &'run Run, client: &CoordinationClient) -> Result<Ve
         let task = tasks.iter().find(|task| Mark::of_task(task) == mark);
         if let Some(task) = task
             && task.status == TaskStatus::Scheduled
-            && !is_waiting_for_answer(task)
+            && !task.facts().is_waiting_for_answer()
         {
             // Whatever it was snoozed for may be over. This fails harmlessly if it has just woken up by itself.
             drop(client.run(WakeTask { key: task.key.clone() }).await);
@@ -307,7 +307,8 @@ impl Watch<'_, '_> {
 
     /// Decides whether the run is over, given that none of `tasks` can make progress at the moment.
     async fn decide_while_idle(&self, tasks: &[Task]) -> Result<Look> {
-        let awaits_answers = self.run.team.options.waits_for_answers && tasks.iter().any(is_waiting_for_answer);
+        let awaits_answers =
+            self.run.team.options.waits_for_answers && tasks.iter().any(|task| task.facts().is_waiting_for_answer());
         if awaits_answers && self.idle_looks == MIN_IDLE_LOOKS {
             self.run.report(Event::WaitingForAnswers);
         }

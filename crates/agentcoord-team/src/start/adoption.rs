@@ -8,7 +8,7 @@ use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord_plan::{Part, PartKey, PlanFile};
 
 use crate::error::{Result, TeamError};
-use crate::marks::{Mark, is_part_of_run};
+use crate::marks::Mark;
 use crate::record::Entry;
 use crate::tasks::list_open_tasks;
 use crate::team::{Team, Work};
@@ -36,7 +36,7 @@ impl Team {
             }
 
             // A task that an earlier release has worked on is marked with its own ID.
-            if !is_part_of_run(&task) && self.job_path(&Mark::of_task(&task)).exists() {
+            if !task.facts().is_part_of_run() && self.job_path(&Mark::of_task(&task)).exists() {
                 entry.mark = Mark::of_task(&task);
             }
             // A task that was completed before the run counts as earlier work, and can't be done a second time.

@@ -5,17 +5,19 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use agentcoord::core::board::{ThreadStatus, UpdateThread};
 use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::op::Actor;
+use agentcoord::core::task::facts::landing::is_target_tag;
+use agentcoord::core::task::facts::run::is_mark_tag;
 use agentcoord::core::task::{
     CancelTask, CreateTasks, DependencyState, EditTask, NewTask, RedriveTask, SettleTask, Task,
 };
 use agentcoord::{Connection, Store};
 use agentcoord_caller::IfUnknown;
-use agentcoord_land::{LandContext, is_target_tag};
+use agentcoord_land::LandContext;
 use agentcoord_plan::PartKey;
 
 use super::revision::Revision;
 use crate::error::Result;
-use crate::marks::{Mark, is_mark_tag};
+use crate::marks::Mark;
 use crate::plan;
 use crate::record::threads::Threads;
 use crate::record::{Entry, RunRecord};

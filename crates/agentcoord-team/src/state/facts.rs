@@ -18,7 +18,6 @@ use crate::marks::Mark;
 use crate::plan::{SavedPlan, read_copy};
 use crate::record::threads::{Question, Threads};
 use crate::record::{Entry, RunRecord};
-use crate::tasks::is_waiting_for_answer;
 
 /// The facts are added in steps, so that a report can do without those that are unavailable.
 #[derive(Debug, Default)]
@@ -60,9 +59,9 @@ impl RunFacts {
         self.standing = read_standing(context, &self.record).await?;
         self.add_loose_tasks(&store, &tasks, since).await?;
 
-        if tasks.values().any(is_waiting_for_answer) {
+        if tasks.values().any(|task| task.facts().is_waiting_for_answer()) {
             let threads = Threads::list(&store).await?;
-            for (mark, _) in tasks.iter().filter(|(_, task)| is_waiting_for_answer(task)) {
+            for (mark, _) in tasks.iter().filter(|(_, task)| task.facts().is_waiting_for_answer()) {
                 if let Some(question) = threads.read_questions(&store, mark).await?.pop()
                     && question.answer.is_none()
                 {

@@ -16,7 +16,7 @@ use agentcoord::settings::Settings;
 use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT, NAMESPACE, REDIS_URL, RETENTION, TEAM_PROMPT};
 use agentcoord_check::{CheckOutput, CheckRunner, PreparedWorktree, Recipe, Verdict};
 use agentcoord_git::branch_ref;
-use agentcoord_land::{LandContext, LandError, Queue, TeamRunner, target_of};
+use agentcoord_land::{LandContext, LandError, Queue, TeamRunner};
 use agentcoord_plan::{PartKey, PlanFile, Ruling};
 use agentcoord_system::files;
 use agentcoord_system::locks::{self, LockFile};
@@ -342,9 +342,9 @@ fn read_age(path: &Path) -> Option<Duration> {
 /// Keeps the `tasks` that a run without a plan takes, and returns its name and its target.
 fn choose_tasks(options: &Options, tasks: &mut Vec<Task>) -> Result<(String, String)> {
     // A claimed task is someone else's, unless a run has given it a target.
-    tasks.retain(|task| task.session.is_none() || target_of(task).is_some());
+    tasks.retain(|task| task.session.is_none() || task.facts().target().is_some());
     let (name, target) = name_queue(options.onto.as_deref(), tasks);
-    tasks.retain(|task| target_of(task).is_none_or(|own| own == target));
+    tasks.retain(|task| task.facts().target().is_none_or(|own| own == target));
 
     if tasks.is_empty() && !options.retries {
         return Err(TeamError::NoTasks("the queue".to_owned()));

@@ -5,7 +5,6 @@ use std::path::Path;
 
 use agentcoord::core::op::sha256;
 use agentcoord::core::task::Task;
-use agentcoord_land::target_of;
 
 use crate::plan::to_repo_path;
 use crate::record::RunRecord;
@@ -89,7 +88,7 @@ fn find_moved<'a>(records: &'a [RunRecord], root: &Path, digest: &str, branch: &
 /// Returns the name and the target of a run without a plan.
 pub(crate) fn name_queue(onto: Option<&str>, queued: &[Task]) -> (String, String) {
     // The queue may have nothing but the tasks of a plan that another run has imported.
-    let targets: BTreeSet<Option<&str>> = queued.iter().map(target_of).collect();
+    let targets: BTreeSet<Option<&str>> = queued.iter().map(|task| task.facts().target()).collect();
     let shared = match Vec::from_iter(targets)[..] {
         [only] => only,
         _ => None,

@@ -4,6 +4,7 @@ use agentcoord::Connection;
 use agentcoord::approver::Doubt;
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote};
 use agentcoord::core::json::JsonText;
+use agentcoord::core::workflow::Origin;
 use agentcoord_util::escape::shorten_principal;
 use serde::Serialize;
 
@@ -109,7 +110,7 @@ impl ApprovalView {
             decided_at: approval.decided_at.map(Stamp),
             note: deciding.and_then(|vote| vote.note),
             consumed: approval.consumed_at.is_some(),
-            task: OriginView::from_key(approval.key.as_deref()),
+            task: Origin::from_key(approval.key.as_deref()).map(OriginView::from),
             details: None,
         })
     }

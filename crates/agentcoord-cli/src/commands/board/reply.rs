@@ -2,7 +2,7 @@
 
 use agentcoord::core::board::{PostMessage, ThreadStatus};
 use agentcoord_system::quote::shell_quote;
-use agentcoord_team::{find_reviewed_branch, is_part_of_run};
+use agentcoord_team::find_reviewed_branch;
 
 use super::addressee;
 use super::view::PostedView;
@@ -66,7 +66,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
 /// A team's task only has a thread while it has a question.
 async fn suggest_telling(context: &Context, error: CliError, typed: &str) -> CliError {
     match find_task(context, typed).await {
-        Ok(detail) if error.exit != Exit::Refused && is_part_of_run(&detail.task) => error.next(
+        Ok(detail) if error.exit != Exit::Refused && detail.task.facts().is_part_of_run() => error.next(
             "to write to that task",
             format!("agentcoord tell {} MESSAGE", shell_quote(typed)),
         ),

@@ -6,7 +6,7 @@ use agentcoord_util::escape::mention_author;
 use serde::Serialize;
 
 use crate::operations::board::SentPost;
-use crate::operations::tags::join_tags;
+use crate::operations::tags::join_thread_tags;
 use crate::output::text::join_nonempty;
 use crate::output::{Grid, Label, Page, Render, Stamp, Tone, ago};
 
@@ -117,7 +117,7 @@ pub(super) fn build_grid(items: &[ThreadView], is_for_terminal: bool) -> Grid {
             ago(thread.posted_at),
             thread.count.to_string(),
             status.to_owned(),
-            join_tags(&thread.tags, is_for_terminal),
+            join_thread_tags(&thread.tags, is_for_terminal),
             thread.link.clone().unwrap_or_default(),
         ];
         grid.row(tone, cells)

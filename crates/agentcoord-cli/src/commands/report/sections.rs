@@ -6,11 +6,11 @@ use std::collections::HashSet;
 use agentcoord::EngineKind;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::redact;
+use agentcoord::core::task::facts::dropped;
 use agentcoord_history::BackendSwitch;
 use agentcoord_history::report::{
     AgentTime, Collision, CollisionKind, FailureKind, Report, ReportedFailure, TaskName, WaitCause,
 };
-use agentcoord_plan::dropped;
 use agentcoord_util::escape::{excerpt, shorten_principal};
 
 use super::layout::Layout;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use agentcoord::core::task::facts::run::is_plan_tag;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask, Task};
 use agentcoord_caller::{IfUnknown, is_agent};
-use agentcoord_land::target_of;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::{duration, priority};
 use futures_util::future::try_join_all;
@@ -114,7 +114,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
 
 /// A team only takes the tasks that have its run's tag, and its idle agents would suggest otherwise.
 async fn mention_running_teams(context: &Context, task: &Task) {
-    let has_tag_of_run = task.tags.iter().any(|tag| tag.starts_with("plan:")) || target_of(task).is_some();
+    let has_tag_of_run = task.tags.iter().any(|tag| is_plan_tag(tag)) || task.facts().target().is_some();
     if has_tag_of_run || is_agent(context.settings()) {
         return;
     }

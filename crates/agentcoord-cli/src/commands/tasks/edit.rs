@@ -3,7 +3,6 @@
 use agentcoord::core::task::EditTask;
 use agentcoord::task_state::TaskState;
 use agentcoord_caller::IfUnknown;
-use agentcoord_team::is_part_of_run;
 use agentcoord_util::priority;
 
 use super::view::OneTask;
@@ -39,7 +38,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
     let key = task.key.clone();
     let changes_text = args.title.is_some() || args.description.is_some();
     let is_too_late = match TaskState::of(&task) {
-        TaskState::Active | TaskState::Landing | TaskState::Done => is_part_of_run(&task),
+        TaskState::Active | TaskState::Landing | TaskState::Done => task.facts().is_part_of_run(),
         _ => false,
     };
 

@@ -127,10 +127,10 @@ impl Follower<'_> {
         let task = &detail.task;
         Some(match TaskState::of(task) {
             // The agent's actions already show that the task is active.
-            TaskState::Active if self.reader.is_some() || agentcoord_team::is_part_of_run(task) => return None,
+            TaskState::Active if self.reader.is_some() || task.facts().is_part_of_run() => return None,
             TaskState::Active => "It's claimed. Only the agents that `team` starts have a transcript.".to_owned(),
             TaskState::Landing => "Its work is being checked.".to_owned(),
-            TaskState::Waiting => match task.wait() {
+            TaskState::Waiting => match task.facts().wait() {
                 Some(wait) => format!("It's {wait}."),
                 None => format!("It's waiting for an answer: agentcoord tell {} ANSWER", task.key),
             },

@@ -6,7 +6,6 @@ use agentcoord::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 use agentcoord::task_state::TaskState;
-use agentcoord_plan::dropped;
 use serde::Serialize;
 
 use super::view::{TaskView, build_grid};
@@ -146,7 +145,7 @@ impl TaskList {
             missing = list_missing_work(context, &items).await;
             // People see a dropped task once, without its stand-in.
             let listed: HashSet<String> = items.iter().map(|task| task.key.clone()).collect();
-            items.retain(|task| dropped::find_original(task).is_none_or(|key| !listed.contains(key)));
+            items.retain(|task| task.facts().stands_in_for().is_none_or(|key| !listed.contains(key)));
         }
         let total = match (&filter.cursor, &cursor) {
             // This is both the first page and the last, so it has every match.

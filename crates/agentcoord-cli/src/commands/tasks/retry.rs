@@ -7,7 +7,6 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::task::{RedriveTask, Task};
 use agentcoord::core::workflow::RestartTask;
 use agentcoord_caller::IfUnknown;
-use agentcoord_team::is_part_of_run;
 use serde::Serialize;
 use serde_json::json;
 
@@ -87,7 +86,7 @@ async fn retry_one(context: &Context, actor: &Actor, id: &str, from_start: bool)
     };
     let retried = retried.map_err(|error| suggest_alternatives(error, &known))?;
 
-    if is_part_of_run(&retried.task) {
+    if retried.task.facts().is_part_of_run() {
         note_how_to_continue(context, &retried.task).await;
     }
     Ok(OneTask::brief(retried))
@@ -137,7 +136,7 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
 
 /// Says what to do instead with a task that couldn't be retried.
 fn suggest_alternatives(error: CliError, task: &Task) -> CliError {
-    let Some(wait) = task.wait() else {
+    let Some(wait) = task.facts().wait() else {
         return point_to_feedback(error, task);
     };
     error

@@ -6,7 +6,6 @@ use agentcoord::core::limits;
 use agentcoord::core::op::{Actor, Verb};
 use agentcoord::core::task::{AssignTask, Task, TaskDetail, TaskFilter, TaskStatus};
 use agentcoord_caller::login_name;
-use agentcoord_team::is_part_of_run;
 use futures_util::future::try_join_all;
 
 use super::id::{PAGE_TASKS, explain_lookup_error, resolve_task_id};
@@ -76,7 +75,7 @@ pub(crate) async fn change_task<V: Verb>(
     if changed.task.status.is_final() {
         connection.finish_cancelling().await;
     }
-    if is_part_of_run(&changed.task) {
+    if changed.task.facts().is_part_of_run() {
         save_run_outcomes(context).await;
     }
     Ok(changed)

@@ -143,3 +143,23 @@ fn tasks_whose_ids_share_nine_digits_are_distinguished() {
     let error = terminal.run(&["tasks", "show", "7ea4848"]).stderr;
     assert!(error.contains(r#"7ea48481e "Second", 7ea48481 "First""#), "{error}");
 }
+
+#[test]
+fn a_users_own_title_and_tags_are_not_taken_for_a_teams() {
+    let repository = Repository::new();
+    let person = repository.terminal();
+
+    for (title, tag) in [("Dropped: calls", "item:42"), ("Ship it", "item:20270101")] {
+        let added = person.data(&["tasks", "add", title, "--tag", tag]);
+        let id = added["task"]["id"].as_str().unwrap();
+        assert!(person.run(&["tasks"]).stdout.contains(tag), "{tag}");
+
+        person.data(&["tasks", "cancel", id]);
+        let retried = person.run(&["tasks", "retry", id]);
+        assert_eq!(retried.stdout + &retried.stderr, format!("{id}  ready  {title}\n"));
+
+        person.data(&["tasks", "done", id]);
+        let shown = person.run(&["tasks", "show", id]).stdout;
+        assert!(shown.contains("done") && !shown.contains("dropped"), "{shown}");
+    }
+}

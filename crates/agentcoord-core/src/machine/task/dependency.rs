@@ -13,7 +13,6 @@ use crate::machine::work::Cue;
 use crate::record::{DependencyRecord, TaskRecord};
 use crate::table::index;
 use crate::task::{DependencyState, TaskStatus};
-use crate::workflow::Origin;
 
 /// Links a new task to the tasks that it depends on.
 pub(super) fn link_dependencies(
@@ -101,7 +100,7 @@ fn change_dependency(step: &mut Step<'_>, edge: &str, to: DependencyState) -> St
     if to == DependencyState::Lost {
         step.work.cue_origin(task.key.as_deref());
     } else if from == DependencyState::Lost
-        && let Some(origin) = Origin::from_key(task.key.as_deref())
+        && let Some(origin) = task.facts().origin()
     {
         step.work.cue(Cue::TargetRevived, origin.task);
     }

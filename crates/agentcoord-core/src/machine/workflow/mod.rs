@@ -145,7 +145,7 @@ fn abandon(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<(
 
 /// Records a manual retry among a task's steps, so that its handler repeats a wait that went badly.
 fn record_retry(step: &mut Step<'_>, key: &str, task: &TaskRecord) -> StepResult<()> {
-    if let Some(origin) = Origin::from_key(task.key.as_deref()) {
+    if let Some(origin) = task.facts().origin() {
         waits::rewind(step, origin.task)?;
     }
     if step.scan(&steps_of(&task.id), 1)?.is_empty() {

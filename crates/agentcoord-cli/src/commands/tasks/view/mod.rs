@@ -9,9 +9,9 @@ mod workflow;
 use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
 use agentcoord::core::json::JsonText;
+use agentcoord::core::task::facts::dropped;
 use agentcoord::core::task::{Dependency, FailedAttemptRecord, Task, TaskDetail, TaskStatus};
 use agentcoord::task_state::TaskState;
-use agentcoord_plan::dropped;
 use agentcoord_util::text::shorten_title;
 use serde::Serialize;
 
@@ -35,6 +35,8 @@ pub(crate) struct TaskView {
     /// What people see as its state.
     #[serde(skip)]
     word: &'static str,
+    #[serde(skip)]
+    is_part_of_run: bool,
     priority: u8,
     tags: Vec<String>,
     requires: Vec<String>,
@@ -157,11 +159,13 @@ impl From<Task> for TaskView {
 
         Self {
             state: TaskState::of(&task),
-            word: if dropped::is_dropped(&task) {
+            word: if task.facts().is_dropped() {
                 dropped::WORD
             } else {
                 TaskState::of(&task).word()
             },
+            is_part_of_run: task.facts().is_part_of_run(),
+            parent: task.facts().origin().map(OriginView::from),
             id: key,
             title: task.title,
             status: task.status,
@@ -189,7 +193,6 @@ impl From<Task> for TaskView {
             percent: task.percent,
             stranded,
             wait,
-            parent: OriginView::from_key(task.key.as_deref()),
             workflow: None,
             details: None,
             dependency_results: None,
@@ -280,7 +283,7 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
             task.issue
                 .map_or_else(|| title.to_owned(), |number| format!("#{number} {title}")),
             task.wait.as_ref().map(WaitView::describe).unwrap_or_default(),
-            join_tags(&task.tags, is_for_terminal),
+            join_tags(&task.tags, task.is_part_of_run, is_for_terminal),
             task.claimed_by.clone().unwrap_or_default(),
             ago(since),
             percent.map(|percent| format!("{percent}%")).unwrap_or_default(),

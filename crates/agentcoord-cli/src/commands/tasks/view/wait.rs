@@ -1,7 +1,7 @@
 //! Says what a task's handler is waiting for.
 
+use agentcoord::WaitCause;
 use agentcoord::core::task::Task;
-use agentcoord::{Awaited, StepKind};
 use serde::Serialize;
 
 use crate::output::Stamp;
@@ -10,7 +10,7 @@ use crate::output::text::count;
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct WaitView {
     pub(super) step: String,
-    kind: StepKind,
+    kind: &'static str,
     /// The approval's short ID.
     pub(super) approval: Option<String>,
     /// How many subtasks the step has, including the finished ones.
@@ -21,19 +21,20 @@ pub(crate) struct WaitView {
 
 impl WaitView {
     pub(crate) fn from_task(task: &Task) -> Option<Self> {
-        let wait = task.wait()?;
+        let wait = task.facts().wait()?;
         let mut view = Self {
-            kind: wait.kind(),
-            step: wait.step,
+            kind: wait.cause.word(),
+            step: wait.step.to_owned(),
             approval: None,
             subtasks: None,
             until: None,
         };
 
-        match wait.awaited {
-            Awaited::Approval(id) => view.approval = Some(id),
-            Awaited::Subtasks(number) => view.subtasks = Some(number),
-            Awaited::Time => view.until = task.next_attempt_at.map(Stamp),
+        match wait.cause {
+            WaitCause::Approval(id) => view.approval = Some(id.to_owned()),
+            WaitCause::Subtasks(number) => view.subtasks = Some(number),
+            WaitCause::Sleep => view.until = task.next_attempt_at.map(Stamp),
+            _ => {}
         }
         Some(view)
     }

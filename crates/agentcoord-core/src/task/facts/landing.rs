@@ -1,0 +1,46 @@
+//! Where a task's work has to land, and whether it's on its way there.
+
+use super::TaskFacts;
+use crate::task::status::TaskStatus;
+
+const TARGET_PREFIX: &str = "onto:";
+/// What stands between the branch and its target in the note.
+const NOTE_MIDDLE: &str = " is in the merge queue for ";
+
+/// Returns the tag that makes a task land on a branch, whoever works on it.
+#[must_use]
+pub fn target_tag(branch: &str) -> String {
+    format!("{TARGET_PREFIX}{branch}")
+}
+
+/// Returns whether a tag names a target.
+#[must_use]
+pub fn is_target_tag(tag: &str) -> bool {
+    tag.starts_with(TARGET_PREFIX)
+}
+
+/// Writes the note of a task that the merge queue holds.
+#[must_use]
+pub fn write_landing_note(branch: &str, target: &str) -> String {
+    format!("{branch}{NOTE_MIDDLE}{target}")
+}
+
+impl<'a> TaskFacts<'a> {
+    /// Returns the branch that the task has to land on, if it names one.
+    #[must_use]
+    pub fn target(self) -> Option<&'a str> {
+        self.tag_values(TARGET_PREFIX).next()
+    }
+
+    /// Returns whether the task's branch is in the merge queue.
+    #[must_use]
+    pub fn is_landing(self) -> bool {
+        if !matches!(self.task.status, TaskStatus::Claimed | TaskStatus::InProgress) {
+            return false;
+        }
+
+        let names = self.task.note.as_deref().and_then(|note| note.split_once(NOTE_MIDDLE));
+        // Branch names have no spaces, unlike a progress note that quotes this one.
+        names.is_some_and(|(branch, target)| !branch.contains(' ') && !target.contains(' '))
+    }
+}

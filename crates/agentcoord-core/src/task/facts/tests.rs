@@ -1,0 +1,118 @@
+//! The texts here are spelled out, because they're what releases have stored.
+
+use super::*;
+use crate::task::status::TaskStatus::{self, Cancelled, Claimed, Completed, Pending, Scheduled};
+
+const ID: &str = "d9844fc5973eef340997d1b22446a9ad";
+
+fn task(status: TaskStatus) -> TaskRecord {
+    TaskRecord {
+        id: ID.parse().expect("an ID"),
+        status,
+        ..TaskRecord::default()
+    }
+}
+
+/// Names everything that's true of a task.
+fn list_facts(task: &TaskRecord) -> String {
+    let facts = task.facts();
+    let all = [
+        ("subtask", facts.origin().is_some()),
+        ("wait", facts.wait().is_some()),
+        ("landing", facts.is_landing()),
+        ("run", facts.is_part_of_run()),
+        ("catch-up", facts.is_catch_up()),
+        ("follow-up", facts.is_follow_up()),
+        ("question", facts.is_waiting_for_answer()),
+        ("held", facts.is_waiting_for_tasks()),
+        ("awaits", facts.awaited_marks().next().is_some()),
+        ("dropped", facts.is_dropped()),
+        ("plan", facts.is_from_plan()),
+        ("suspended", facts.is_suspended()),
+    ];
+    let names: Vec<&str> = all.iter().filter(|(_, holds)| *holds).map(|(name, _)| *name).collect();
+    names.join(" ")
+}
+
+#[test]
+fn only_a_teams_titles_and_tags_count() {
+    for (title, tags, expected) in [
+        ("Calls", "item:13decfa3 onto:team/plan", "run"),
+        ("Calls", "item:d9844fc5", "run"),
+        ("Calls", "catch-up item:13decfa3 onto:main", "run catch-up"),
+        ("Calls", "follow-up item:13decfa3 onto:main", "run follow-up"),
+        ("Calls", "item:13decfa3 onto:main waits-for:0badcafe", "run awaits"),
+        ("Dropped: calls", "item:13decfa3", "run dropped"),
+        ("Dropped: calls", "item:13decfa3 onto:team/plan", "run"),
+        ("Dropped: calls", "", ""),
+        ("Dropped: calls", "item:42", ""),
+        ("Calls", "item:42 onto:main", ""),
+        ("Calls", "item:20270101 plan:pro", ""),
+        ("Calls", "catch-up follow-up waits-for:legal", ""),
+    ] {
+        let task = TaskRecord {
+            title: title.to_owned(),
+            tags: tags.split_whitespace().map(str::to_owned).collect(),
+            ..task(Completed)
+        };
+        assert_eq!(list_facts(&task), expected, "{title}: {tags}");
+    }
+}
+
+#[test]
+fn notes_and_errors_count_in_the_status_that_they_were_written_for() {
+    let question = "agentcoord team is waiting for an answer to its agent's question";
+    for (status, text, expected) in [
+        (Scheduled, question, "question"),
+        (Scheduled, "its agent is waiting for other tasks", "held"),
+        (Scheduled, "sleeping (step: embargo)", "wait"),
+        (Scheduled, "waiting for approval 13decfa3", ""),
+        (Claimed, "taxes is in the merge queue for main", "landing"),
+        (Claimed, "I think taxes is in the merge queue for main", ""),
+        (Cancelled, "by ada: the work of 13decfa3 was dropped", "dropped"),
+        (Cancelled, "the work of ada was dropped", ""),
+        (Cancelled, "deferred [an import may requeue it]", "suspended"),
+    ] {
+        let mut task = task(status);
+        match status {
+            Cancelled => task.error = Some(text.to_owned()),
+            _ => task.note = Some(text.to_owned()),
+        }
+        assert_eq!(list_facts(&task), expected, "{text}");
+
+        task.status = Pending;
+        assert_eq!(list_facts(&task), "", "{text}");
+    }
+}
+
+#[test]
+fn a_key_says_where_a_task_came_from() {
+    for (key, expected) in [
+        ("saved-step/13decfa3/research", "subtask"),
+        ("import/ID/d00aae6b", "plan"),
+        ("import/retry-1/ID/p5t/d00aae6b", "plan"),
+        ("import/ID", ""),
+        ("import/customers/7", ""),
+    ] {
+        let mut task = task(Pending);
+        task.key = Some(key.replace("ID", ID));
+        assert_eq!(list_facts(&task), expected, "{key}");
+    }
+}
+
+#[test]
+fn waits_are_read_back_from_their_notes() {
+    for (start, cause) in [
+        ("waiting for approval 13decfa3", WaitCause::Approval("13decfa3")),
+        ("waiting for 1 subtask", WaitCause::Subtasks(1)),
+        ("waiting for 8 subtasks", WaitCause::Subtasks(8)),
+        ("sleeping", WaitCause::Sleep),
+    ] {
+        let step = "review (step: 2)";
+        let mut task = task(Scheduled);
+        task.note = Some(format!("{start} (step: {step})"));
+
+        assert_eq!(task.facts().wait(), Some(StepWait { step, cause }));
+        assert_eq!(task.wait().map(|wait| wait.to_string()), task.note);
+    }
+}
