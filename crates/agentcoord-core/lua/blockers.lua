@@ -64,7 +64,7 @@ function lineage.find_same_lock(owners, request)
         return nil
     end
 
-    local entries = scan_under(WORK_PER_STEP, 'held', owners.owner, request.paths[1], HOLDER_KIND_BY_MODE[request.mode])
+    local entries = scan_under(limits.WORK_PER_STEP, 'held', owners.owner, request.paths[1], HOLDER_KIND_BY_MODE[request.mode])
     for i = #entries, 1, -1 do
         local record = get('lock', entries[i][#entries[i]])
         if record and not record.offer and deep_equal(record.paths, request.paths)

@@ -115,13 +115,13 @@ function board.append_message(key, thread, id, author, addressees)
     end
 
     for _, address in ipairs(to) do
-        board.add_address(audience, address, AUDIENCE)
+        board.add_address(audience, address, limits.AUDIENCE)
         if not board.notify_readers(address) then
             away[#away + 1] = address
         end
     end
     if board.has_inbox(author) then
-        board.add_address(audience, author, AUDIENCE)
+        board.add_address(audience, author, limits.AUDIENCE)
     end
 
     thread.audience = non_empty(audience)

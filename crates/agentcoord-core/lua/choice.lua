@@ -1,13 +1,5 @@
 -- choice: which ready tasks a claim takes. Mirrors src/machine/task/choice.rs.
 
--- How many ready tasks a claim considers, how many claimed tasks it compares them with, and the maximum number of lock
--- index entries that it compares each one with.
-local TASKS_COMPARED = 16
-local CLAIMS_COMPARED = 64
-local LOCKS_COMPARED = 256
--- How many times claims may skip the first ready task.
-local PASSES = 16
-
 -- Returns the position of the first required word that isn't among the capabilities, if any.
 function task.find_missing_capability(capabilities, required)
     for position, word in ipairs(required) do
@@ -83,7 +75,7 @@ end
 -- one task is wanted, the rest of each combination is read in one scan, and each entry counts as a seek.
 function task.find_best_tasks(tags, capabilities, limit)
     local ranks = {}
-    local seek_budget = SEEKS_PER_STEP
+    local seek_budget = limits.SEEKS_PER_STEP
 
     for _, tag in ipairs(#tags > 0 and tags or {''}) do
         local from, to = under('ready', tag)
@@ -166,7 +158,7 @@ end
 -- process may work on all of its tasks at once.
 function task.paths_claimed_by_others(actor)
     local others = {named = {}, covering = {}}
-    local remaining = CLAIMS_COMPARED
+    local remaining = limits.CLAIMS_COMPARED
     for _, status in ipairs({'claimed', 'in_progress'}) do
         local entries = scan_under(remaining, 'status', status)
         remaining = remaining - #entries
@@ -185,9 +177,9 @@ end
 -- Reserves a task's files for this claim, unless others have locked them or claimed tasks that touch them. Returns
 -- whether it succeeded. `reserved` holds the paths of those tasks.
 function task.reserve_files(actor, record, reserved)
-    if (record.passed_over or 0) < PASSES then
+    if (record.passed_over or 0) < limits.PASSES then
         local path = owner.path(actor.id, actor.session)
-        if task.overlaps(reserved, record.touches) or lock.is_held_by_others(path, record.touches, LOCKS_COMPARED) then
+        if task.overlaps(reserved, record.touches) or lock.is_held_by_others(path, record.touches, limits.LOCKS_COMPARED) then
             return false
         end
     end
@@ -216,7 +208,7 @@ function task.choose_tasks(actor, tags, capabilities, limit)
     local priority
     local position = 1
 
-    while keys[position] and position <= TASKS_COMPARED and #uncontended < limit do
+    while keys[position] and position <= limits.TASKS_COMPARED and #uncontended < limit do
         local record = get('task', keys[position])
         priority = priority or record.priority
         if record.priority ~= priority then
@@ -230,7 +222,7 @@ function task.choose_tasks(actor, tags, capabilities, limit)
             uncontended[#uncontended + 1] = keys[position]
         else
             if #skipped == 0 then
-                keys = task.find_best_tasks(tags, capabilities, math.max(limit, TASKS_COMPARED)) or keys
+                keys = task.find_best_tasks(tags, capabilities, math.max(limit, limits.TASKS_COMPARED)) or keys
             end
             skipped[#skipped + 1] = keys[position]
         end

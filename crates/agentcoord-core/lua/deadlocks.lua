@@ -17,8 +17,8 @@ function lock.is_waited_for(ticket, request)
 
     for _, path in ipairs(owner.ancestors_and_self(owner.strip_guards(request.owner))) do
         local from, to = owner.and_guards('held', path)
-        local held = scan(from, to, WORK_PER_STEP)
-        if #held == WORK_PER_STEP then
+        local held = scan(from, to, limits.WORK_PER_STEP)
+        if #held == limits.WORK_PER_STEP then
             return true
         end
         for _, entry in ipairs(held) do
@@ -41,7 +41,7 @@ function lock.is_waited_for(ticket, request)
 
     local found = false
     for _, path in ipairs(paths) do
-        lock.scan_overlaps('path', 1, {path}, lock.ALL_WAITER_KINDS, NEVER, function(_, _, key)
+        lock.scan_overlaps('path', 1, {path}, lock.ALL_WAITER_KINDS, limits.NEVER, function(_, _, key)
             local waiter = get('lock_ticket', key)
             found = waiter ~= nil and not owner.is_at_or_above(owner.strip_guards(waiter.owner), request.owner)
             return found
@@ -79,7 +79,7 @@ function lock.find_cycle(ticket, request)
     local nodes = {{lane = owner.strip_guards(request.owner), agent = request.agent, name = request.name}}
     local visited = {}
     local explored = {}
-    local edges_left = LOCK_EDGES
+    local edges_left = limits.LOCK_EDGES
     local too_complex = false
     local closing_edge
 

@@ -1,8 +1,5 @@
 -- dependencies: makes a task wait until its dependencies are completed. Mirrors src/machine/task/dependency.rs.
 
--- This is defined in src/limits.rs; a test compares them.
-local DEPENDENCIES = 256
-
 -- Maps a task's status to the state of the dependencies on it.
 function task.dependency_state(status)
     if status == 'completed' then
@@ -43,7 +40,7 @@ end
 -- Stops a task from waiting for lost dependencies that have been deleted. Returns whether it had any.
 function task.drop_deleted_dependencies(key, record)
     local dropped = false
-    for _, entry in ipairs(scan_under(DEPENDENCIES, 'needs', key)) do
+    for _, entry in ipairs(scan_under(limits.DEPENDENCIES, 'needs', key)) do
         local edge = get('dependency', entry[#entry])
         if edge and edge.state == 'lost' and not get('task', edge.dependency) then
             delete('dependency', entry[#entry])
@@ -99,7 +96,7 @@ function task.update_dependents(key)
     local due
     -- A completed task is never retried, so no dependency ever leaves `done`.
     for _, from in ipairs({'open', 'lost'}) do
-        for _, entry in ipairs(from ~= to and scan_under(WORK_PER_STEP + 1, 'dep', key, from) or {}) do
+        for _, entry in ipairs(from ~= to and scan_under(limits.WORK_PER_STEP + 1, 'dep', key, from) or {}) do
             if is_full() then
                 due = now
                 break

@@ -275,7 +275,7 @@ derive.seal = {
             add_once(kinds, kind)
         end
 
-        if count == SEAL_RUN then
+        if count == limits.SEAL_RUN then
             emit('summary', pad(NEWEST_FIRST - key), latest, table.concat(authors, ' '), table.concat(kinds, ' '))
         end
     end,

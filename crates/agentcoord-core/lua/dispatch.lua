@@ -33,8 +33,8 @@ end
 -- Returns the reply to a waiting claim. An overdue claim may free up a matching task.
 function task.queued_reply(ticket, waiter)
     local tick_at = math.max(state.next_due, now + state.counts.task_waiters * task.CHECK_INTERVAL_MS)
-    tick_at = math.min(tick_at, waiter.deadline or NEVER)
-    return {queued = {ticket = ticket, tick_in = tick_at < NEVER and math.max(0, tick_at - now) or nil}}
+    tick_at = math.min(tick_at, waiter.deadline or limits.NEVER)
+    return {queued = {ticket = ticket, tick_in = tick_at < limits.NEVER and math.max(0, tick_at - now) or nil}}
 end
 
 -- Assigns a task to the acting session.

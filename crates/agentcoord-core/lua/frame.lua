@@ -141,15 +141,15 @@ function frame.store_reply(answer)
     put('ring', replay_key, {request = request_number, digest = DIGEST, answer = answer})
 
     local client = get('client', CLIENT)
-    if not client or client.expires < now + REPLAY_TTL then
-        put('client', CLIENT, {expires = now + 2 * REPLAY_TTL})
+    if not client or client.expires < now + limits.REPLAY_TTL then
+        put('client', CLIENT, {expires = now + 2 * limits.REPLAY_TTL})
     end
 end
 
 -- Returns the time of the first entry in a time index.
 function frame.earliest_time(index)
     local first = scan_under(1, index)[1]
-    return first and tonumber(first[2]) or NEVER
+    return first and tonumber(first[2]) or limits.NEVER
 end
 
 -- Returns a time that's at or below the first entry of a time index, given one that was before this step.
@@ -213,8 +213,8 @@ function frame.append_event(images, texts, packed_state)
         tail[#tail + 1] = {event, packed_state}
     end
 
-    if state.csn % frame.TRIM_INTERVAL == 0 and state.csn > EVENT_WINDOW then
-        redis.call('XTRIM', EVENTS, 'MINID', '~', format_int(state.csn - EVENT_WINDOW) .. '-0')
+    if state.csn % frame.TRIM_INTERVAL == 0 and state.csn > limits.EVENT_WINDOW then
+        redis.call('XTRIM', EVENTS, 'MINID', '~', format_int(state.csn - limits.EVENT_WINDOW) .. '-0')
     end
 end
 
@@ -353,7 +353,7 @@ local function run_step(verb)
             return answer
         end
 
-        reap(REAP_PER_STEP)
+        reap(limits.REAP_PER_STEP)
         check_fence()
         local reply = verb(cmsgpack.unpack(BODY))
         workflow.follow_cues()

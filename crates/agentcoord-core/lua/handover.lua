@@ -1,7 +1,7 @@
 -- handover: grants freed paths to their waiters, a bounded amount per step. Mirrors src/machine/lock/handover.rs.
 
 -- Maximum freed paths handled per step.
-lock.PATHS_PER_STEP = 4 * WORK_PER_STEP
+lock.PATHS_PER_STEP = 4 * limits.WORK_PER_STEP
 -- The extra cost of an offer, which writes as much as three checks read.
 lock.OFFER_COST = 2
 
@@ -31,7 +31,7 @@ function lock.check_waiter(key, follow_holders)
     for _, blocker in ipairs(follow_holders and blockers or {}) do
         if blocker.is_holder then
             local from, to = owner.and_descendants('waits', blocker.record.owner)
-            for _, entry in ipairs(scan(from, to, WORK_PER_STEP)) do
+            for _, entry in ipairs(scan(from, to, limits.WORK_PER_STEP)) do
                 lock.check_waiter(entry[#entry], false)
             end
         end
@@ -86,7 +86,7 @@ function lock.check_queue_head(path, from)
     end
 
     local first_exclusive = scan_under(1, 'path', path, 'w')[1]
-    local seq_bound = pad(NEVER)
+    local seq_bound = pad(limits.NEVER)
     if first_exclusive then
         if checks_left == 0 then
             return sorts_before(from, after_watchers) and after_watchers or from

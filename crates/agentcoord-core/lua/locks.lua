@@ -27,7 +27,7 @@ function lock.resolve_owner(id, session, lane)
     end
 
     local path = owner.path(id, session) .. lane
-    if #owner.ancestors_and_self(path) > OWNER_DEPTH then
+    if #owner.ancestors_and_self(path) > limits.OWNER_DEPTH then
         refuse_policy('too_deep')
     end
     return path
@@ -103,7 +103,7 @@ end
 function lock.revoke_path(path, last, notice)
     local revoked = {}
     for _, mode in ipairs({'exclusive', 'shared'}) do
-        for _, entry in ipairs(scan_under(WORK_PER_STEP - #revoked, 'path', path, HOLDER_KIND_BY_MODE[mode])) do
+        for _, entry in ipairs(scan_under(limits.WORK_PER_STEP - #revoked, 'path', path, HOLDER_KIND_BY_MODE[mode])) do
             local key = entry[#entry]
             local record = edit('lock', key)
             if record and record.number <= last then
@@ -126,7 +126,7 @@ function lock.revoke_path(path, last, notice)
         end
     end
 
-    if #revoked == WORK_PER_STEP then
+    if #revoked == limits.WORK_PER_STEP then
         put('handover', format_int(next_seq()), {paths = {path}, news = notice, last = last})
     end
     return revoked
@@ -233,18 +233,18 @@ end
 -- Drops an owner's locks and waits. Whatever doesn't fit in this step is left to later ones.
 function lock.release_owner_locks(path)
     local from, to = owner.and_lanes('waits', path)
-    local waits = scan(from, to, WORK_PER_STEP)
+    local waits = scan(from, to, limits.WORK_PER_STEP)
     for _, entry in ipairs(waits) do
         lock.time_out_waiter(entry[#entry])
     end
 
     from, to = owner.and_lanes('held', path)
-    local held = scan(from, to, WORK_PER_STEP)
+    local held = scan(from, to, limits.WORK_PER_STEP)
     for _, entry in ipairs(held) do
         lock.release_lock(entry[#entry])
     end
 
-    if math.max(#waits, #held) == WORK_PER_STEP then
+    if math.max(#waits, #held) == limits.WORK_PER_STEP then
         put('handover', format_int(next_seq()), {paths = {}, owner = path})
     end
 end
@@ -350,7 +350,7 @@ end
 function lock.acquire_or_enqueue(body, look)
     local actor = require_actor()
     local request = {
-        seq = NEVER, owner = lock.resolve_owner(actor.id, actor.session, body.lane), session = actor.id,
+        seq = limits.NEVER, owner = lock.resolve_owner(actor.id, actor.session, body.lane), session = actor.id,
         agent = actor.session.agent, name = actor.session.name, mode = body.mode, paths = body.paths, since = wall,
         intent = body.intent, ttl = body.ttl, deadline = body.wait and now + body.wait, look = look,
         checkout = body.checkout,

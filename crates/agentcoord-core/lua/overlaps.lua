@@ -48,7 +48,7 @@ end
 -- each entry of a matching kind, until it returns true. Skips waiters numbered `seq` or higher. Returns false if it had
 -- to give up after `limit` entries.
 function lock.scan_overlaps(prefix, prefix_len, paths, kinds, seq, visit, limit)
-    local entries_left = limit or LOCK_ENTRIES
+    local entries_left = limit or limits.LOCK_ENTRIES
     local seen = {}
     local bound = pad(seq)
 

@@ -1,6 +1,6 @@
 -- retries: failed and lost attempts. Mirrors src/machine/task/retry.rs.
 
-task.DEFAULT_BACKOFF = {first = BACKOFF_FIRST, most = BACKOFF_MOST, jitter = BACKOFF_JITTER}
+task.DEFAULT_BACKOFF = {first = limits.BACKOFF_FIRST, most = limits.BACKOFF_MOST, jitter = limits.BACKOFF_JITTER}
 
 -- Returns the backoff after a failed attempt. `chance`, from 0 to 1,000, selects the jitter.
 function task.pause(backoff, attempt, chance)
@@ -33,7 +33,7 @@ function task.handle_crash(key, reason, evicted)
     end
     record.attempt = math.max(0, record.attempt - 1)
 
-    if record.offer or record.crashes < MAX_CRASHES then
+    if record.offer or record.crashes < limits.MAX_CRASHES then
         task.end_claim(key, record)
         return task.make_ready(key, record)
     end

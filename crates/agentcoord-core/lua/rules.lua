@@ -14,7 +14,7 @@ agent.RELEASE_HOLDING = {
 -- Hands over as much of what an ended session held as fits in one step.
 function agent.release_holdings(key)
     local session = edit('session', key)
-    local holdings = scan_under(WORK_PER_STEP, 'own', key)
+    local holdings = scan_under(limits.WORK_PER_STEP, 'own', key)
     for _, entry in ipairs(holdings) do
         local release = #entry == 4 and agent.RELEASE_HOLDING[entry[3]]
         if release then
@@ -22,7 +22,7 @@ function agent.release_holdings(key)
         end
     end
 
-    if #holdings < WORK_PER_STEP then
+    if #holdings < limits.WORK_PER_STEP then
         session.settling = nil
         put('session', key, session)
         delete('pulse', key)
@@ -152,7 +152,7 @@ end
 -- Deletes an inactive client's replay slots.
 local function delete_client(client)
     local fields = {}
-    for slot = 0, REPLAY_WINDOW - 1 do
+    for slot = 0, limits.REPLAY_WINDOW - 1 do
         fields[#fields + 1] = 'ring/' .. client .. '/' .. format_int(slot)
     end
 

@@ -15,28 +15,28 @@ local function advance()
     if same_boot and clock.epoch > 0 then
         elapsed = math.max(0, boot - clock.boot)
     elseif clock.epoch > 0 then
-        local max_elapsed = math.max(tonumber(OWN_WALL) - clock.wall, WALL_STEP_LIMIT)
+        local max_elapsed = math.max(tonumber(OWN_WALL) - clock.wall, limits.WALL_STEP_LIMIT)
         elapsed = math.min(math.max(0, wall - clock.wall), max_elapsed)
     end
 
-    state.token = math.max(state.token, clock.epoch * TOKENS_OF_EPOCH)
-    local time_token = (math.floor(state.token / TOKENS_OF_MS) + math.min(elapsed, TOKEN_LEAP)) * TOKENS_OF_MS
-    state.token = math.max(state.token, math.min(time_token, TOKENS_OF_TIME))
+    state.token = math.max(state.token, clock.epoch * limits.TOKENS_OF_EPOCH)
+    local time_token = (math.floor(state.token / limits.TOKENS_OF_MS) + math.min(elapsed, limits.TOKEN_LEAP)) * limits.TOKENS_OF_MS
+    state.token = math.max(state.token, math.min(time_token, limits.TOKENS_OF_TIME))
 
     local elapsed_in_epoch = same_epoch and elapsed or 0
     local time = clock.now + elapsed_in_epoch
-    local max_gap = same_epoch and same_boot and WALL_STEP_LIMIT or WALL_GAP_LIMIT
+    local max_gap = same_epoch and same_boot and limits.WALL_STEP_LIMIT or limits.WALL_GAP_LIMIT
     state.clock = {
         now = time, wall = wall, boot_id = BOOT_ID, boot = same_boot and math.max(boot, clock.boot) or boot,
         sure = clock.sure == 0 and wall or math.min(wall, clock.sure + elapsed_in_epoch + max_gap),
         epoch = epoch,
-        reconnect_until = (same_epoch or clock.epoch == 0) and clock.reconnect_until or time + RECONNECT,
+        reconnect_until = (same_epoch or clock.epoch == 0) and clock.reconnect_until or time + limits.RECONNECT,
     }
 end
 
 -- Returns the deadline for an offer made now.
 local function offer_until()
-    return math.max(now + OFFER, state.clock.reconnect_until)
+    return math.max(now + limits.OFFER, state.clock.reconnect_until)
 end
 
 -- Extends a lock or task offer while clients may be reconnecting. Returns whether it did.
@@ -102,7 +102,7 @@ end
 
 local function initial_state()
     return {
-        csn = 0, token = 0, seq = 0, audit = 0, sealed = 0, next_due = NEVER, next_calendar = NEVER,
+        csn = 0, token = 0, seq = 0, audit = 0, sealed = 0, next_due = limits.NEVER, next_calendar = limits.NEVER,
         counts = build_counters(),
         clock = {now = 0, wall = 0, boot_id = '', boot = 0, sure = 0, epoch = 0, reconnect_until = 0},
     }

@@ -42,7 +42,7 @@ function succession.list_namesakes(address)
         addresses[1] = 'agent:' .. base
     end
 
-    for _, entry in ipairs(scan_under(WORK_PER_STEP, 'configured', base, '')) do
+    for _, entry in ipairs(scan_under(limits.WORK_PER_STEP, 'configured', base, '')) do
         local record = get('agent', entry[#entry])
         if record and record.name ~= base then
             addresses[#addresses + 1] = 'agent:' .. record.name

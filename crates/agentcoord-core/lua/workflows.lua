@@ -1,11 +1,5 @@
 -- workflows: saved steps, waits, and the cancellation of what a task has started. Mirrors src/machine/workflow/.
 
--- These are defined in src/limits.rs; a test compares them.
-workflow.SAVED_STEPS = 1000
-workflow.WAIT_READS = 512
-workflow.RECHECK_FIRST = 30000
-workflow.RECHECK_MOST = 3600000
-
 -- Steps, which are stored as src/workflow/record.rs describes
 
 function workflow.step_key(id, kind, name)
@@ -23,7 +17,7 @@ end
 
 -- Returns the keys of up to `limit` of a task's steps. `kind` is optional.
 function workflow.list_steps(limit, id, kind)
-    local folder = join('idle', pad(NEVER), 'key', 'saved/' .. id .. (kind and '/' .. kind or ''))
+    local folder = join('idle', pad(limits.NEVER), 'key', 'saved/' .. id .. (kind and '/' .. kind or ''))
     local keys = {}
     for i, entry in ipairs(scan(folder .. '/', folder .. '0', limit)) do
         keys[i] = entry[4]
@@ -56,7 +50,7 @@ end
 
 function workflow.encode_step(step)
     local digest = string.format('%d/%d/%d/%d/', step.seq, step.at, step.ends, step.total) .. step.blob
-    return {key = step.targets, digest = digest, expires = NEVER}
+    return {key = step.targets, digest = digest, expires = limits.NEVER}
 end
 
 -- Deletes a step along with its value.
@@ -112,9 +106,9 @@ function workflow.may_still_run(key)
     -- A task only counts its own lost dependencies, so look at the blocked tasks that it depends on too.
     local blocked = {key}
     local visited, reads = 0, 0
-    while visited < #blocked and reads < workflow.WAIT_READS do
+    while visited < #blocked and reads < limits.WAIT_READS do
         visited = visited + 1
-        for _, entry in ipairs(scan_under(DEPENDENCIES, 'needs', blocked[visited])) do
+        for _, entry in ipairs(scan_under(limits.DEPENDENCIES, 'needs', blocked[visited])) do
             reads = reads + 1
             local dependency_key = string.match(entry[#entry], '^[^/]*')
             local dependency = get('task', dependency_key)
@@ -137,13 +131,13 @@ function workflow.find_next_check(parking)
     local kind = string.match(parking.step_key, '^saved/%x+/(%l+)/')
     if not step or step.ends <= now then
         return nil
-    elseif kind == 'sleep' and step.ends < NEVER then
+    elseif kind == 'sleep' and step.ends < limits.NEVER then
         return step.ends
     end
 
     local reads = 0
     while parking.offset < #step.targets do
-        if reads >= workflow.WAIT_READS then
+        if reads >= limits.WAIT_READS then
             return now + 1
         end
 
@@ -158,7 +152,7 @@ function workflow.find_next_check(parking)
 
         if is_open then
             -- Pausing for as long as the wait has lasted doubles the pause each time.
-            local pause = math.min(math.max(wall - step.at, workflow.RECHECK_FIRST), workflow.RECHECK_MOST)
+            local pause = math.min(math.max(wall - step.at, limits.RECHECK_FIRST), limits.RECHECK_MOST)
             return math.min(step.ends, now + pause)
         end
         reads = reads + 1 + other_reads
@@ -221,7 +215,7 @@ end
 function workflow.cancel_subtasks(list_key, subtasks, reason)
     local reads = 0
     for position, key in string.gmatch(subtasks, '()([^,]+)') do
-        if is_full() or reads >= workflow.WAIT_READS then
+        if is_full() or reads >= limits.WAIT_READS then
             wake('leader')
             return put('key', list_key, {key = string.sub(subtasks, position), digest = reason, expires = 0})
         end
@@ -237,13 +231,13 @@ end
 
 -- Cancels what a task has started. `fate` says what happened to the task.
 function workflow.cancel_outstanding(key, id, fate)
-    for _, step_key in ipairs(workflow.list_steps(workflow.SAVED_STEPS, id, 'approval')) do
+    for _, step_key in ipairs(workflow.list_steps(limits.SAVED_STEPS, id, 'approval')) do
         workflow.cancel_request(step_key)
     end
 
     local list_key = 'cancel/' .. key .. '/' .. fate
     local lists = {workflow.targets(list_key)}
-    for _, step_key in ipairs(workflow.list_steps(workflow.SAVED_STEPS, id, 'subtasks')) do
+    for _, step_key in ipairs(workflow.list_steps(limits.SAVED_STEPS, id, 'subtasks')) do
         lists[#lists + 1] = workflow.targets(step_key)
     end
 

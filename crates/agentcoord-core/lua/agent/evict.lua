@@ -21,9 +21,9 @@ end
 local function resolve_agent_sessions(id)
     local key = resolve('agent', id)
     local sessions = {}
-    for _, entry in ipairs(scan_under(WORK_PER_STEP, 'live', key)) do
+    for _, entry in ipairs(scan_under(limits.WORK_PER_STEP, 'live', key)) do
         local from, to = owner.and_descendants('tree', owner.path(entry[3], get('session', entry[3])))
-        for _, descendant in ipairs(scan(from, to, WORK_PER_STEP - #sessions)) do
+        for _, descendant in ipairs(scan(from, to, limits.WORK_PER_STEP - #sessions)) do
             if not contains(sessions, descendant[3]) then
                 sessions[#sessions + 1] = descendant[3]
             end
@@ -55,7 +55,7 @@ return run_step(function(request)
     for _, id in ipairs(sessions) do
         agent.mark_ended(id, reason, ACTOR == 'human' or nil)
         -- Clean up the first sessions now, as far as the step's budget allows. The rest become due immediately.
-        if released < WORK_PER_STEP then
+        if released < limits.WORK_PER_STEP then
             released = released + agent.release_holdings(id)
         end
     end

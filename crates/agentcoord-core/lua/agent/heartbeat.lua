@@ -34,7 +34,7 @@ local function record_handlers(session, request)
         handlers = earlier
     end
 
-    pulse.handlers = #handlers > 0 and {unpack(handlers, 1, math.min(#handlers, WORK_PER_STEP))} or nil
+    pulse.handlers = #handlers > 0 and {unpack(handlers, 1, math.min(#handlers, limits.WORK_PER_STEP))} or nil
     put('pulse', session, pulse)
 end
 

@@ -24,7 +24,7 @@ local function find_existing_agent(request)
         end
     end
 
-    local candidates = scan_under(WORK_PER_STEP, 'configured', request.name, request.key)
+    local candidates = scan_under(limits.WORK_PER_STEP, 'configured', request.name, request.key)
     local configured_count = #candidates
     candidates[configured_count + 1] = scan_under(1, 'name', request.name)[1]
 
@@ -46,7 +46,7 @@ local function resolve_parent(parent)
     local id = parent.session
     local session = require_session(id)
     local parent_path = lock.resolve_owner(id, session, parent.lane)
-    if #owner.ancestors_and_self(parent_path) == OWNER_DEPTH then
+    if #owner.ancestors_and_self(parent_path) == limits.OWNER_DEPTH then
         refuse_policy('too_deep')
     end
 
@@ -61,7 +61,7 @@ end
 
 -- Returns the first free name among `name`, `name-2`, `name-3` and so on. After many tries, appends the short ID.
 local function allocate_name(base, key, is_generated)
-    for number = 1, WORK_PER_STEP do
+    for number = 1, limits.WORK_PER_STEP do
         local name = base
         if number > 1 then
             name = base .. '-' .. format_int(number)

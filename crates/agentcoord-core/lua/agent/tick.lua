@@ -3,7 +3,7 @@
 -- returns {settled, next_in?}
 
 return run_step(function(request)
-    reap(request.most - REAP_PER_STEP)
+    reap(request.most - limits.REAP_PER_STEP)
     local next_due = math.min(frame.earliest_time('due'), frame.earliest_time('idle'))
-    return {settled = reaped, next_in = next_due < NEVER and math.max(0, next_due - now) or nil}
+    return {settled = reaped, next_in = next_due < limits.NEVER and math.max(0, next_due - now) or nil}
 end)

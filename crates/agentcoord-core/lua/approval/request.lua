@@ -13,6 +13,6 @@ return run_step(function(request)
     end
 
     local reply = approval.insert(request, requested_by)
-    put_key_record(idempotency_key, reply.key, request.digest, math.max(KEY_TTL, request.expires_in))
+    put_key_record(idempotency_key, reply.key, request.digest, math.max(limits.KEY_TTL, request.expires_in))
     return reply
 end)

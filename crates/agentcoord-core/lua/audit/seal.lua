@@ -8,9 +8,9 @@ return run_step(function(request)
     end
 
     local sealed = state.sealed
-    local last_sealed = request.after + #request.hashes / HASH_DIGITS
+    local last_sealed = request.after + #request.hashes / limits.HASH_DIGITS
     if request.after == sealed and last_sealed <= state.audit then
-        local key = format_int(math.floor(request.after / SEAL_RUN) + 1)
+        local key = format_int(math.floor(request.after / limits.SEAL_RUN) + 1)
         local seal = get('seal', key)
         put('seal', key, {
             hashes = (seal and seal.hashes or '') .. request.hashes,

@@ -21,7 +21,7 @@ local function inherit(address, running, request)
 
     local delivered = contains(request.inboxes, address) and request.up_to or 0
     if not recorded or recorded < delivered then
-        put_key_record(key, request.reader, format_int(delivered), KEY_TTL)
+        put_key_record(key, request.reader, format_int(delivered), limits.KEY_TTL)
     end
     return true
 end

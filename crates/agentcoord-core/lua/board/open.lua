@@ -23,6 +23,6 @@ return run_step(function(request)
         away = board.append_message(key, thread, request.message, author, addressees)
     end
 
-    put_key_record(idempotency_key, key .. '/' .. format_int(thread.count), request.digest, KEY_TTL)
+    put_key_record(idempotency_key, key .. '/' .. format_int(thread.count), request.digest, limits.KEY_TTL)
     return board.put_thread(key, thread, away)
 end)

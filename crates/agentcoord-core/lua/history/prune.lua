@@ -2,9 +2,6 @@
 -- request {older_than, keep}
 -- returns {tasks, threads, approvals, sessions, agents, more}
 
--- This is defined in src/limits.rs; a test compares them.
-local PRUNE_READS = 512
-
 local function delete_blobs(noun, record, fields)
     for _, field in ipairs(fields) do
         if record['has_' .. field] then
@@ -35,7 +32,7 @@ local function delete_task(key)
         return 'postponed'
     end
 
-    for _, entry in ipairs(scan_under(WORK_PER_STEP, 'needs', key)) do
+    for _, entry in ipairs(scan_under(limits.WORK_PER_STEP, 'needs', key)) do
         delete('dependency', entry[#entry])
         has_freed = true
     end
@@ -50,7 +47,7 @@ local function delete_task(key)
     end
 
     -- These go at the same time as the task, or a retry could continue from half of them.
-    for _, step_key in ipairs(workflow.list_steps(workflow.SAVED_STEPS + 1, record.id)) do
+    for _, step_key in ipairs(workflow.list_steps(limits.SAVED_STEPS + 1, record.id)) do
         workflow.delete_step(record.id, step_key)
         has_freed = true
     end
@@ -149,7 +146,7 @@ end
 
 -- Returns whether any of a task's dependents may still run, or whether there are too many to check.
 local function is_needed(dependents)
-    if #dependents > DEPENDENCIES then
+    if #dependents > limits.DEPENDENCIES then
         return true
     end
 
@@ -182,7 +179,7 @@ local function visit_task(key)
         return 'deleted', 0
     end
 
-    local dependents = scan_under(DEPENDENCIES + 1, 'dep', key)
+    local dependents = scan_under(limits.DEPENDENCIES + 1, 'dep', key)
     if is_needed(dependents) or may_run_again(workflow.origin_task(record)) then
         return 'kept', #dependents
     end
@@ -208,13 +205,13 @@ local function advance_pass(pass, keeps, visit)
         from = from .. string.gsub(pass.last_kept, '/', '\0') .. '\0'
     end
 
-    for _, entry in ipairs(scan(from, to, PRUNE_READS + 1)) do
+    for _, entry in ipairs(scan(from, to, limits.PRUNE_READS + 1)) do
         local finished_at = entry[3]
         local key = entry[4]
         if keeps(finished_at, finals(pass.kind, state.counts) - pass.kept) then
             break
         end
-        if is_full() or reads >= PRUNE_READS then
+        if is_full() or reads >= limits.PRUNE_READS then
             return false
         end
 
@@ -242,7 +239,7 @@ local function close_pass(pass, is_complete)
     end
 
     if pass.last_kept then
-        put_key_record(pass.key, pass.last_kept, format_int(pass.kept) .. (must_repeat and '/1' or '/0'), KEY_TTL)
+        put_key_record(pass.key, pass.last_kept, format_int(pass.kept) .. (must_repeat and '/1' or '/0'), limits.KEY_TTL)
     end
     return true
 end
@@ -264,7 +261,7 @@ return run_step(function(request)
 
     local pruned = {tasks = 0, threads = 0, approvals = 0, sessions = 0, agents = 0, more = false}
     for _, noun in ipairs(NOUNS) do
-        for _, entry in ipairs(scan_under(WORK_PER_STEP + 1, 'final', noun.table)) do
+        for _, entry in ipairs(scan_under(limits.WORK_PER_STEP + 1, 'final', noun.table)) do
             local key = entry[4]
             if keeps(entry[3], finals(noun.table, state.counts)) then
                 break

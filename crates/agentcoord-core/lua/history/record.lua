@@ -2,10 +2,6 @@
 -- request {subject, text, fold}
 -- returns {count}
 
--- These are defined in src/limits.rs; a test compares them.
-local OUTCOME_TTL = 3600000
-local OUTCOME_REPEATS = 20
-
 return run_step(function(request)
     local key = 'outcome/' .. request.subject
     local latest = get('key', key)
@@ -15,10 +11,10 @@ return run_step(function(request)
     end
 
     -- A step that writes nothing appends no event.
-    if repeats >= OUTCOME_REPEATS then
+    if repeats >= limits.OUTCOME_REPEATS then
         return {count = repeats}
     end
 
-    put_key_record(key, request.text, format_int(repeats + 1), OUTCOME_TTL)
+    put_key_record(key, request.text, format_int(repeats + 1), limits.OUTCOME_TTL)
     return {count = repeats + 1}
 end)

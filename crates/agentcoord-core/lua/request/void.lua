@@ -15,7 +15,7 @@ return run_step(function(request)
 
     put('ring', key, {request = request.request, digest = '', answer = ''})
     if not get('client', request.client) then
-        put('client', request.client, {expires = now + 2 * REPLAY_TTL})
+        put('client', request.client, {expires = now + 2 * limits.REPLAY_TTL})
     end
     return {settled = false}
 end)

@@ -10,7 +10,7 @@ local function create_task(new, created_by)
     end
 
     local key = task.insert(new, created_by)
-    put_key_record(idempotency_key, key, new.digest, KEY_TTL)
+    put_key_record(idempotency_key, key, new.digest, limits.KEY_TTL)
     return {key = key, duplicate = false}
 end
 

@@ -12,6 +12,6 @@ return run_step(function(request)
 
     new.key = workflow.origin_key(key, new.action_type)
     local reply = approval.insert(new, requested_by)
-    workflow.put_step(record.id, step_key, {targets = reply.key .. ',', ends = NEVER, total = 0, blob = ''})
+    workflow.put_step(record.id, step_key, {targets = reply.key .. ',', ends = limits.NEVER, total = 0, blob = ''})
     return reply
 end)

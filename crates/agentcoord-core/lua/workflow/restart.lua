@@ -12,7 +12,7 @@ return run_step(function(request)
     workflow.delete_if_stored('wait/' .. key)
     workflow.cancel_outstanding(key, record.id, 'restarted')
     -- These go all at once, however many there are, or an ordinary retry could continue from half of them.
-    for _, step_key in ipairs(workflow.list_steps(workflow.SAVED_STEPS + 1, record.id)) do
+    for _, step_key in ipairs(workflow.list_steps(limits.SAVED_STEPS + 1, record.id)) do
         workflow.delete_step(record.id, step_key)
     end
 

@@ -9,7 +9,7 @@ return run_step(function(request)
         refuse_policy('key_reused', 'step/' .. request.name)
     end
 
-    local ends = request.timeout and now + request.timeout or NEVER
+    local ends = request.timeout and now + request.timeout or limits.NEVER
     workflow.put_step(record.id, step_key, {
         targets = workflow.targets(step_key), ends = ends, total = request.total, blob = request.blob or '',
     })

@@ -4,7 +4,7 @@
 
 local function last_target(step)
     -- A key is at most twice as long as a short ID.
-    return string.match(string.sub(step.targets, -2 * SHORT_ID - 1), '([^,]+),$')
+    return string.match(string.sub(step.targets, -2 * limits.SHORT_ID - 1), '([^,]+),$')
 end
 
 return run_step(function(request)

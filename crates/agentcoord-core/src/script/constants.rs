@@ -1,0 +1,59 @@
+//! Generates the constants that the scripts share with the Rust rules.
+//!
+//! They're fields of a table, because Lua only allows a function 200 locals, and all the shared code is one function.
+
+use crate::audit::chain;
+use crate::{ids, limits, time};
+
+macro_rules! by_name {
+    ($($module:ident::$name:ident,)+) => { &[$((stringify!($name), $module::$name as u64)),+] };
+}
+
+/// What scripts can read as `limits.NAME`.
+pub(super) const LIMITS: &[(&str, u64)] = by_name![
+    chain::HASH_DIGITS,
+    ids::SHORT_ID,
+    ids::TOKENS_OF_EPOCH,
+    ids::TOKENS_OF_MS,
+    ids::TOKENS_OF_TIME,
+    ids::TOKEN_LEAP,
+    ids::TOKEN_LIMIT,
+    limits::AUDIENCE,
+    limits::BACKOFF_FIRST,
+    limits::BACKOFF_JITTER,
+    limits::BACKOFF_MOST,
+    limits::CLAIMS_COMPARED,
+    limits::DEPENDENCIES,
+    limits::EVENT_WINDOW,
+    limits::KEY_TTL,
+    limits::LOCKS_COMPARED,
+    limits::LOCK_EDGES,
+    limits::LOCK_ENTRIES,
+    limits::MAX_CRASHES,
+    limits::OFFER,
+    limits::OUTCOME_REPEATS,
+    limits::OUTCOME_TTL,
+    limits::OWNER_DEPTH,
+    limits::PASSES,
+    limits::PRUNE_READS,
+    limits::REAP_PER_STEP,
+    limits::RECHECK_FIRST,
+    limits::RECHECK_MOST,
+    limits::RECONNECT,
+    limits::REPLAY_TTL,
+    limits::REPLAY_WINDOW,
+    limits::SAVED_STEPS,
+    limits::SEAL_RUN,
+    limits::SEEKS_PER_STEP,
+    limits::TASKS_COMPARED,
+    limits::WAIT_READS,
+    limits::WORK_PER_STEP,
+    time::NEVER,
+    time::WALL_GAP_LIMIT,
+    time::WALL_STEP_LIMIT,
+];
+
+pub(super) fn generate() -> String {
+    let limits: Vec<String> = LIMITS.iter().map(|(name, value)| format!("{name} = {value}")).collect();
+    format!("local limits = {{{}}}\n", limits.join(", "))
+}
