@@ -64,7 +64,8 @@ function lineage.find_same_lock(owners, request)
         return nil
     end
 
-    local entries = scan_under(limits.WORK_PER_STEP, 'held', owners.owner, request.paths[1], HOLDER_KIND_BY_MODE[request.mode])
+    local holder_kind = HOLDER_KIND_BY_MODE[request.mode]
+    local entries = scan_under(limits.WORK_PER_STEP, 'held', owners.owner, request.paths[1], holder_kind)
     for i = #entries, 1, -1 do
         local record = get('lock', entries[i][#entries[i]])
         if record and not record.offer and deep_equal(record.paths, request.paths)

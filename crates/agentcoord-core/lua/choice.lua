@@ -179,7 +179,8 @@ end
 function task.reserve_files(actor, record, reserved)
     if (record.passed_over or 0) < limits.PASSES then
         local path = owner.path(actor.id, actor.session)
-        if task.overlaps(reserved, record.touches) or lock.is_held_by_others(path, record.touches, limits.LOCKS_COMPARED) then
+        local is_reserved = task.overlaps(reserved, record.touches)
+        if is_reserved or lock.is_held_by_others(path, record.touches, limits.LOCKS_COMPARED) then
             return false
         end
     end

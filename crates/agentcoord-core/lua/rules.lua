@@ -179,7 +179,7 @@ local DUE_HANDLERS = {
     approval = approval.expire,
     client = delete_client,
     key = function(key)
-        local list = string.find(key, '^cancel/') and get('key', key)
+        local list = string.find(key, '^' .. key_kinds.Cancellation.prefix) and get('key', key)
         if list then
             workflow.cancel_subtasks(key, list.key, list.digest)
         else

@@ -20,7 +20,8 @@ local function advance()
     end
 
     state.token = math.max(state.token, clock.epoch * limits.TOKENS_OF_EPOCH)
-    local time_token = (math.floor(state.token / limits.TOKENS_OF_MS) + math.min(elapsed, limits.TOKEN_LEAP)) * limits.TOKENS_OF_MS
+    local leap = math.min(elapsed, limits.TOKEN_LEAP)
+    local time_token = (math.floor(state.token / limits.TOKENS_OF_MS) + leap) * limits.TOKENS_OF_MS
     state.token = math.max(state.token, math.min(time_token, limits.TOKENS_OF_TIME))
 
     local elapsed_in_epoch = same_epoch and elapsed or 0

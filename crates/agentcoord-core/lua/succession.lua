@@ -3,7 +3,7 @@
 local succession = {}
 
 function succession.key(address)
-    return 'successor/' .. address
+    return key_kinds.Successor.prefix .. address
 end
 
 -- Returns who has taken over an inbox, and the last message that it was given.

@@ -3,7 +3,7 @@
 -- Steps, which are stored as src/workflow/record.rs describes
 
 function workflow.step_key(id, kind, name)
-    return 'saved/' .. id .. '/' .. kind .. '/' .. name
+    return key_kinds.SavedStep.prefix .. id .. '/' .. kind .. '/' .. name
 end
 
 function workflow.origin_key(key, name)
@@ -17,12 +17,7 @@ end
 
 -- Returns the keys of up to `limit` of a task's steps. `kind` is optional.
 function workflow.list_steps(limit, id, kind)
-    local folder = join('idle', pad(limits.NEVER), 'key', 'saved/' .. id .. (kind and '/' .. kind or ''))
-    local keys = {}
-    for i, entry in ipairs(scan(folder .. '/', folder .. '0', limit)) do
-        keys[i] = entry[4]
-    end
-    return keys
+    return key_table.list(key_kinds.SavedStep, kind and id .. '/' .. kind or id, limit)
 end
 
 -- Returns a step that the caller may modify, or nil. `until` is a keyword in Lua, so that field is called `ends`.
@@ -85,9 +80,13 @@ end
 
 -- Waits
 
+function workflow.wait_key(key)
+    return key_kinds.Wait.prefix .. key
+end
+
 -- Returns the wait that a task is parked in, or nil.
 function workflow.load_parking(key, record)
-    local stored = record.status == 'scheduled' and get('key', 'wait/' .. key)
+    local stored = record.status == 'scheduled' and get('key', workflow.wait_key(key))
     if stored and stored.expires == record.retry_at then
         return {step_key = stored.key, offset = tonumber(stored.digest) or 0}
     end
@@ -128,7 +127,7 @@ end
 -- Returns when to check a wait again, or nil if it's over.
 function workflow.find_next_check(parking)
     local step = workflow.get_step(parking.step_key)
-    local kind = string.match(parking.step_key, '^saved/%x+/(%l+)/')
+    local kind = string.match(parking.step_key, '^%l+/%x+/(%l+)/')
     if not step or step.ends <= now then
         return nil
     elseif kind == 'sleep' and step.ends < limits.NEVER then
@@ -165,7 +164,7 @@ end
 function workflow.check_wait(key, record, parking)
     local check_at = workflow.find_next_check(parking)
     if not check_at then
-        workflow.delete_if_stored('wait/' .. key)
+        workflow.delete_if_stored(workflow.wait_key(key))
         record.retry_at = nil
         record.note = nil
         return task.enqueue(key, record)
@@ -176,7 +175,8 @@ function workflow.check_wait(key, record, parking)
     if not is_scheduled then
         record.retry_at = check_at
     end
-    put('key', 'wait/' .. key, {key = parking.step_key, digest = format_int(parking.offset), expires = record.retry_at})
+    local wait = {key = parking.step_key, digest = format_int(parking.offset), expires = record.retry_at}
+    put('key', workflow.wait_key(key), wait)
     return is_scheduled and 'scheduled' or task.enqueue(key, record)
 end
 
@@ -192,9 +192,9 @@ end
 
 -- Makes a waiting task look at all of its subtasks again, because one of them may run after all.
 function workflow.rewind(key)
-    local wait = get('key', 'wait/' .. key)
+    local wait = get('key', workflow.wait_key(key))
     if wait then
-        put('key', 'wait/' .. key, {key = wait.key, digest = '0', expires = wait.expires})
+        put('key', workflow.wait_key(key), {key = wait.key, digest = '0', expires = wait.expires})
     end
 end
 
@@ -235,7 +235,7 @@ function workflow.cancel_outstanding(key, id, fate)
         workflow.cancel_request(step_key)
     end
 
-    local list_key = 'cancel/' .. key .. '/' .. fate
+    local list_key = key_kinds.Cancellation.prefix .. key .. '/' .. fate
     local lists = {workflow.targets(list_key)}
     for _, step_key in ipairs(workflow.list_steps(limits.SAVED_STEPS, id, 'subtasks')) do
         lists[#lists + 1] = workflow.targets(step_key)
@@ -250,7 +250,7 @@ end
 function workflow.abandon(key)
     local record = edit('task', key)
     -- The note says what it was waiting for. A task that was completed by hand may have been given another.
-    if workflow.delete_if_stored('wait/' .. key) and task.is_retriable(record) then
+    if workflow.delete_if_stored(workflow.wait_key(key)) and task.is_retriable(record) then
         record.note = nil
         put('task', key, record)
     end
@@ -267,7 +267,7 @@ function workflow.record_retry(key)
 
     local id = record.id
     if workflow.list_steps(1, id)[1] then
-        workflow.delete_if_stored('cancel/' .. key .. '/cancelled')
+        workflow.delete_if_stored(key_kinds.Cancellation.prefix .. key .. '/cancelled')
         workflow.put_step(id, workflow.step_key(id, 'retry', ''), {targets = '', ends = 0, total = 0, blob = ''})
     end
 end

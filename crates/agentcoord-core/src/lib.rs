@@ -23,6 +23,7 @@ pub mod ids;
 pub mod invisible;
 #[doc(hidden)]
 pub mod json;
+mod key_table;
 pub mod limits;
 pub mod lock;
 pub mod machine;

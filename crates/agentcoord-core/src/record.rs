@@ -1,10 +1,10 @@
 //! The persisted schema. Records, the shared state and events are stored as MessagePack arrays of their fields, in
 //! order. Values nested inside a field, such as an approval's votes, use named fields.
 //!
-//! To change the schema, only add optional fields at the end, and document what their absence means. During an upgrade,
-//! old writers will see new data, and an old script drops unknown fields when it rewrites a record. If losing the field
-//! would do harm, bump [`SCHEMA`] to lock old clients out. The Lua scripts write the same formats, so make the same
-//! change in `lua/`. The differential test compares the two.
+//! These structs are released, and all their fields are public, so they can't gain one. An earlier release would also
+//! drop the field when it rewrote the record. Store anything new as a typed record instead (see `key_table.rs`). If an
+//! earlier release would damage the new data, bump [`SCHEMA`] to lock it out. The Lua scripts write the same formats,
+//! and the differential test compares the two.
 
 use serde::{Deserialize, Serialize};
 

@@ -38,21 +38,9 @@ pub struct Voided {
 record! {
     /// A user-supplied idempotency key, with the record it refers to and the digest of the original request.
     ///
-    /// Every release knows how to store and expire these records, so they also hold other small, expiring facts: an
-    /// agent's snooze, an inbox's successor, the progress of a prune, and [outcomes](crate::history::StoredOutcome).
-    /// [Workflows](crate::workflow) keep their saved steps and waits in them too.
+    /// Every release knows how to store and expire these records, so they also hold whatever has no table of its own,
+    /// such as saved steps. `key_table.rs` lists the kinds.
     KeyRecord { key: String, digest: String, expires: LeaseMs; }
-}
-
-impl KeyRecord {
-    pub(crate) fn task_key(key: &str) -> String {
-        format!("task/{key}")
-    }
-
-    /// Returns the key of the record that expires when this agent's snooze runs out.
-    pub(crate) fn snooze_key(agent: &str) -> String {
-        format!("leave/{agent}")
-    }
 }
 
 impl Record for KeyRecord {

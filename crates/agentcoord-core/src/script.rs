@@ -19,12 +19,13 @@ macro_rules! include_lua {
 
 /// The library's shared files, in order. Each may use the ones before it, and names the file in `machine/` that has the
 /// same rules. The generated constants come first, and the record shapes after the prelude.
-const SHARED_FILES: [&str; 23] = include_lua![
+const SHARED_FILES: [&str; 24] = include_lua![
     "order",
     "prelude",
     "scans",
     "state",
     "frame",
+    "key_table",
     "sessions",
     "derive",
     "owners",
@@ -121,7 +122,7 @@ pub struct Library {
     pub source: String,
 }
 
-fn shared_source() -> String {
+pub(crate) fn shared_source() -> String {
     // The shapes fill in a table from the prelude, and the rules use them to read records.
     let [order, prelude, rules @ ..] = SHARED_FILES;
     format!(

@@ -17,7 +17,8 @@ pub(super) type Edges = BTreeSet<(Module, Module)>;
 /// Lists the imports within each crate, by the crate's directory. A re-export leads to the module that defines the item.
 pub(super) fn by_crate(tree: &Tree) -> Result<BTreeMap<&str, Edges>> {
     let mut crates: BTreeMap<&str, BTreeMap<Module, Imports>> = BTreeMap::new();
-    for file in tree.rust().filter(|file| !file.is_test()) {
+    let is_test = |file: &File| file.is_test() || file.path.ends_with("/tests.rs");
+    for file in tree.rust().filter(|file| !is_test(file)) {
         let Some((name, module)) = locate_module(file) else {
             continue;
         };

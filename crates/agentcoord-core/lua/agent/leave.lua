@@ -13,7 +13,7 @@ return run_step(function(request)
         refuse({wrong_state = {noun = 'agent', id = key, actual = 'gone', expected = 'live'}})
     end
 
-    put_key_record('leave/' .. key, key, '', request.time)
+    put_key_record(key_kinds.AgentSnooze.prefix .. key, key, '', request.time)
     session.busy_until = now + request.time
     put('session', record.session, session)
     return {ttl = session.ttl}

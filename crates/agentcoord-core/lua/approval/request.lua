@@ -5,7 +5,7 @@
 
 return run_step(function(request)
     local requested_by = require_principal()
-    local idempotency_key = request.key and 'approval/' .. request.key
+    local idempotency_key = request.key and key_kinds.ApprovalKey.prefix .. request.key
     local existing = check_idempotency_key(idempotency_key, request.digest)
     if existing then
         local record = get('approval', existing.key)

@@ -4,7 +4,7 @@
 
 return run_step(function(request)
     local author = require_principal()
-    local idempotency_key = request.key and 'thread/' .. request.key
+    local idempotency_key = request.key and key_kinds.ThreadKey.prefix .. request.key
     local posted = board.find_earlier_post(idempotency_key, request.digest)
     if posted then
         return posted

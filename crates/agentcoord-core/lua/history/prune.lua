@@ -13,7 +13,7 @@ end
 -- Deletes an approval's idempotency key if it still refers to that approval. The verdict can no longer be consumed, so
 -- a repeated request asks for a new one.
 local function delete_idempotency_key(record, key)
-    local idempotency_key = record.key and 'approval/' .. record.key
+    local idempotency_key = record.key and key_kinds.ApprovalKey.prefix .. record.key
     local existing = idempotency_key and get('key', idempotency_key)
     if existing and existing.key == key then
         delete('key', idempotency_key)
@@ -239,7 +239,8 @@ local function close_pass(pass, is_complete)
     end
 
     if pass.last_kept then
-        put_key_record(pass.key, pass.last_kept, format_int(pass.kept) .. (must_repeat and '/1' or '/0'), limits.KEY_TTL)
+        local digest = format_int(pass.kept) .. (must_repeat and '/1' or '/0')
+        put_key_record(pass.key, pass.last_kept, digest, limits.KEY_TTL)
     end
     return true
 end
@@ -274,8 +275,8 @@ return run_step(function(request)
         end
     end
 
-    local approvals = load_pass('approval', 'history/prune-approvals')
-    local tasks = load_pass('task', 'history/prune')
+    local approvals = load_pass('approval', key_kinds.PrunePass.prefix .. 'prune-approvals')
+    local tasks = load_pass('task', key_kinds.PrunePass.prefix .. 'prune')
     local is_complete = advance_pass(approvals, keeps, visit_approval) and advance_pass(tasks, keeps, visit_task)
 
     pruned.approvals, pruned.tasks = approvals.deleted, tasks.deleted

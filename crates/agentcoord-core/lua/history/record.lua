@@ -3,7 +3,7 @@
 -- returns {count}
 
 return run_step(function(request)
-    local key = 'outcome/' .. request.subject
+    local key = key_kinds.Outcome.prefix .. request.subject
     local latest = get('key', key)
     local repeats = 0
     if request.fold and latest and latest.expires > now and latest.key == request.text then

@@ -3,7 +3,7 @@
 -- returns {items = {{key, duplicate} ..}}
 
 local function create_task(new, created_by)
-    local idempotency_key = new.key and 'task/' .. new.key
+    local idempotency_key = new.key and key_kinds.TaskKey.prefix .. new.key
     local existing = check_idempotency_key(idempotency_key, new.digest)
     if existing then
         return {key = existing.key, duplicate = true}

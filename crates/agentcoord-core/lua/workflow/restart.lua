@@ -9,7 +9,7 @@ return run_step(function(request)
         task.wrong_state(key, record, 'waiting, failed, cancelled or dead')
     end
 
-    workflow.delete_if_stored('wait/' .. key)
+    workflow.delete_if_stored(workflow.wait_key(key))
     workflow.cancel_outstanding(key, record.id, 'restarted')
     -- These go all at once, however many there are, or an ordinary retry could continue from half of them.
     for _, step_key in ipairs(workflow.list_steps(limits.SAVED_STEPS + 1, record.id)) do

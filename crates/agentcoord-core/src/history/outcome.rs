@@ -7,6 +7,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::error::Result;
+use crate::key_table::KeyKind;
 use crate::op::{Verb, decode};
 use crate::record::{Event, KeyRecord};
 use crate::table::Table;
@@ -64,23 +65,22 @@ pub struct StoredOutcome {
     pub logged_at: LeaseMs,
 }
 
-const KEY_PREFIX: &str = "outcome/";
-
 impl StoredOutcome {
     /// Returns the outcome that an event recorded, if any.
     #[must_use]
     pub fn from_event(event: &Event) -> Option<Self> {
+        let prefix = KeyKind::Outcome.prefix();
         // The same step may have deleted other outcomes that had expired.
         let image = event
             .images
             .iter()
-            .find(|image| image.table == Table::Key && image.key.starts_with(KEY_PREFIX) && !image.record.is_empty())?;
+            .find(|image| image.table == Table::Key && image.key.starts_with(prefix) && !image.record.is_empty())?;
 
         decode(&image.record, "outcome").ok().map(Self::from_record)
     }
 
     pub(crate) fn record_key(subject: &str) -> String {
-        format!("{KEY_PREFIX}{subject}")
+        KeyKind::Outcome.key(subject)
     }
 
     /// Returns whether the outcome is too old for a new one to count as a repeat.

@@ -6,6 +6,7 @@ use crate::agent::{
 };
 use crate::engine::LEADER;
 use crate::error::{Noun, Policy, Refusal};
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::reap::reap;
 use crate::machine::session::{end_session, mark_ended, release_holdings};
@@ -14,7 +15,7 @@ use crate::machine::{audit, lock};
 use crate::op::Actor;
 use crate::owner::{Owner, ancestors_and_self};
 use crate::principal::Principal;
-use crate::record::{AgentRecord, InboxRecord, KeyRecord, SessionRecord};
+use crate::record::{AgentRecord, InboxRecord, SessionRecord};
 use crate::table::{Range, index};
 use crate::time::NEVER;
 
@@ -481,7 +482,7 @@ pub(super) fn leave(step: &mut Step<'_>, request: LeaveAgent) -> StepResult<Beat
     };
 
     // The snooze gets its own record, because the agent resets `busy_until` and may start another session.
-    step.put_key_record(Some(KeyRecord::snooze_key(&key)), key, String::new(), request.time)?;
+    step.put_key_record(Some(KeyKind::AgentSnooze.key(&key)), key, String::new(), request.time)?;
 
     // This is the only field that earlier releases read.
     session.busy_until = Some(step.now + request.time);

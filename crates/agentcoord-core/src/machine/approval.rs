@@ -5,6 +5,7 @@ use crate::approval::{
     same_name,
 };
 use crate::error::{Noun, Policy, Refusal};
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::audit;
 use crate::machine::step::{Step, StepResult};
@@ -14,7 +15,7 @@ use crate::record::ApprovalRecord;
 
 pub(super) fn request(step: &mut Step<'_>, request: RequestApproval) -> StepResult<ApprovalRef> {
     let requested_by = step.require_principal()?;
-    let idempotency_key = request.key.as_ref().map(|key| format!("approval/{key}"));
+    let idempotency_key = request.key.as_ref().map(|key| KeyKind::ApprovalKey.key(key));
     if let Some(existing) = step.check_idempotency_key(idempotency_key.as_deref(), &request.digest)? {
         let status = step
             .get::<ApprovalRecord>(&existing.key)?

@@ -6,6 +6,7 @@
 use crate::board::{InboxRead, OpenThread, PostMessage, Posted, ReadInbox, ThreadStatus, UpdateThread, address};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::Id;
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
 use crate::machine::succession;
@@ -16,7 +17,7 @@ use crate::table::Range;
 
 pub(super) fn open(step: &mut Step<'_>, request: OpenThread) -> StepResult<Posted> {
     let author = step.require_principal()?;
-    let idempotency_key = request.key.map(|key| format!("thread/{key}"));
+    let idempotency_key = request.key.map(|key| KeyKind::ThreadKey.key(key));
     if let Some(posted) = find_earlier_post(step, idempotency_key.as_deref(), &request.digest)? {
         return Ok(posted);
     }
@@ -51,7 +52,7 @@ pub(super) fn open(step: &mut Step<'_>, request: OpenThread) -> StepResult<Poste
 
 pub(super) fn post(step: &mut Step<'_>, request: PostMessage) -> StepResult<Posted> {
     let author = step.require_principal()?;
-    let idempotency_key = request.key.map(|key| format!("message/{key}"));
+    let idempotency_key = request.key.map(|key| KeyKind::MessageKey.key(key));
     if let Some(posted) = find_earlier_post(step, idempotency_key.as_deref(), &request.digest)? {
         return Ok(posted);
     }

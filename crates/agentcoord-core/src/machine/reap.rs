@@ -1,5 +1,6 @@
 //! Processes whatever is due: expired sessions, deadlines, offers and waits.
 
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
 use crate::machine::{approval, lock, session, task, workflow};
@@ -39,7 +40,7 @@ pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> StepResult<()> {
             Table::TaskTicket => task::time_out_waiter(step, key)?,
             Table::Approval => approval::expire(step, key)?,
             Table::Client => delete_client(step, key)?,
-            Table::Key if key.starts_with(workflow::CANCELLATION_PREFIX) => workflow::continue_cancelling(step, key)?,
+            Table::Key if key.starts_with(KeyKind::Cancellation.prefix()) => workflow::continue_cancelling(step, key)?,
             Table::Key => step.delete::<KeyRecord>(key)?,
             // The key belongs to a task whose state has changed, and whose dependents haven't all been updated yet.
             Table::Dependency => task::update_dependents(step, key)?,

@@ -9,6 +9,7 @@ mod deadlines;
 mod keys;
 mod replay;
 mod sessions;
+mod typed;
 
 use std::collections::{BTreeMap, BTreeSet, btree_map};
 
@@ -17,6 +18,7 @@ pub use self::commit::StepOutput;
 pub(crate) use self::sessions::{SessionActor, stale_session};
 use crate::error::{Error, Policy, Refusal, Result};
 use crate::ids::{Id, Token};
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::rows::Rows;
 use crate::machine::work::PendingWork;
@@ -146,6 +148,10 @@ impl<'a> Step<'a> {
     }
 
     pub(crate) fn put<T: Record>(&mut self, key: &str, record: &T) -> StepResult<()> {
+        debug_assert!(
+            T::TABLE != Table::Key || KeyKind::from_key(key).is_some(),
+            "{key} needs a `KeyKind`"
+        );
         self.write_record(key, Some(record))
     }
 

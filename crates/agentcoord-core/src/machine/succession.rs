@@ -8,6 +8,7 @@
 
 use crate::agent::SessionKind;
 use crate::board::{InheritInboxes, Inherited};
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
 use crate::principal::Principal;
@@ -189,5 +190,5 @@ fn load_succession(step: &mut Step<'_>, address: &str) -> StepResult<Option<Succ
 }
 
 fn succession_key(address: &str) -> String {
-    format!("successor/{address}")
+    KeyKind::Successor.key(address)
 }

@@ -1,8 +1,9 @@
 //! Generates the constants that the scripts share with the Rust rules.
 //!
-//! They're fields of a table, because Lua only allows a function 200 locals, and all the shared code is one function.
+//! They're fields of tables, because Lua only allows a function 200 locals, and all the shared code is one function.
 
 use crate::audit::chain;
+use crate::key_table::KeyKind;
 use crate::{ids, limits, time};
 
 macro_rules! by_name {
@@ -55,5 +56,18 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
 
 pub(super) fn generate() -> String {
     let limits: Vec<String> = LIMITS.iter().map(|(name, value)| format!("{name} = {value}")).collect();
-    format!("local limits = {{{}}}\n", limits.join(", "))
+    let kinds: Vec<String> = KeyKind::ALL.iter().copied().map(generate_kind).collect();
+    format!(
+        "local limits = {{{}}}\nlocal key_kinds = {{{}}}\n",
+        limits.join(", "),
+        kinds.join(", ")
+    )
+}
+
+fn generate_kind(kind: KeyKind) -> String {
+    let prefix = kind.prefix();
+    match kind.defaults() {
+        Some(defaults) => format!("{kind:?} = {{prefix = '{prefix}', defaults = [=[{defaults}]=]}}"),
+        None => format!("{kind:?} = {{prefix = '{prefix}'}}"),
+    }
 }

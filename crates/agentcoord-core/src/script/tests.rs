@@ -9,6 +9,7 @@ use serde::forward_to_deserialize_any;
 
 use super::*;
 use crate::agent::Register;
+use crate::key_table::KeyKind;
 use crate::op::Verb;
 use crate::table::Table;
 use crate::{record, time};
@@ -147,7 +148,7 @@ fn bodies_take_keys_and_arguments_by_name_only() {
         .map(|script| script.body)
         .chain(SHARED_FILES.into_iter().skip(FRAME_FILE_COUNT))
     {
-        for forbidden in ["KEYS", "ARGV", "redis.call", "redis.pcall", "cjson", "tostring"] {
+        for forbidden in ["KEYS", "ARGV", "redis.call", "redis.pcall", "cjson.encode", "tostring"] {
             assert!(
                 !text.contains(forbidden),
                 "{forbidden} in {}",
@@ -224,6 +225,13 @@ fn list_used_fields(table: &str) -> BTreeSet<&'static str> {
 fn scripts_use_exactly_the_generated_limits() {
     let generated = constants::LIMITS.iter().map(|(name, _)| *name).collect();
     assert_eq!(list_used_fields("limits"), generated);
+}
+
+#[test]
+fn scripts_use_only_the_listed_kinds_of_key() {
+    for used in list_used_fields("key_kinds") {
+        assert!(KeyKind::ALL.iter().any(|kind| format!("{kind:?}") == used), "{used}");
+    }
 }
 
 /// Returns the words of the library between the first `start` and the next `end`.

@@ -10,6 +10,7 @@ use super::{MAX_CANDIDATES, Store, record_keys};
 use crate::agent::{Agent, AgentRegistry, AgentState, HungTask, Identity, SessionKind, Suspect, Suspicion};
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix, Ticket};
+use crate::key_table::KeyKind;
 use crate::lock::LockPath;
 use crate::record::{AgentRecord, KeyRecord, PulseRecord, SessionRecord, State, TaskRecord};
 use crate::table::{Keyed, Range, Table, index};
@@ -268,7 +269,7 @@ impl Store {
 
     /// Reads when each agent's snooze ends. That time may already have passed.
     async fn read_snoozes(&self, agents: &[String]) -> Result<BTreeMap<String, LeaseMs>> {
-        let keys: Vec<String> = agents.iter().map(|agent| KeyRecord::snooze_key(agent)).collect();
+        let keys: Vec<String> = agents.iter().map(|agent| KeyKind::AgentSnooze.key(agent)).collect();
         let snoozes = self.get_all::<KeyRecord>(&keys).await?.into_iter().flatten();
         Ok(snoozes.map(|snooze| (snooze.key, snooze.expires)).collect())
     }

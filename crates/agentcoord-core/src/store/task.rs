@@ -7,6 +7,7 @@ use super::pending::{PendingTasks, Position, parse_position};
 use super::{FETCH_PAGE_SIZE, MAX_CANDIDATES, SCAN_PAGE_SIZE, Store, record_keys};
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix, SHORT_ID, candidate_keys};
+use crate::key_table::KeyKind;
 use crate::op::Blob;
 use crate::page::{Page, decode_cursor, encode_cursor, invalid_cursor};
 use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
@@ -223,7 +224,7 @@ impl Store {
     /// Looks up what was created under each idempotency key, in the order given. An unused key yields `None`.
     pub async fn task_keys(&self, keys: &[&str]) -> Result<Vec<Option<KeyRecord>>> {
         let (_, clock) = self.now().await?;
-        let keys: Vec<String> = keys.iter().map(|key| KeyRecord::task_key(key)).collect();
+        let keys: Vec<String> = keys.iter().map(|key| KeyKind::TaskKey.key(key)).collect();
         let records = self.get_all::<KeyRecord>(&keys).await?;
         // An expired key is free, even while its record is still stored.
         Ok(records

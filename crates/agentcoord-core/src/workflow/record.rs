@@ -9,9 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
 use crate::ids::Id;
+use crate::key_table::KeyKind;
 use crate::request::KeyRecord;
 use crate::string_enum::string_enum;
-use crate::table::{Range, Table, index};
+use crate::table::Range;
 use crate::time::{LeaseMs, NEVER, WallMs, system_time};
 
 string_enum! {
@@ -34,24 +35,16 @@ string_enum! {
 pub(crate) const RETRY_KIND: &str = "retry";
 
 pub(crate) fn step_key(task: &Id, kind: &str, name: &str) -> String {
-    format!("saved/{task}/{kind}/{name}")
+    KeyKind::SavedStep.key(format_args!("{task}/{kind}/{name}"))
 }
 
 /// Returns the index entries of all of a task's steps.
 pub(crate) fn steps_of(task: &Id) -> Range {
-    keys_under(&format!("saved/{task}"))
+    KeyKind::SavedStep.entries_under(task)
 }
 
 pub(crate) fn steps_of_kind(task: &Id, kind: StepKind) -> Range {
-    keys_under(&format!("saved/{task}/{}", kind.word()))
-}
-
-fn keys_under(folder: &str) -> Range {
-    // `0` is the character after the slash.
-    Range {
-        from: index::idle(NEVER, Table::Key, &format!("{folder}/")).0,
-        to: index::idle(NEVER, Table::Key, &format!("{folder}0")).0,
-    }
+    KeyKind::SavedStep.entries_under(format_args!("{task}/{}", kind.word()))
 }
 
 /// A step's [`KeyRecord`]. Its `key` holds `targets`, and its `digest` the other fields, separated by slashes.

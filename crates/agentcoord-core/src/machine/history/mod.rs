@@ -10,6 +10,7 @@ pub(super) use self::outcome::record;
 use self::pass::{Pass, Visit, may_be_replayed};
 use crate::error::Policy;
 use crate::history::{PruneHistory, Pruned};
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::agent::has_mail;
 use crate::machine::step::{Step, StepResult};
@@ -148,7 +149,7 @@ fn visit_approval(step: &mut Step<'_>, key: &str, _reads: &mut usize) -> StepRes
 /// Deletes an approval's idempotency key if it still points to that approval. The verdict can no longer be consumed, so
 /// a repeated request asks for a new one.
 fn delete_idempotency_key(step: &mut Step<'_>, idempotency_key: Option<&str>, key: &str) -> StepResult<()> {
-    let Some(idempotency_key) = idempotency_key.map(|name| format!("approval/{name}")) else {
+    let Some(idempotency_key) = idempotency_key.map(|name| KeyKind::ApprovalKey.key(name)) else {
         return Ok(());
     };
 

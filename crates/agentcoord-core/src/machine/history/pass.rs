@@ -4,6 +4,7 @@
 //! each step continues where the last one stopped.
 
 use super::cutoff::Cutoff;
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
 use crate::record::{KeyRecord, TaskRecord};
@@ -47,7 +48,7 @@ impl Pass {
             must_repeat: false,
         };
 
-        if let Some(saved) = step.get::<KeyRecord>(pass.key())? {
+        if let Some(saved) = step.get::<KeyRecord>(&pass.key())? {
             let (kept, must_repeat) = saved.digest.split_once('/').unwrap_or_default();
             pass.kept = kept.parse().unwrap_or(0);
             pass.must_repeat = must_repeat == "1";
@@ -56,10 +57,10 @@ impl Pass {
         Ok(pass)
     }
 
-    fn key(&self) -> &'static str {
+    fn key(&self) -> String {
         match self.table {
-            Table::Approval => "history/prune-approvals",
-            _ => "history/prune",
+            Table::Approval => KeyKind::PrunePass.key("prune-approvals"),
+            _ => KeyKind::PrunePass.key("prune"),
         }
     }
 
@@ -117,14 +118,14 @@ impl Pass {
         let key = self.key();
         let must_repeat = self.must_repeat || (has_freed && self.kept > 0);
         if is_complete {
-            step.delete_if_stored::<KeyRecord>(key)?;
+            step.delete_if_stored::<KeyRecord>(&key)?;
             return Ok(must_repeat);
         }
 
         // If it hasn't kept anything, the next step can simply start over.
         if let Some(last_kept) = self.last_kept {
             let digest = format!("{}/{}", self.kept, u8::from(must_repeat));
-            step.put_key_record(Some(key.to_owned()), last_kept, digest, limits::KEY_TTL)?;
+            step.put_key_record(Some(key), last_kept, digest, limits::KEY_TTL)?;
         }
         Ok(true)
     }

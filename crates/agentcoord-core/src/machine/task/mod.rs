@@ -23,11 +23,12 @@ pub(super) use edit::{edit, update};
 pub(super) use retry::{handle_crash, redrive, requeue};
 
 use crate::error::Noun;
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::lock;
 use crate::machine::step::{Step, StepResult};
 use crate::machine::work::Cue;
-use crate::record::{KeyRecord, TaskRecord};
+use crate::record::TaskRecord;
 use crate::task::{
     CancelTask, CreateTasks, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ReleaseTask,
     SettleTask, SnoozeTask, StartTask, TaskChanged, TaskStatus, WakeTask,
@@ -43,7 +44,7 @@ pub(super) fn create(step: &mut Step<'_>, request: CreateTasks) -> StepResult<Cr
 }
 
 fn create_task(step: &mut Step<'_>, new: NewTask, created_by: &str) -> StepResult<CreatedTask> {
-    let idempotency_key = new.key.as_deref().map(KeyRecord::task_key);
+    let idempotency_key = new.key.as_deref().map(|key| KeyKind::TaskKey.key(key));
     if let Some(existing) = step.check_idempotency_key(idempotency_key.as_deref(), &new.digest)? {
         return Ok(CreatedTask {
             key: existing.key,

@@ -6,14 +6,12 @@ use super::steps::get_step;
 use crate::approval::ApprovalStatus;
 use crate::engine::LEADER;
 use crate::ids::Id;
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
 use crate::machine::{approval, task};
 use crate::record::{ApprovalRecord, KeyRecord, TaskRecord};
 use crate::workflow::{StepKind, steps_of_kind};
-
-/// What the key of such a list starts with. The parent's short ID and its fate follow.
-pub(in crate::machine) const CANCELLATION_PREFIX: &str = "cancel/";
 
 /// Cancels what a task has started. `fate` says what happened to the task.
 pub(super) fn cancel_outstanding(step: &mut Step<'_>, key: &str, id: &Id, fate: &str) -> StepResult<()> {
@@ -21,7 +19,7 @@ pub(super) fn cancel_outstanding(step: &mut Step<'_>, key: &str, id: &Id, fate: 
         cancel_request(step, entry.key())?;
     }
 
-    let list_key = format!("{CANCELLATION_PREFIX}{key}/{fate}");
+    let list_key = KeyKind::Cancellation.key(format!("{key}/{fate}"));
     let mut subtasks = step
         .get::<KeyRecord>(&list_key)?
         .map(|list| list.key)
@@ -56,7 +54,7 @@ pub(in crate::machine) fn continue_cancelling(step: &mut Step<'_>, list_key: &st
 
 /// Spares the remaining subtasks of a cancelled task. Any from before a restart are still cancelled.
 pub(super) fn stop_cancelling(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    step.delete_if_stored::<KeyRecord>(&format!("{CANCELLATION_PREFIX}{key}/cancelled"))
+    step.delete_if_stored::<KeyRecord>(&KeyKind::Cancellation.key(format!("{key}/cancelled")))
         .map(drop)
 }
 

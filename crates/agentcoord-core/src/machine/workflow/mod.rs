@@ -7,7 +7,7 @@ mod cancellation;
 mod steps;
 mod waits;
 
-pub(super) use cancellation::{CANCELLATION_PREFIX, continue_cancelling};
+pub(super) use cancellation::continue_cancelling;
 pub(super) use steps::{delete_step, save};
 pub(super) use waits::{park, recheck};
 

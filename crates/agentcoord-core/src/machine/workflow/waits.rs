@@ -5,6 +5,7 @@
 
 use super::steps::get_step;
 use crate::approval::ApprovalStatus;
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
 use crate::machine::task;
@@ -55,7 +56,7 @@ impl Parking {
 }
 
 fn wait_key(task: &str) -> String {
-    format!("wait/{task}")
+    KeyKind::Wait.key(task)
 }
 
 pub(in crate::machine) fn park(step: &mut Step<'_>, request: ParkTask) -> StepResult<TaskChanged> {

@@ -1,0 +1,117 @@
+//! The `key` table, which holds every kind of record that has no table of its own.
+//!
+//! An earlier release can't read a new table, and drops a record's new fields. But every release stores, copies and
+//! expires a [`KeyRecord`](crate::request::KeyRecord), whatever its key. So anything new is a [typed record](typed)
+//! here.
+
+pub(crate) mod typed;
+
+use std::fmt::Display;
+
+use crate::table::{Range, Table, index};
+use crate::time::NEVER;
+
+/// Declares the kinds, each as `Kind = "prefix/"`. A typed one is followed by `as` and the path of its struct.
+macro_rules! key_kinds {
+    ($($(#[doc = $doc:literal])* $(#[cfg($when:meta)])? $kind:ident = $prefix:literal $(as $record:ty)?,)+) => {
+        /// A kind of record in the `key` table. Scripts have the same ones, as `key_kinds.NAME`.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub(crate) enum KeyKind {
+            $($(#[doc = $doc])* $(#[cfg($when)])? $kind,)+
+        }
+
+        impl KeyKind {
+            pub(crate) const ALL: &[Self] = &[$($(#[cfg($when)])? Self::$kind,)+];
+
+            /// Returns what the keys of this kind start with.
+            pub(crate) fn prefix(self) -> &'static str {
+                match self { $($(#[cfg($when)])? Self::$kind => $prefix,)+ }
+            }
+
+            /// Returns the members of a typed kind with their defaults, as a JSON object.
+            pub(crate) fn defaults(self) -> Option<serde_json::Value> {
+                match self {
+                    $($(#[cfg($when)])? Self::$kind => None$(.or(serde_json::to_value(<$record>::default()).ok()))?,)+
+                }
+            }
+        }
+
+        $($(#[cfg($when)])? const _: () = {
+            $(impl typed::TypedRecord for $record { const KIND: KeyKind = KeyKind::$kind; })?
+        };)+
+    };
+}
+
+key_kinds! {
+    // Idempotency keys. `key` is what was created, and `digest` identifies the request.
+
+    /// `task/KEY`.
+    TaskKey = "task/",
+    /// `approval/KEY`.
+    ApprovalKey = "approval/",
+    /// `thread/KEY`.
+    ThreadKey = "thread/",
+    /// `message/KEY`, for a message on the board.
+    MessageKey = "message/",
+
+    // Released formats, which each use `key` and `digest` in their own way.
+
+    /// `leave/AGENT` expires when the agent's snooze runs out.
+    AgentSnooze = "leave/",
+    /// `successor/ADDRESS` says who has taken over an inbox. See `machine/succession.rs`.
+    Successor = "successor/",
+    /// `outcome/SUBJECT` is the subject's latest outcome. See `history/outcome.rs`.
+    Outcome = "outcome/",
+    /// `history/prune` and `history/prune-approvals` say how far a prune has come. See `machine/history/pass.rs`.
+    PrunePass = "history/",
+    /// `saved/TASK_ID/KIND/NAME` is a saved step. See `workflow/record.rs`. A release can't replay a task that has an
+    /// unknown kind of step, so nothing else may go here.
+    SavedStep = "saved/",
+    /// `wait/TASK` is the wait that a task is parked in. See `machine/workflow/waits.rs`.
+    Wait = "wait/",
+    /// `cancel/TASK/FATE` lists subtasks that have yet to be cancelled. See `machine/workflow/cancellation.rs`.
+    Cancellation = "cancel/",
+
+    // Typed records. New kinds go here.
+
+    /// `sample/NAME` has a member of each type.
+    #[cfg(test)]
+    Sample = "sample/" as typed::Sample,
+}
+
+impl KeyKind {
+    /// Returns the kind of the record with this key, or `None` if only a later version knows it.
+    pub(crate) fn from_key(key: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|kind| key.starts_with(kind.prefix()))
+    }
+
+    /// Returns the key of the record with this name.
+    pub(crate) fn key(self, name: impl Display) -> String {
+        format!("{}{name}", self.prefix())
+    }
+
+    /// Returns the index entries of the records whose names start with `folder` and a slash, in order.
+    ///
+    /// The index is sorted by expiry first, so this only finds records that never expire.
+    pub(crate) fn entries_under(self, folder: impl Display) -> Range {
+        let folder = self.key(folder);
+        // `0` is the character after the slash.
+        Range {
+            from: index::idle(NEVER, Table::Key, &format!("{folder}/")).0,
+            to: index::idle(NEVER, Table::Key, &format!("{folder}0")).0,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_kind_has_a_folder_of_its_own() {
+        for kind in KeyKind::ALL {
+            assert_eq!(kind.prefix().find('/'), Some(kind.prefix().len() - 1), "{kind:?}");
+            assert_eq!(KeyKind::from_key(&kind.key("task/name")), Some(*kind));
+        }
+    }
+}

@@ -1,0 +1,28 @@
+//! Reads and writes [typed records](crate::key_table::typed). They're listed and deleted like any other [`KeyRecord`].
+
+use super::{Step, StepResult};
+use crate::key_table::typed::{self, TypedRecord};
+use crate::record::KeyRecord;
+use crate::time::LeaseMs;
+
+#[cfg_attr(
+    not(test),
+    expect(dead_code, reason = "every kind that's listed has a released format")
+)]
+impl Step<'_> {
+    pub(crate) fn get_typed<T: TypedRecord>(&mut self, name: &str) -> StepResult<Option<T>> {
+        let key = T::KIND.key(name);
+        let stored = self.get::<KeyRecord>(&key)?;
+        Ok(typed::decode(&key, stored, self.now)?)
+    }
+
+    /// Stores a record until `expires`, which may be [`NEVER`](crate::time::NEVER).
+    pub(crate) fn put_typed<T: TypedRecord>(&mut self, name: &str, record: &T, expires: LeaseMs) -> StepResult<()> {
+        let key = T::KIND.key(name);
+        let earlier = self.get::<KeyRecord>(&key)?;
+        self.put(&key, &typed::encode(&key, record, earlier, self.now, expires)?)
+    }
+}
+
+#[cfg(test)]
+mod tests;
