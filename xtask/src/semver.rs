@@ -11,10 +11,10 @@ use anyhow::{Context, Result};
 use crate::{command, report};
 
 /// The newest commit that has a folder in `compat/data/`.
-const LAST_RELEASE: &str = "5c292506";
+const LAST_RELEASE: &str = "6c188831";
 
 /// `agentcoord`, and the crates that define the types in its API. The tool doesn't follow re-exports into other crates.
-const CRATES: [&str; 5] = [
+pub(crate) const CRATES: [&str; 5] = [
     "agentcoord",
     "agentcoord-core",
     "agentcoord-fs",
