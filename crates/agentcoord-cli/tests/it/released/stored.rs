@@ -12,8 +12,8 @@ use serde_json::Value;
 use crate::terminal::{Repository, Terminal};
 
 /// The commit of each release.
-const RELEASES: [&str; 7] = [
-    "9d94254", "1863788", "45eb191e", "a40972fd", "27a4bb2c", "868d0451", "5c292506",
+const RELEASES: [&str; 8] = [
+    "9d94254", "1863788", "45eb191e", "a40972fd", "27a4bb2c", "868d0451", "5c292506", "6c188831",
 ];
 
 /// Fields that are computed rather than stored. The times come from the lease clock, which stands still while no program
@@ -253,7 +253,7 @@ fn sqlite_fallback_of_every_release_takes_over_when_redis_is_down() {
 
 #[test]
 fn unnamed_workspace_outside_git_stays_where_it_is() {
-    for release in ["868d0451", "5c292506"] {
+    for release in ["868d0451", "5c292506", "6c188831"] {
         open_unnamed_workspace(release);
     }
 }

@@ -11,7 +11,7 @@ use super::repository::{relocate_state, restore_history};
 use super::stored::{advance_epoch, fixture_dir, restore_state_dir};
 use crate::terminal::{Repository, Terminal};
 
-const RELEASES: [&str; 3] = ["27a4bb2c", "868d0451", "5c292506"];
+const RELEASES: [&str; 4] = ["27a4bb2c", "868d0451", "5c292506", "6c188831"];
 
 /// Appends a line to the task's file, so that the file shows whether saved work was lost or a task was done twice.
 /// It keeps its prompts and a list of its turns next to this script.
@@ -185,6 +185,9 @@ fn a_report_has_everything_that_the_release_reported() {
         ("5c292506", "team"),
         ("5c292506", "team-finished"),
         ("5c292506", "team-reviewed"),
+        ("6c188831", "team"),
+        ("6c188831", "team-finished"),
+        ("6c188831", "team-reviewed"),
     ] {
         let run = Run::restore_fixture(release, name);
         // A release's `report --json` printed this file.
@@ -199,7 +202,7 @@ fn a_report_has_everything_that_the_release_reported() {
 
 #[test]
 fn a_finished_run_can_still_be_landed() {
-    for release in ["868d0451", "5c292506"] {
+    for release in ["868d0451", "5c292506", "6c188831"] {
         let run = Run::restore_fixture(release, "team-finished");
 
         run.terminal.data(&["land", "team/plan"]);
@@ -216,7 +219,15 @@ fn a_finished_run_can_still_be_landed() {
 
 #[test]
 fn a_waiting_follow_up_is_done_and_a_dropped_task_stays_dropped() {
-    let run = Run::restore_fixture("5c292506", "team-reviewed");
+    for release in ["5c292506", "6c188831"] {
+        resume_reviewed_run(release);
+    }
+}
+
+fn resume_reviewed_run(release: &str) {
+    let run = Run::restore_fixture(release, "team-reviewed");
+    let listing = run.terminal.run(&["tasks"]).stdout;
+    assert_eq!(listing.matches(" dropped ").count(), 1, "{listing}");
 
     let tasks = run.resume(0);
     assert_eq!(run.read("turns"), "cart\n");
