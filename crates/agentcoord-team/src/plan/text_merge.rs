@@ -151,3 +151,36 @@ fn find_additions<'a>(ancestor: &[Line<'a>], side: &[Line<'a>], other_side: &[Li
         below: below.iter().copied().filter(is_new).collect(),
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use agentcoord_testkit::git::TestRepository;
+
+    use super::*;
+
+    #[test]
+    fn both_sides_keep_their_edits_unless_they_change_the_same_line() {
+        let repository = TestRepository::init();
+        let checkout = Checkout::discover(&repository.root()).expect("a checkout");
+        let to_lines = |words: &str| words.replace(' ', "\n") + "\n";
+
+        for (from_person, from_run, expected, had_conflict) in [
+            ("Mine A Notes", "Intro A Theirs", "Mine A Theirs", false),
+            ("Mine A Notes", "Intro Theirs A Notes", "Mine Theirs A Notes", false),
+            ("Mine Intro A Notes", "Theirs A Notes", "Mine Theirs A Notes", false),
+            ("Intro A B Notes", "Intro A C Notes", "Intro A B C Notes", false),
+            ("Mine A Notes", "Theirs A Notes", "Mine A Notes", true),
+        ] {
+            let [ancestor, person, run] = ["Intro A Notes", from_person, from_run].map(to_lines);
+            let versions = Versions {
+                ancestor: ancestor.as_bytes(),
+                from_person: person.as_bytes(),
+                from_run: run.as_bytes(),
+            };
+
+            let merged = merge_texts(&checkout, versions).expect("git merges");
+            assert_eq!(String::from_utf8_lossy(&merged.content), to_lines(expected));
+            assert_eq!(merged.had_conflict, had_conflict, "{from_person} and {from_run}");
+        }
+    }
+}

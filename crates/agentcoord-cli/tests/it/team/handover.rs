@@ -125,15 +125,10 @@ fn other_edits_to_the_plan_on_the_branch_land_with_the_persons() {
     save_state(&project);
 
     let edit = |change: &str| format!("sed '{change}' PLAN.md > p; mv p PLAN.md");
+    // The tests of `merge_texts` have more pairs of edits.
     for (on_branch, then, expected) in [
         (r"s/\[ \] ~/[x] ~/", "save edit", "Mine - [x] A - [x] ~~B~~ Notes"),
-        ("s/Notes/Theirs/", "save edit", "Mine - [x] A - [ ] ~~B~~ Theirs"),
         ("s/Notes/Theirs/", "true", "Mine - [x] A - [ ] ~~B~~ Theirs"),
-        (
-            r"s/Intro/&\nTheirs/",
-            "save edit",
-            "Mine Theirs - [x] A - [ ] ~~B~~ Notes",
-        ),
         ("s/Intro/Theirs/", "true", "Mine - [x] A - [ ] ~~B~~ Notes"),
     ] {
         restore_state(&project);
