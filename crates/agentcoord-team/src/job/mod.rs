@@ -39,7 +39,6 @@ pub(crate) use self::turn::Turn;
 use crate::error::{Result, TeamError};
 use crate::event::{Event, TaskName};
 use crate::marks::Mark;
-use crate::record::EntryKind;
 use crate::run::{Release, Run};
 
 /// How many tries a task gets, unless it has asked for more attempts.
@@ -109,7 +108,7 @@ impl<'a> Job<'a> {
         let mut job = Self::new(run, (&detail.task).into(), mark, record, (number, worktree));
         job.room = room;
         job.assign(detail);
-        if let Err(error) = job.fill(target, EntryKind::of_task(&detail.task)).await {
+        if let Err(error) = job.fill(target, run.baseline.record.kind_of(mark)).await {
             run.pool.discard(number);
             return Err(error);
         }

@@ -1,10 +1,14 @@
-//! The kinds of entry that a run has, and how they're told apart in its record and in the queue.
+//! The kinds of entry that a run has, and how they're told apart in its record.
 
-use agentcoord::core::task::facts::run::{CATCH_UP, FOLLOW_UP};
-use agentcoord::core::task::{NewTask, Task};
+use agentcoord::core::task::NewTask;
+use agentcoord::core::task::facts::run::FOLLOW_UP;
 use agentcoord_plan::{Part, PartKey};
 
-use super::Entry;
+use super::{Entry, RunRecord};
+use crate::marks::Mark;
+
+/// The key of a catch-up's part, and the tag of its task.
+const CATCH_UP: &str = "catch-up";
 
 /// Why a run has an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,15 +21,10 @@ pub(crate) enum EntryKind {
     FollowUp,
 }
 
-impl EntryKind {
-    pub(crate) fn of_task(task: &Task) -> Self {
-        if task.facts().is_catch_up() {
-            Self::CatchUp
-        } else if task.facts().is_follow_up() {
-            Self::FollowUp
-        } else {
-            Self::Item
-        }
+impl RunRecord {
+    /// Returns the kind of the entry with this mark. The task's tags can't tell, because a person may have chosen them.
+    pub(crate) fn kind_of(&self, mark: &Mark) -> EntryKind {
+        self.find_entry(mark).map_or(EntryKind::Item, Entry::kind)
     }
 }
 

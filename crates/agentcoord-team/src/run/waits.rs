@@ -13,6 +13,7 @@ use agentcoord_plan::TaskLabel;
 
 use crate::error::Result;
 use crate::marks::Mark;
+use crate::record::EntryKind;
 use crate::run::questions::MAX_WAIT;
 use crate::run::{Release, Run};
 use crate::tasks::{drop_superseded, is_open, list_awaited_marks, waits_for};
@@ -79,7 +80,8 @@ impl Run {
         // Tagging it first shows the cycle to at least one of two agents that ask at once.
         self.tag_awaited(task, others).await?;
         // Every other task waits for the one that merges the base, so that one can never wait for them.
-        let has_cycle = task.facts().is_catch_up() || self.leads_to(task, others).await?;
+        let is_catch_up = self.baseline.record.kind_of(&Mark::of_task(task)) == EntryKind::CatchUp;
+        let has_cycle = is_catch_up || self.leads_to(task, others).await?;
         if has_cycle {
             self.tag_awaited(task, &[]).await?;
         }

@@ -65,6 +65,17 @@ fn conflict_with_the_base_goes_to_an_agent_before_any_other_task() {
 }
 
 #[test]
+fn task_with_tags_like_a_teams_is_worked_on_and_keeps_them() {
+    let project = project(&[], "touch $task");
+
+    let add = "agentcoord tasks add Docs --tag catch-up --tag item:42";
+    run(&project, 0, &format!("{add}; agentcoord team --yes -- sh $TOP/agent"));
+
+    project.sh("repo", "git cat-file -e team/queue:Docs");
+    run(&project, 0, "agentcoord tasks").assert_mentions(&["catch-up, item:42"]);
+}
+
+#[test]
 fn nothing_starts_while_the_base_cannot_be_merged() {
     let agent = "case $task in A) echo A > f;; Merge) [ ! -e $TOP/able ] || echo both > f;; *) touch $task;; esac";
     let project = project(&["A"], agent);

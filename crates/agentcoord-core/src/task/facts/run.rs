@@ -6,8 +6,6 @@ const MARK_PREFIX: &str = "item:";
 const PLAN_PREFIX: &str = "plan:";
 const WAIT_PREFIX: &str = "waits-for:";
 
-/// The tag of the task that merges a run's base into its target.
-pub const CATCH_UP: &str = "catch-up";
 /// The tag of a change that a person has asked for after seeing the work.
 pub const FOLLOW_UP: &str = "follow-up";
 
@@ -64,22 +62,20 @@ impl<'a> TaskFacts<'a> {
     pub fn mark(self) -> Option<&'a str> {
         let mark = self.tag_values(MARK_PREFIX).find(|mark| is_id(mark))?;
 
-        // An order number can look like a mark too. But a run also gives its tasks a target, and only takes that away
-        // from one that it renames as dropped. If it created the task, the mark is the start of its ID as well.
-        let is_ours = self.target().is_some() || self.has_dropped_title() || self.task.id.as_str().starts_with(mark);
-        is_ours.then_some(mark)
-    }
+        // An order number can look like a mark too. But a run gives each of its tasks a target.
+        if self.target().is_some() {
+            return Some(mark);
+        }
 
-    /// Returns whether it's the task that merges its run's base into the target.
-    #[must_use]
-    pub fn is_catch_up(self) -> bool {
-        self.has_run_tag(CATCH_UP)
+        // A dropped task has lost its target, and a person may have renamed it since.
+        let was_created_by_run = self.task.id.as_str().starts_with(mark);
+        (self.has_dropped_title() || was_created_by_run || self.is_from_plan()).then_some(mark)
     }
 
     /// Returns whether it's a change that a person has asked a team for.
     #[must_use]
     pub fn is_follow_up(self) -> bool {
-        self.has_run_tag(FOLLOW_UP)
+        self.is_part_of_run() && self.task.tags.iter().any(|tag| tag == FOLLOW_UP)
     }
 
     /// Returns whether a team has put the task aside until a person answers its agent's question.
@@ -97,9 +93,5 @@ impl<'a> TaskFacts<'a> {
     /// Lists the marks of the tasks that its agent has waited for, or is still waiting for.
     pub fn awaited_marks(self) -> impl Iterator<Item = &'a str> {
         self.tag_values(WAIT_PREFIX).filter(|mark| is_id(mark))
-    }
-
-    fn has_run_tag(self, wanted: &str) -> bool {
-        self.is_part_of_run() && self.task.tags.iter().any(|tag| tag == wanted)
     }
 }

@@ -21,7 +21,6 @@ fn list_facts(task: &TaskRecord) -> String {
         ("wait", facts.wait().is_some()),
         ("landing", facts.is_landing()),
         ("run", facts.is_part_of_run()),
-        ("catch-up", facts.is_catch_up()),
         ("follow-up", facts.is_follow_up()),
         ("question", facts.is_waiting_for_answer()),
         ("held", facts.is_waiting_for_tasks()),
@@ -39,7 +38,6 @@ fn only_a_teams_titles_and_tags_count() {
     for (title, tags, expected) in [
         ("Calls", "item:13decfa3 onto:team/plan", "run"),
         ("Calls", "item:d9844fc5", "run"),
-        ("Calls", "catch-up item:13decfa3 onto:main", "run catch-up"),
         ("Calls", "follow-up item:13decfa3 onto:main", "run follow-up"),
         ("Calls", "item:13decfa3 onto:main waits-for:0badcafe", "run awaits"),
         ("Dropped: calls", "item:13decfa3", "run dropped"),
@@ -48,7 +46,7 @@ fn only_a_teams_titles_and_tags_count() {
         ("Dropped: calls", "item:42", ""),
         ("Calls", "item:42 onto:main", ""),
         ("Calls", "item:20270101 plan:pro", ""),
-        ("Calls", "catch-up follow-up waits-for:legal", ""),
+        ("Calls", "follow-up waits-for:legal", ""),
     ] {
         let task = TaskRecord {
             title: title.to_owned(),
@@ -98,6 +96,16 @@ fn a_key_says_where_a_task_came_from() {
         task.key = Some(key.replace("ID", ID));
         assert_eq!(list_facts(&task), expected, "{key}");
     }
+}
+
+#[test]
+fn an_imported_task_keeps_its_mark_after_it_is_dropped_and_renamed() {
+    let task = TaskRecord {
+        key: Some(format!("import/{ID}/d00aae6b")),
+        tags: vec!["item:13decfa3".to_owned()],
+        ..task(Completed)
+    };
+    assert_eq!(task.facts().mark(), Some("13decfa3"));
 }
 
 #[test]
