@@ -4,7 +4,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use crate::{command, report, setup};
+use crate::{command, report, scratch, setup};
 
 /// Runs the tests, passing `arguments` on to them.
 pub(crate) fn run(arguments: &[&str]) -> Result<()> {
@@ -18,7 +18,7 @@ pub(crate) fn prepare() -> Result<()> {
 }
 
 pub(crate) fn test(arguments: &[&str]) -> Result<()> {
-    command::run(cargo_test().args(arguments))
+    command::run(cargo_test().args(arguments).envs(scratch::in_memory()))
 }
 
 /// Retakes the dashboard screenshots and the terminal recording.

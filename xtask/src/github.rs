@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{command, setup};
+use crate::{command, scratch, setup};
 
 /// The oldest `gh` that the tests have passed with, which is Debian 12's.
 const MIN_VERSION: (u32, u32) = (2, 23);
@@ -35,7 +35,7 @@ pub(crate) fn test() -> Result<()> {
         let directories = std::iter::once(find_prefix()?.join("bin")).chain(std::env::split_paths(&path));
         test.env("PATH", std::env::join_paths(directories)?);
     }
-    command::run(&mut test)
+    command::run(test.envs(scratch::in_memory()))
 }
 
 /// Prefers micromamba, which needs no root and has a newer version than most distributions.

@@ -22,6 +22,7 @@ mod prerequisites;
 mod promtool;
 mod python;
 mod report;
+mod scratch;
 mod semver;
 mod servers;
 mod setup;
@@ -66,6 +67,9 @@ cargo xtask dist [--test] [TARGET...]  builds packages into dist/ for each TARGE
                                        AGENTCOORD_PROFILE=dev is faster to build
 cargo xtask bench [--rows TEXT] [--quick] [--all] [--write-docs]
                                        benchmarks against bare backends and other queues; see --help for the options
+cargo xtask soak fuzz|histories [--scale N] [--seed S]
+                                       runs the fuzzers, or the generated commits, landings and team runs, with N times
+                                       as many seeds as `random`; every soak picks a fresh seed unless it's given one
 cargo xtask soak differential [--operations N] [--seed S]
                                        runs the differential test on both backends (default: a million operations each)
 cargo xtask soak locks [--seconds N] [--processes N] [--seed S]

@@ -34,8 +34,9 @@ pub(crate) fn prepare() -> Result<()> {
         return Ok(());
     }
 
-    // Optimizing it would take much longer than it saves.
-    let mut install = command::cargo(&["install", "--locked", "--debug", TOOL, "--root"]);
+    // Optimizing it would take much longer than it saves. Its own profile optimizes its dependencies.
+    let unoptimized = r#"--config=profile.dev.package."*".opt-level=0"#;
+    let mut install = command::cargo(&["install", "--locked", "--debug", unoptimized, TOOL, "--root"]);
     command::run(install.arg(find_prefix()?).env("CARGO_PROFILE_DEV_DEBUG", "false"))
 }
 

@@ -11,36 +11,51 @@ use anyhow::{Context, Result};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use self::runner::{Filter, Runner};
-use crate::{command, lint, prerequisites, report, servers, setup};
+use crate::{command, lint, prerequisites, report, scratch, servers, setup};
 
 /// Runs the models and randomized tests at full size; see `size.rs` in the testkit.
 pub(crate) const FULL_SIZE: (&str, &str) = ("AGENTCOORD_TEST_SIZE", "full");
 
-/// Cargo's options for tests at full size, which spend most of their time in the rules.
+/// Cargo's options for the models and the soaks, which spend long enough in the rules to pay for another build.
 pub(crate) const OPTIMIZED: [&str; 1] = ["--config=profile.test.package.agentcoord-core.opt-level=1"];
 
-/// Matches the model tests. At full size, [`models`] runs these and [`at_full_size`] runs the [`SIZED`] ones.
+/// Matches the model tests. At full size, [`models`] runs these and [`at_full_size`] runs the rest.
 const MODELS: &str = "_model::";
 
-/// The modules of the other tests that do more at full size.
-const SIZED: [&str; 17] = [
-    "conformance::",
-    "differential::",
+/// The tests that feed generated text or data to a library. They take their seeds from `size::seeds`.
+pub(crate) const FUZZERS: [&str; 5] = [
+    "differential::commands_that_only_read",
+    "differential::prediction_lists",
     "fuzz::",
+    "random_work::",
+    "ticking::only_the_marks",
+];
+
+/// The tests that take the CLI through generated commits, landings and runs. They also use `size::seeds`.
+pub(crate) const HISTORIES: [&str; 4] = [
     "histories::",
-    "interruptions::",
+    "reviews::every_view_is_right_in_random",
+    "simulation::",
+    "weeks::",
+];
+
+/// The other tests that do more at full size, each as its module and the start of its name.
+const SIZED: [&str; 15] = [
+    "conformance::scripts_agree",
+    "conformance::sqlite_matches",
+    "differential::derived_rows",
+    "interruptions::killed_landings",
     "matrix::",
     "races::",
-    "random_work::",
     "ranges::",
-    "report::",
-    "reviews::",
-    "sharing::",
-    "simulation::",
-    "successors::",
-    "task_waits::",
-    "ticking::",
-    "weeks::",
+    "report::history_survives_failover",
+    "reviews::every_view_is_right_in_common",
+    "saved_steps::restart_cancels",
+    "sharing::hundreds_of_sessions",
+    "snoozing::snoozed_tasks_survive",
+    "subtasks::cancelling_a_task",
+    "successors::every_message",
+    "task_waits::all_waits_share",
 ];
 
 /// The CLI's end-to-end tests that the first tier runs: the documentation's commands, and a journey through each feature
@@ -49,6 +64,9 @@ const JOURNEYS: [&str; 2] = ["readme::", "::journey_"];
 
 /// The other kinds of test that it leaves to the check tier: searches for rare failures, and the house rules.
 const SLOW: [&str; 6] = ["_model", "crashes::", "differential::", "fuzz::", "races::", "tidy::"];
+
+/// The tests that break a rule on purpose, to show that a model would notice. Only [`models`] runs them.
+const MODEL_GUARDS: [&str; 2] = ["_model::without_", "_model::guards::without_"];
 
 /// The tests whose results depend on the Redis server.
 const REDIS: [&str; 19] = [
@@ -94,10 +112,17 @@ pub(crate) fn quick() -> Result<()> {
     tests.run()
 }
 
-/// Runs the rest.
+/// Runs the rest, apart from the [`MODEL_GUARDS`].
 pub(crate) fn slow() -> Result<()> {
     prerequisites::require_tools(&["pgrep"])?;
-    runner(Filter::only(&SLOW))?.for_cli(Filter::except(&JOURNEYS)).run()
+    let filter = Filter {
+        only: &SLOW,
+        except: &MODEL_GUARDS,
+    };
+    runner(filter)?
+        .for_cli(Filter::except(&JOURNEYS))
+        .envs(scratch::in_memory())
+        .run()
 }
 
 pub(crate) fn doctests() -> Result<()> {
@@ -107,20 +132,24 @@ pub(crate) fn doctests() -> Result<()> {
 
 /// Checks the models exhaustively.
 pub(crate) fn models() -> Result<()> {
-    run_at_full_size(&[MODELS])
+    full_size_runner(&[MODELS])?.built_with(&OPTIMIZED).run()
 }
 
-/// Runs the [`SIZED`] tests at full size, which gives the randomized tests many more seeds.
+/// Runs the other tests that have two sizes at full size, which gives the randomized ones more seeds.
 pub(crate) fn at_full_size() -> Result<()> {
-    run_at_full_size(&SIZED)
+    full_size_runner(&[&FUZZERS[..], &HISTORIES, &SIZED].concat())?.run()
 }
 
-fn run_at_full_size(modules: &'static [&'static str]) -> Result<()> {
-    runner(Filter::only(modules))?
-        .built_with(&OPTIMIZED)
+/// Runs tests at full size, with variables that choose their seeds.
+pub(crate) fn with_seeds(tests: &[&str], variables: &[(&'static str, String)]) -> Result<()> {
+    full_size_runner(tests)?.envs(variables.to_vec()).run()
+}
+
+fn full_size_runner<'a>(tests: &'a [&'a str]) -> Result<Runner<'a>> {
+    Ok(runner(Filter::only(tests))?
         .env(FULL_SIZE.0, FULL_SIZE.1)
         .env("NEXTEST_PROFILE", "full")
-        .run()
+        .envs(scratch::in_memory()))
 }
 
 /// Runs the [`REDIS`] tests once for each of the other servers. The first two tiers run them on the system's Redis.
@@ -164,7 +193,7 @@ pub(crate) fn with_arguments(arguments: &[&str]) -> Result<()> {
     result
 }
 
-fn runner(filter: Filter) -> Result<Runner> {
+fn runner(filter: Filter<'_>) -> Result<Runner<'_>> {
     raise_open_file_limit()?;
     Ok(Runner::new(filter))
 }
@@ -192,20 +221,44 @@ fn raise_open_file_limit() -> Result<()> {
 mod tests {
     use super::*;
 
+    /// Returns the name of the test that an item declares. Conformance cases are public, and have no attribute.
+    fn find_test_name(item: &str) -> Option<&str> {
+        let (_, rest) = item.split_once("test]\n").or(item.split_once("pub async "))?;
+        Some(rest.split_once("fn ")?.1.split_once('(')?.0)
+    }
+
     #[test]
     fn each_test_that_has_two_sizes_runs_at_full_size() {
-        let search = ["grep", "-lE", r"\bsize::(pick|is_full|\{)", "--", "crates"];
-        let files = command::output(command::here("git").args(search)).expect("some tests have two sizes");
+        let filters = [&FUZZERS[..], &HISTORIES, &SIZED, &[MODELS]].concat();
+        let tree = crate::tidy::tree::Tree::read().expect("the repository");
+        let mut checked = 0;
 
-        for file in files.lines() {
-            // The testkit's cases run as conformance tests.
-            let modules = file
-                .replace("/src/cases/", "/conformance/")
-                .replace(".rs", "/")
-                .replace('/', "::");
-            let is_selected = SIZED.iter().chain(&[MODELS]).any(|filter| modules.contains(filter));
-            assert!(is_selected, "add the module of {file} to `SIZED`");
+        for file in tree.rust().filter(|file| file.path.starts_with("crates/")) {
+            let modules = file.path.replace("/mod.rs", "/").replace(".rs", "/").replace('/', "::");
+            let calls = ["size::pick", "size::is_full", "size::seeds", "::size::{"];
+
+            for item in file
+                .text
+                .split("\n}\n")
+                .filter(|item| calls.iter().any(|call| item.contains(call)))
+            {
+                let is_selected = |filter: &&str| match find_test_name(item) {
+                    Some(name) => format!("{modules}{name}").contains(filter),
+                    // Any test in the module might call a helper.
+                    None => filter
+                        .split_inclusive("::")
+                        .take(1)
+                        .any(|module| modules.contains(module)),
+                };
+                assert!(
+                    filters.iter().any(is_selected),
+                    "add this to `SIZED`: {}\n{item}",
+                    file.path
+                );
+                checked += 1;
+            }
         }
+        assert!(checked >= filters.len(), "only {checked} tests have two sizes");
     }
 
     #[test]

@@ -14,22 +14,22 @@ use crate::{command, report};
 
 /// Selects tests by parts of their names.
 #[derive(Clone, Copy)]
-pub(super) struct Filter {
+pub(super) struct Filter<'a> {
     /// If this is empty, every test matches.
-    pub(super) only: &'static [&'static str],
-    pub(super) except: &'static [&'static str],
+    pub(super) only: &'a [&'a str],
+    pub(super) except: &'a [&'a str],
 }
 
-impl Filter {
-    pub(super) fn only(only: &'static [&'static str]) -> Self {
+impl<'a> Filter<'a> {
+    pub(super) fn only(only: &'a [&'a str]) -> Self {
         Self { only, except: &[] }
     }
 
-    pub(super) fn except(except: &'static [&'static str]) -> Self {
+    pub(super) fn except(except: &'a [&'a str]) -> Self {
         Self { only: &[], except }
     }
 
-    fn for_libtest(self) -> Vec<&'static str> {
+    fn for_libtest(self) -> Vec<&'a str> {
         let skipped = self.except.iter().flat_map(|part| ["--skip", part]);
         self.only.iter().copied().chain(skipped).collect()
     }
@@ -44,17 +44,17 @@ impl Filter {
 }
 
 /// Which tests to run, and how.
-pub(super) struct Runner {
+pub(super) struct Runner<'a> {
     /// The filter for the CLI's `it` binary.
-    cli: Filter,
+    cli: Filter<'a>,
     /// The filter for all other binaries.
-    others: Filter,
-    build_options: &'static [&'static str],
+    others: Filter<'a>,
+    build_options: &'a [&'a str],
     variables: Vec<(&'static str, OsString)>,
 }
 
-impl Runner {
-    pub(super) fn new(filter: Filter) -> Self {
+impl<'a> Runner<'a> {
+    pub(super) fn new(filter: Filter<'a>) -> Self {
         Self {
             cli: filter,
             others: filter,
@@ -63,17 +63,23 @@ impl Runner {
         }
     }
 
-    pub(super) fn for_cli(self, cli: Filter) -> Self {
+    pub(super) fn for_cli(self, cli: Filter<'a>) -> Self {
         Self { cli, ..self }
     }
 
-    pub(super) fn built_with(self, build_options: &'static [&'static str]) -> Self {
+    pub(super) fn built_with(self, build_options: &'a [&'a str]) -> Self {
         Self { build_options, ..self }
     }
 
     pub(super) fn env(mut self, name: &'static str, value: impl Into<OsString>) -> Self {
         self.variables.push((name, value.into()));
         self
+    }
+
+    pub(super) fn envs(self, variables: impl IntoIterator<Item = (&'static str, impl Into<OsString>)>) -> Self {
+        variables
+            .into_iter()
+            .fold(self, |runner, (name, value)| runner.env(name, value))
     }
 
     pub(super) fn run(self) -> Result<()> {

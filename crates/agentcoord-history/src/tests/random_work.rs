@@ -254,7 +254,7 @@ impl Simulation {
 
 #[tokio::test]
 async fn report_agrees_with_an_independent_tally_however_the_log_is_read() {
-    for seed in 0..size::pick(8, 300) {
+    for seed in size::seeds(8, 60) {
         let mut simulation = Simulation::new(seed).await;
         let start = simulation.team.start;
         let middle = start + 50_000;

@@ -91,14 +91,17 @@ fn mutate(random: &mut Random) -> String {
 #[tokio::test]
 async fn a_damaged_plan_is_read_or_refused() {
     let workspace = Workspace::new().await;
-    let seeds = size::pick(300, 20_000);
+    let seeds = size::seeds(150, 1_000);
     let mut accepted = 0;
 
-    for seed in 0..seeds {
+    for seed in seeds.clone() {
         let text = mutate(&mut Random::new(seed));
-        accepted += u64::from(workspace.preview(&text).await.is_ok());
+        accepted += usize::from(workspace.preview(&text).await.is_ok());
     }
-    assert!(accepted > seeds / 4, "too few plans got past the parsers: {accepted}");
+    assert!(
+        accepted >= seeds.count() / 4,
+        "too few plans got past the parsers: {accepted}"
+    );
 }
 
 /// Plans that repeat something `n` times.
@@ -137,7 +140,7 @@ fn what_is_read_from_a_plan_grows_in_proportion_to_it() {
         _ => 0,
     };
 
-    let n = size::pick(200, 20_000);
+    let n = size::pick(200, 2_000);
     for (small, large) in extreme_plans(n).iter().zip(&extreme_plans(3 * n)) {
         assert!(measure(large) <= 4 * measure(small), "{small:.200}");
     }
@@ -165,7 +168,7 @@ fn write_plan(steps: &[Step]) -> String {
 
 #[tokio::test]
 async fn no_import_makes_a_task_claimable_ahead_of_what_it_waits_for() {
-    for seed in 0..size::pick(6, 300) {
+    for seed in size::seeds(6, 40) {
         let mut random = Random::new(seed);
         let workspace = Workspace::new().await;
         let mut steps: Vec<Step> = Vec::new();

@@ -115,7 +115,7 @@ fn edit_plan(items: &mut Vec<PlannedItem>, random: &mut Random) -> bool {
 
 #[tokio::test]
 async fn only_the_marks_of_completed_items_change_however_the_plan_was_edited_and_saved() {
-    for seed in 0..size::pick(10, 2_000) {
+    for seed in size::seeds(10, 60) {
         let mut random = Random::new(seed);
         let mut items: Vec<_> = (0..2 + random.below(6))
             .map(|_| PlannedItem::random(&mut random))

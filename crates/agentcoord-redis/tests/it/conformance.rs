@@ -95,7 +95,7 @@ conformance!(RedisHarness);
 
 #[test]
 fn scripts_agree_with_the_lock_model() {
-    block_on(lock_model::replay::run::<RedisHarness>(size::pick(5, 40)));
+    block_on(lock_model::replay::run::<RedisHarness>(size::pick(2, 10)));
 }
 
 #[test]

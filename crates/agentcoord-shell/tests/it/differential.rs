@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use agentcoord_shell::Dialect;
 use agentcoord_testkit::random::Random;
-use agentcoord_testkit::size::pick;
+use agentcoord_testkit::size;
 
 use crate::project::Project;
 
@@ -189,11 +189,12 @@ fn normalize(path: &Path) -> PathBuf {
 
 #[test]
 fn prediction_lists_every_changed_file_or_is_marked_uncertain() {
-    let cases = pick(200, 10_000);
+    let seeds = size::seeds(200, 1_500);
+    let cases = seeds.end - seeds.start;
     let mut doubts = 0;
     let mut false_alarms = 0;
 
-    for seed in 0..cases {
+    for seed in seeds {
         let random = Random::new(seed);
         let command = Generator { random, new_names: 0 }.choose(&["@c", "@c", "@c; @c"]);
         let comparison = compare_with_bash(&command);
@@ -217,7 +218,7 @@ fn prediction_lists_every_changed_file_or_is_marked_uncertain() {
 
 #[test]
 fn commands_that_only_read_raise_no_alarm() {
-    for seed in 0..pick(60, 1_000) {
+    for seed in size::seeds(60, 300) {
         let random = Random::new(seed);
         let command = Generator { random, new_names: 0 }.choose(READS);
         let comparison = compare_with_bash(&command);

@@ -4,7 +4,7 @@
 
 use agentcoord_shell::{Dialect, Doubt, find_heavy_command, patched_files};
 use agentcoord_testkit::random::Random;
-use agentcoord_testkit::size::pick;
+use agentcoord_testkit::size;
 
 use crate::project::Project;
 
@@ -38,7 +38,7 @@ fn allocated_bytes<T>(work: impl FnOnce() -> T) -> u64 {
 fn any_text_is_accepted() {
     let projects = DIALECTS.map(Project::new);
 
-    for seed in 0..pick(3_000, 300_000) {
+    for seed in size::seeds(3_000, 20_000) {
         let text = random_text(&mut Random::new(seed), 24);
 
         patched_files(&text);
@@ -51,7 +51,7 @@ fn any_text_is_accepted() {
 
 #[test]
 fn parsing_takes_linear_work() {
-    let random_motifs = (0..pick(50, 10_000)).map(|seed| random_text(&mut Random::new(seed), 4));
+    let random_motifs = size::seeds(50, 500).map(|seed| random_text(&mut Random::new(seed), 4));
 
     for motif in FRAGMENTS.iter().map(ToString::to_string).chain(random_motifs) {
         let work = |repeats: usize| {
@@ -75,7 +75,7 @@ fn parsing_takes_linear_work() {
 fn predicting_takes_bounded_work() {
     let projects = DIALECTS.map(Project::new);
 
-    for seed in 0..pick(10, 3_000) {
+    for seed in size::seeds(10, 60) {
         let motif = random_text(&mut Random::new(seed), 4);
         let text = motif.repeat(2_000);
 

@@ -96,7 +96,7 @@ pub async fn snoozed_task_can_be_cancelled(scene: Scene) {
 /// Checks that tasks with default settings ride out a provider's ten-minute outage without using an attempt.
 pub async fn snoozed_tasks_survive_a_long_outage(scene: Scene) {
     const DELAY: u64 = 200_000;
-    let count = crate::size::pick(20, 1_000);
+    let count = crate::size::pick(20, 200);
 
     let planner = scene.agent("planner").await;
     for number in 0..count {

@@ -43,6 +43,8 @@ pub const SEED_VAR: &str = "AGENTCOORD_DIFFERENTIAL_SEED";
 pub const MAX_SEQUENCE_LENGTH: usize = 20_000;
 /// The number of operations at the quick size.
 pub const QUICK_SEQUENCE_LENGTH: usize = 2_200;
+/// The number of operations at full size. Only a soak runs longer sequences.
+const FULL_SEQUENCE_LENGTH: usize = 8_000;
 
 /// Returns the sequences to run against a backend, as pairs of seed and operation count. By default there's one, which
 /// starts from `seed` and whose length depends on the test [`size`]. [`OPERATIONS_VAR`] and [`SEED_VAR`] override this.
@@ -61,7 +63,7 @@ pub fn sequences(seed: u64) -> Vec<(u64, usize)> {
 
     let operations = match read_number(OPERATIONS_VAR) {
         Some(count) => usize::try_from(count).unwrap_or(usize::MAX),
-        None => size::pick(QUICK_SEQUENCE_LENGTH, MAX_SEQUENCE_LENGTH),
+        None => size::pick(QUICK_SEQUENCE_LENGTH, FULL_SEQUENCE_LENGTH),
     };
     let first = read_number(SEED_VAR).unwrap_or(seed);
 

@@ -40,7 +40,7 @@ fn check_model(name: &str, scenario: Scenario) {
     assert_no_counterexample(name, &scenario.checker().threads(2).spawn_bfs().join(), start);
 }
 
-/// Checks a limited number of states near the start, and as many on random paths that lead far from it.
+/// Checks a limited number of states on random paths that lead far from the start and, at full size, as many near it.
 fn check_sample(name: &str, scenario: &Scenario, states: usize, seed: u64) {
     // With one thread, the seed determines which states are checked.
     let checker = || {
@@ -51,8 +51,11 @@ fn check_sample(name: &str, scenario: &Scenario, states: usize, seed: u64) {
             .target_state_count(states)
     };
 
-    let start = Instant::now();
-    assert_no_counterexample(&format!("{name}, near"), &checker().spawn_bfs().join(), start);
+    // A breadth-first search only stops between large batches, so it can't be made quick.
+    if size::is_full() {
+        let start = Instant::now();
+        assert_no_counterexample(&format!("{name}, near"), &checker().spawn_bfs().join(), start);
+    }
 
     let start = Instant::now();
     assert_no_counterexample(

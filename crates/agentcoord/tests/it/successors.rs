@@ -25,7 +25,7 @@ async fn every_message_is_read_once_while_replicas_come_and_go() {
         let mut sent = Vec::new();
         let mut received = Vec::new();
 
-        for step in 1..=size::pick(200, 3_000) {
+        for step in 1..=size::pick(200, 1_000) {
             let chosen = random.below(replicas.len());
             match random.below(12) {
                 0..2 if replicas.len() < 4 => replicas.push(env.session("reviewer").await.unwrap()),

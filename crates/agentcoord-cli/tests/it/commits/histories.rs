@@ -25,12 +25,7 @@ const KILLER: &str = r#"test -z "$KILL_COMMIT" || kill -9 $(ps -o ppid= -p $PPID
 
 #[test]
 fn commit_is_the_agents_own_work_or_names_the_difference() {
-    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    let first = number("AGENTCOORD_TEST_SEED");
-    let count = number("AGENTCOORD_TEST_SEEDS").or(first.map(|_| 1));
-    let first = first.unwrap_or(0);
-
-    for seed in first..first + count.unwrap_or(size::pick(1, 60)) {
+    for seed in size::seeds(1, 8) {
         let mut story = Story::new(seed);
         let result = catch_unwind(AssertUnwindSafe(|| story.run()));
         assert!(

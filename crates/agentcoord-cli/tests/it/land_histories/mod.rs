@@ -48,16 +48,6 @@ fn a_killed_landing_loses_nothing() {
     run_histories(Focus::Kills);
 }
 
-/// Returns the usual seeds, or `AGENTCOORD_TEST_SEEDS` of them, starting at `AGENTCOORD_TEST_SEED`.
-fn list_seeds(usual: impl Iterator<Item = u64>) -> Vec<u64> {
-    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    let first = number("AGENTCOORD_TEST_SEED");
-    let count = number("AGENTCOORD_TEST_SEEDS").or(first.map(|_| 1));
-    let first = first.unwrap_or(0);
-
-    count.map_or_else(|| usual.collect(), |count| (first..first + count).collect())
-}
-
 /// Creates a project whose scripts run the build that's being tested.
 fn open_project(script: &str) -> Project {
     let project = Project::new(script);
@@ -80,14 +70,15 @@ fn run_histories(focus: Focus) {
         return;
     }
 
-    let share = size::pick(1, 30);
+    let usual = size::seeds(1, 4);
+    let share = usual.clone().count();
     let is_varied = |tally: &Tally| {
         let has_kills = tally.kills > 0 || focus != Focus::Kills;
         tally.landings > 0 && tally.conflicts > 0 && tally.failed_checks > 0 && has_kills
     };
 
     let mut reports = Vec::new();
-    let seeds = (0..).filter(|seed| Focus::from_seed(*seed) == focus);
+    let seeds = (usual.start..).filter(|seed| Focus::from_seed(*seed) == focus);
     for (index, seed) in seeds.take(share + SPARE_SEEDS).enumerate() {
         if index >= share && (is_varied(&tally) || !reports.is_empty()) {
             break;

@@ -9,7 +9,7 @@ use agentcoord_testkit::random::Random;
 use agentcoord_testkit::size;
 use serde_json::Value;
 
-use super::{list_seeds, open_project};
+use super::open_project;
 use crate::land::fixture::Project;
 
 const AGENTS: [&str; 2] = ["ann", "bob"];
@@ -20,7 +20,7 @@ const KNOWN_HARD: [u64; 4] = [144, 333, 227, 464];
 #[test]
 fn tasks_are_completed_exactly_when_their_own_work_lands() {
     let mut failed = Vec::new();
-    for seed in list_seeds(KNOWN_HARD.into_iter().chain(0..size::pick(0, 60))) {
+    for seed in size::seeds(0, 8).chain(KNOWN_HARD) {
         let mut story = Story::new(seed);
         if catch_unwind(AssertUnwindSafe(|| story.run())).is_err() {
             failed.push(format!("AGENTCOORD_TEST_SEED={seed}\n{}", story.journal.join("\n")));

@@ -90,12 +90,7 @@ const FAULTS: [&str; 7] = ["break", "crash", "hang", "ignore", "halfway", "wait"
 
 #[test]
 fn promises_hold_whatever_agents_and_runners_do() {
-    let seeds = match std::env::var("AGENTCOORD_TEST_SEED") {
-        Ok(seed) => vec![seed.parse().unwrap()],
-        Err(_) => Vec::from_iter(0..size::pick(1, 20)),
-    };
-
-    for seed in seeds {
+    for seed in size::seeds(1, 3) {
         let random = &mut Random::new(seed);
         let size = 30;
         let redis = random.one_in(2).then(RedisServer::start);

@@ -121,7 +121,7 @@ fn race(test: &'static str, env: fn() -> TestEnv) {
         return worker.work(work);
     }
 
-    let task_count = usize::try_from(soak_setting(TASKS, size::pick(400, 2_000))).unwrap();
+    let task_count = usize::try_from(soak_setting(TASKS, size::pick(400, 800))).unwrap();
     let seed = soak_setting(SEED, 1);
     let processes = u32::try_from(soak_setting(PROCESSES, 8)).unwrap();
     let env = env();

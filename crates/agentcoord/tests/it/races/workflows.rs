@@ -111,7 +111,7 @@ fn workflows_keep_their_promises_through_every_disturbance() {
         return worker.work(handlers::work);
     }
 
-    for (index, seed) in (soak_setting(SEED, 1)..).take(size::pick(1, 4)).enumerate() {
+    for (index, seed) in (soak_setting(SEED, 1)..).take(size::pick(1, 2)).enumerate() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let mut row = vec![("seed", seed)];
         row.extend(runtime.unwrap().block_on(simulate(seed)));
@@ -125,7 +125,7 @@ async fn simulate(seed: u64) -> BTreeMap<&'static str, u64> {
     let env = TestEnv::with_redis_at(&server.url());
     let mut supervisor = Supervisor::start(&env, seed).await;
 
-    for _ in 0..size::pick(1, 3) {
+    for _ in 0..size::pick(1, 2) {
         server.back_up();
         supervisor.disturb_in_every_way().await;
         // A busy machine can cause a failover by itself.

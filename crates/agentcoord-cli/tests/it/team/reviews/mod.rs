@@ -39,11 +39,6 @@ fn every_view_is_right_in_common_reviews() {
 
 #[test]
 fn every_view_is_right_in_random_reviews() {
-    let seeds = match std::env::var("AGENTCOORD_TEST_SEED") {
-        Ok(seed) => vec![seed.parse().unwrap()],
-        Err(_) => Vec::from_iter(0..size::pick(2, 60)),
-    };
-
     let to_case = |seed| {
         (
             format!("AGENTCOORD_TEST_SEED={seed}"),
@@ -51,7 +46,7 @@ fn every_view_is_right_in_random_reviews() {
             walk::generate(seed),
         )
     };
-    check_all(seeds.into_iter().map(to_case));
+    check_all(size::seeds(1, 4).map(to_case));
 }
 
 /// Goes through every case, and prints what's wrong with each one before it fails.

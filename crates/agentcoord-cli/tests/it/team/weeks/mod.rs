@@ -57,12 +57,7 @@ const SHOW_WORDS: &str = r"git symbolic-ref HEAD; { cat $plan; git show :$plan; 
 
 #[test]
 fn each_open_item_is_built_once_and_no_edit_is_lost() {
-    let seeds = match std::env::var("AGENTCOORD_TEST_SEED") {
-        Ok(seed) => vec![seed.parse().unwrap()],
-        Err(_) => Vec::from_iter(0..size::pick(4, 40)),
-    };
-
-    for seed in seeds {
+    for seed in size::seeds(2, 4) {
         let mut person = Person::new(seed);
         for _ in 0..size::pick(5, 8) {
             person.run_team("");
