@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Records the workflows of waiting_workflows.py as a release leaves them, on each backend.
 #
-# Usage: write-workflows.sh PYTHON DIRECTORY, where PYTHON has that release's package (6c188831 or later). It needs Redis
-# and sqlite3, and writes agentcoord.db and dump.rdb in DIRECTORY/workflows.
+# Usage: write-workflows.sh PYTHON DIRECTORY, where PYTHON has that release's package (6c188831 or later). It needs
+# Redis and sqlite3, and writes agentcoord.db and dump.rdb in DIRECTORY/workflows.
 set -euo pipefail
 # A virtual environment's interpreter is a link, and has to be run as one.
 python=$(realpath --no-symlinks "$1")

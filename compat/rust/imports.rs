@@ -8,6 +8,7 @@ use agentcoord::{
     Inbox, LockMode, LockPath, Mail, Message, Owner, Page, PathState, Search, Suspect, Suspicion, TaskDetail,
     TaskFilter, TaskInfo, TaskQueue, TaskStatus, Thread, ThreadFilter, ThreadPriority, ThreadStatus, Token,
 };
+use agentcoord::{Awaited, SavedStep, StepKind, Wait};
 use agentcoord::{
     Disposition, Durability, Error, NewTask, Noun, Result, Risk, Store, accept_caller, addresses_by_system, core,
     is_disk_full, notes, process,
