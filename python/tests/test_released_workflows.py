@@ -48,7 +48,8 @@ def test_waiting_workflows_finish(restored):
         assert waits == {"publish": "review", "bill": "credit", "refund": "half", "research": "topics"}
 
         for request in coord.approvals.list():
-            coord.approvals.vote(request.id, "approve", by="ada")
+            if request.status == "pending":
+                coord.approvals.vote(request.id, "approve", by="ada")
         command = [sys.executable, DATA / "waiting_workflows.py", "finish"]
         calls = subprocess.check_output(command, text=True, timeout=PATIENCE)
 
