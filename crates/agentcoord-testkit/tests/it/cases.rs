@@ -4,12 +4,18 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-/// Reads all the files in a directory. Returns nothing if the directory doesn't exist.
+/// Reads all the files under a directory. Returns nothing if the directory doesn't exist.
 fn read_files(dir: &Path) -> Vec<String> {
-    let entries = fs::read_dir(dir).into_iter().flatten();
-    entries
-        .map(|entry| fs::read_to_string(entry.expect("readable").path()).expect("readable"))
-        .collect()
+    let mut texts = Vec::new();
+    for entry in fs::read_dir(dir).into_iter().flatten() {
+        let path = entry.expect("readable").path();
+        if path.is_dir() {
+            texts.extend(read_files(&path));
+        } else {
+            texts.push(fs::read_to_string(path).expect("readable"));
+        }
+    }
+    texts
 }
 
 /// Reads the source of one of `agentcoord-core`'s modules, including its submodules.
