@@ -5,6 +5,7 @@
 # sqlite3, and writes DIRECTORY/team, DIRECTORY/team-finished and DIRECTORY/team-reviewed, each with:
 #
 #   history   main, team/plan, the tasks' branches and the merge queue's refs, as a `git fast-import` stream
+#   report    the output of `report --json`
 #   git/      AgentCoord's files in .git: the SQLite workspace, the merge queue and the records of the unfinished tasks
 #
 # The plan has four items. In the half-finished run:
@@ -105,6 +106,7 @@ save() {
     local out=$out/$1
     rm -rf "$out"
     mkdir -p "$out/git"
+    "$program" --json report team/plan >"$out/report"
     git fast-export --branches --glob=refs/agentcoord >"$out/history"
 
     find .git/agentcoord -name agentcoord.db -exec sqlite3 {} 'PRAGMA wal_checkpoint(TRUNCATE)' \; >/dev/null

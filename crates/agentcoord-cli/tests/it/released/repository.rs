@@ -19,10 +19,10 @@ const RELEASES: [&str; 6] = ["45eb191e", "a40972fd", "27a4bb2c", "868d0451", "5c
 const RELEASES_WITH_BACKGROUND_LANDINGS: [&str; 5] = ["a40972fd", "27a4bb2c", "868d0451", "5c292506", "6c188831"];
 
 /// The directory that held the main checkout and the linked worktrees when they were recorded.
-const RECORDED_DIR: &str = "/tmp/agentcoord-compat";
+pub(super) const RECORDED_DIR: &str = "/tmp/agentcoord-compat";
 
 /// The main checkout when it was recorded.
-const RECORDED_ROOT: &str = "/tmp/agentcoord-compat/shop";
+pub(super) const RECORDED_ROOT: &str = "/tmp/agentcoord-compat/shop";
 
 /// The recorded repository, restored into a temporary directory.
 struct Shop {

@@ -7,7 +7,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::repository::{relocate_state, restore_history};
+use super::repository::{RECORDED_DIR, RECORDED_ROOT, relocate_state, restore_history};
 use super::stored::{advance_epoch, fixture_dir, restore_state_dir};
 use crate::terminal::{Repository, Terminal};
 
@@ -177,6 +177,22 @@ fn extends(new: &Value, old: &Value) -> bool {
     }
 }
 
+/// Returns what the release's `report --json` said about a recorded run.
+fn read_released_report(run: &Run, release: &str, name: &str) -> Value {
+    let root = run.repository.root();
+    if ["868d0451", "5c292506"].contains(&release) {
+        // These releases printed this file.
+        let saved = fs::read(root.join(".git/agentcoord/team/plan/summary.json")).unwrap();
+        return serde_json::from_slice(&saved).unwrap();
+    }
+
+    let output = fs::read_to_string(fixture_dir(release, name).join("report")).unwrap();
+    let output = output
+        .replace(RECORDED_ROOT, root.to_str().unwrap())
+        .replace(RECORDED_DIR, root.parent().unwrap().to_str().unwrap());
+    serde_json::from_str::<Value>(&output).unwrap()["data"].take()
+}
+
 #[test]
 fn a_report_has_everything_that_the_release_reported() {
     for (release, name) in [
@@ -190,9 +206,7 @@ fn a_report_has_everything_that_the_release_reported() {
         ("6c188831", "team-reviewed"),
     ] {
         let run = Run::restore_fixture(release, name);
-        // A release's `report --json` printed this file.
-        let saved = fs::read(run.repository.root().join(".git/agentcoord/team/plan/summary.json")).unwrap();
-        let old: Value = serde_json::from_slice(&saved).unwrap();
+        let old = read_released_report(&run, release, name);
 
         let new = run.terminal.data(&["report", "team/plan"]);
 
