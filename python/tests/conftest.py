@@ -17,12 +17,6 @@ SCRIPTS = sysconfig.get_path("scripts")
 Command = Callable[..., str]
 
 
-@pytest.hookimpl(tryfirst=True)
-def pytest_runtest_logreport(report: pytest.TestReport) -> None:
-    """Escapes the invalid Unicode that some tests log, because a parallel worker can only send UTF-8."""
-    report.sections = [(name, text.encode(errors="backslashreplace").decode()) for name, text in report.sections]
-
-
 def free_port() -> int:
     """Returns a port on which nothing listens."""
     with socket.socket() as probe:

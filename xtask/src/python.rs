@@ -8,7 +8,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-use crate::{command, prerequisites, report, scratch};
+use crate::{command, prerequisites, report};
 
 /// The packages that build the wheel and check types.
 const BUILD_TOOLS: [&str; 3] = ["maturin", "mypy", "pyright"];
@@ -21,8 +21,6 @@ pub(crate) struct Suite {
     sources: &'static [&'static str],
     /// The directories with the tests. If there are none, `pyproject.toml` names them.
     tests: &'static [&'static str],
-    /// Whether its tests can run side by side.
-    is_parallel: bool,
 }
 
 /// How AgentCoord gets into the virtual environment.
@@ -39,7 +37,6 @@ pub(crate) const PACKAGE: Suite = Suite {
     packages: &[],
     sources: &[],
     tests: &[],
-    is_parallel: true,
 };
 
 /// The tests for the examples that use agent frameworks, which are large downloads.
@@ -47,7 +44,6 @@ pub(crate) const FRAMEWORKS: Suite = Suite {
     packages: &["claude-agent-sdk", "langchain-openai", "langgraph", "openai-agents"],
     sources: &["examples/frameworks"],
     tests: &["python/tests/frameworks"],
-    is_parallel: false,
 };
 
 /// The journey of a deployed service, which needs root to set up its containers.
@@ -55,7 +51,6 @@ pub(crate) const DEPLOYMENT: Suite = Suite {
     packages: &[],
     sources: &["examples/service"],
     tests: &["python/tests/deployment"],
-    is_parallel: false,
 };
 
 /// Returns whether a supported Python version is installed.
@@ -121,21 +116,13 @@ impl Suite {
         )?;
 
         report::stage("pytest");
-        command::run(self.pytest(&environment).args(arguments))
-    }
-
-    fn pytest(&self, environment: &Environment) -> Command {
-        let mut pytest = environment.program("pytest");
-        pytest.arg("--quiet").args(self.tests);
-        if self.is_parallel {
-            // Many tests wait for a lease or a timeout, so there's more than one worker per core.
-            let cores = std::thread::available_parallelism().map_or(1, usize::from);
-            pytest
-                .arg(format!("--numprocesses={}", (2 * cores).min(16)))
-                .arg("--dist=worksteal");
-            pytest.envs(scratch::in_memory());
-        }
-        pytest
+        command::run(
+            environment
+                .program("pytest")
+                .arg("--quiet")
+                .args(self.tests)
+                .args(arguments),
+        )
     }
 }
 
@@ -215,8 +202,7 @@ impl Environment {
     fn create(&self, interpreter: &Path, is_new: bool, packages: &[&str]) -> Result<()> {
         let clear = is_new.then_some("--clear");
         command::run(Command::new(interpreter).args(["-m", "venv"]).args(clear).arg(&self.0))?;
-        // Most of the modules in these packages are never imported.
-        let install = ["install", "--quiet", "--disable-pip-version-check", "--no-compile"];
+        let install = ["install", "--quiet", "--disable-pip-version-check"];
         command::run(self.program("pip").args(install).args(packages))
             .with_context(|| format!("could not install these Python packages: {}", packages.join(", ")))
     }
