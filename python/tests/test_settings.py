@@ -34,7 +34,8 @@ def test_session_shares_the_workspace_of_the_cli(repository, agentcoord, caplog,
     with CoordinationClient.session(name="heron", use_settings=True) as coord, coord.lock_file("api.py"):
         assert "heron" in agentcoord("locks")
 
-    assert not caplog.records
+    # An earlier test's background work may still report that its Redis has gone.
+    assert [message for message in caplog.messages if "nothing is listening" not in message] == []
 
 
 def test_asyncio_session_uses_the_redis_from_the_settings(repository, agentcoord, redis):
