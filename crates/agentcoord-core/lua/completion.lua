@@ -28,8 +28,10 @@ function task.fail_task(actor, request)
     task.record_failure(key, record, request.reason, nil)
     record.error = request.reason
 
-    if request.retry and record.attempt < record.max_attempts then
-        local pause = task.pause(record.backoff or task.DEFAULT_BACKOFF, record.attempt, request.chance)
+    local log = key_table.get(key_kinds.CallLog, record.id)
+    local attempts = log and math.max(1, record.attempt - log.refunded_attempts) or record.attempt
+    if request.retry and attempts < record.max_attempts then
+        local pause = task.pause(record.backoff or task.DEFAULT_BACKOFF, attempts, request.chance)
         task.end_claim(key, record)
         record.retry_at = now + pause
         return {key = key, status = task.enqueue(key, record)}

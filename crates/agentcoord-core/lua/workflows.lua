@@ -20,6 +20,17 @@ function workflow.list_steps(limit, id, kind)
     return key_table.list(key_kinds.SavedStep, kind and id .. '/' .. kind or id, limit)
 end
 
+-- Returns the keys of a task's steps, apart from those whose names are in the set `keep`. `kind` is optional.
+function workflow.list_except(keep, id, kind)
+    local keys = {}
+    for _, key in ipairs(workflow.list_steps(limits.SAVED_STEPS + 1, id, kind)) do
+        if not keep[string.match(key, '^[^/]*/[^/]*/[^/]*/(.*)$')] then
+            keys[#keys + 1] = key
+        end
+    end
+    return keys
+end
+
 -- Returns a step that the caller may modify, or nil. `until` is a keyword in Lua, so that field is called `ends`.
 function workflow.get_step(key)
     local record = get('key', key)
@@ -76,6 +87,25 @@ function workflow.delete_if_stored(key)
         delete('key', key)
     end
     return is_stored
+end
+
+-- The call log
+
+-- Updates the log for a manual retry, which starts the count of attempts again.
+function workflow.reopen_calls(id)
+    local log = key_table.get(key_kinds.CallLog, id)
+    if log then
+        log.reopened, log.ended_by, log.refunded_attempts = log.ended_by, {}, 0
+        key_table.put(key_kinds.CallLog, id, log, limits.NEVER)
+    end
+end
+
+function workflow.delete_call_log(id)
+    local log = key_table.get(key_kinds.CallLog, id)
+    if log then
+        delete_blob('task', id, log.blob)
+        delete('key', key_kinds.CallLog.prefix .. id)
+    end
 end
 
 -- Waits
@@ -229,20 +259,40 @@ function workflow.cancel_subtasks(list_key, subtasks, reason)
     workflow.delete_if_stored(list_key)
 end
 
--- Cancels what a task has started. `fate` says what happened to the task.
-function workflow.cancel_outstanding(key, id, fate)
-    for _, step_key in ipairs(workflow.list_steps(limits.SAVED_STEPS, id, 'approval')) do
+-- Cancels what a task has started, except in the steps named in `keep`. `fate` says what happened to the task.
+function workflow.cancel_outstanding(key, id, fate, keep)
+    for _, step_key in ipairs(workflow.list_except(keep, id, 'approval')) do
         workflow.cancel_request(step_key)
     end
 
     local list_key = key_kinds.Cancellation.prefix .. key .. '/' .. fate
     local lists = {workflow.targets(list_key)}
-    for _, step_key in ipairs(workflow.list_steps(limits.SAVED_STEPS, id, 'subtasks')) do
+    for _, step_key in ipairs(workflow.list_except(keep, id, 'subtasks')) do
         lists[#lists + 1] = workflow.targets(step_key)
     end
 
     local reason = 'cancelled because its parent task ' .. key .. ' was ' .. fate
     workflow.cancel_subtasks(list_key, table.concat(lists), reason)
+end
+
+-- Retries a task without its call log, and with only the steps named in `keep`. Returns the reply and its full ID.
+function workflow.start_over(typed_id, keep)
+    require_principal()
+    local key, record = resolve('task', typed_id)
+    if not task.is_retriable(record) and not workflow.load_parking(key, record) then
+        task.wrong_state(key, record, 'waiting, failed, cancelled or dead')
+    end
+
+    workflow.delete_if_stored(workflow.wait_key(key))
+    workflow.cancel_outstanding(key, record.id, 'restarted', keep)
+    -- These go all at once, however many there are, or an ordinary retry could continue from half of them.
+    for _, step_key in ipairs(workflow.list_except(keep, record.id)) do
+        workflow.delete_step(record.id, step_key)
+    end
+    workflow.delete_call_log(record.id)
+
+    record.retry_at = nil
+    return {key = key, status = task.requeue(key, record)}, record.id
 end
 
 -- Cues, which the rules for tasks and approvals leave for later in the same step
@@ -254,7 +304,7 @@ function workflow.abandon(key)
         record.note = nil
         put('task', key, record)
     end
-    workflow.cancel_outstanding(key, record.id, record.status)
+    workflow.cancel_outstanding(key, record.id, record.status, {})
 end
 
 -- Records a manual retry among a task's steps, so that its handler repeats a wait that went badly.
@@ -266,6 +316,7 @@ function workflow.record_retry(key)
     end
 
     local id = record.id
+    workflow.reopen_calls(id)
     if workflow.list_steps(1, id)[1] then
         workflow.delete_if_stored(key_kinds.Cancellation.prefix .. key .. '/cancelled')
         workflow.put_step(id, workflow.step_key(id, 'retry', ''), {targets = '', ends = 0, total = 0, blob = ''})

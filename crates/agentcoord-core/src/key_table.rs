@@ -74,6 +74,8 @@ key_kinds! {
 
     // Typed records. New kinds go here.
 
+    /// `calls/TASK_ID` is the record of a task's call log.
+    CallLog = "calls/" as crate::workflow::CallLogRecord,
     /// `sample/NAME` has a member of each type.
     #[cfg(test)]
     Sample = "sample/" as typed::Sample,

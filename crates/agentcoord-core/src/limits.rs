@@ -57,8 +57,16 @@ pub const TASKS_PER_LOOK: usize = 10_000;
 
 // Workflows
 
-/// Maximum saved steps per task, including its waits.
+/// Maximum saved steps per task, including its waits. Failed tries don't count.
 pub const SAVED_STEPS: usize = 1_000;
+/// Maximum size of the result of a step or a subtask. The same limit applies to all of a task's saved failures together.
+pub const STEP_BYTES: usize = 8 << 20; // bytes
+/// Maximum length of the name of a step or a wait.
+pub const STEP_NAME_BYTES: usize = 128; // bytes
+/// Time allowed for running steps to finish after their handler has failed.
+pub const STEP_GRACE: u64 = 600_000; // ms
+/// Maximum warnings kept per task.
+pub const TASK_WARNINGS: usize = 10;
 /// Maximum subtasks per call.
 pub const SUBTASKS: usize = 10_000;
 /// Time until a waiting task is first rechecked, in case an earlier release didn't wake it. The interval then doubles.

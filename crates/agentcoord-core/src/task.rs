@@ -192,6 +192,14 @@ impl CompleteTask {
             result,
         }
     }
+
+    /// Checks the result against this task's own limit. [`Verb::validate`] allows as much as a subtask may return.
+    pub fn check_size(&self, task: &TaskRecord) -> Result<()> {
+        match task.facts().origin() {
+            Some(_) => crate::workflow::check_result(self.result.as_deref()),
+            None => check::blob("result", self.result.as_deref().map(str::as_bytes)),
+        }
+    }
 }
 
 impl Verb for CompleteTask {
@@ -200,7 +208,7 @@ impl Verb for CompleteTask {
 
     fn validate(&self) -> Result<()> {
         IdPrefix::parse("id", &self.key)?;
-        check::blob("result", self.result.as_deref().map(str::as_bytes))
+        crate::workflow::check_result(self.result.as_deref())
     }
 
     fn blobs(&self) -> Vec<Blob> {

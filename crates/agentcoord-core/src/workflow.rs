@@ -1,8 +1,10 @@
 //! Requests with which a task saves its steps, and waits for an approval, its subtasks or a time.
 
+mod call_log;
 mod record;
 mod wait;
 
+pub use call_log::{CallLogRecord, RedoStep, SaveCallLog};
 pub(crate) use record::{RETRY_KIND, StepRecord, step_key, steps_of, steps_of_kind};
 pub use record::{SavedStep, StepKind};
 use serde::{Deserialize, Serialize};
@@ -20,7 +22,37 @@ use crate::{check, limits};
 
 /// Checks the name of a saved step.
 pub fn check_name(name: &str) -> Result<()> {
+    if name.len() > limits::STEP_NAME_BYTES {
+        let allowed = format!(
+            "at most {} bytes; number your calls instead of using long IDs",
+            limits::STEP_NAME_BYTES
+        );
+        return Err(Error::invalid("step name", format!("{} bytes", name.len()), allowed));
+    }
     check::name("step name", name)
+}
+
+/// Checks the size of the result of a step or a subtask.
+pub(crate) fn check_result(json: Option<&str>) -> Result<()> {
+    match json.map(str::len) {
+        Some(bytes) if bytes > limits::STEP_BYTES => Err(oversized_result(format!("{bytes} bytes"))),
+        _ => Ok(()),
+    }
+}
+
+/// Returns the error for a result that's too large for a step or a subtask.
+#[doc(hidden)]
+#[must_use]
+pub fn oversized_result(given: String) -> Error {
+    let allowed = format!(
+        "at most {} MiB; store the data elsewhere, and return a reference to it, such as a path or a URL",
+        limits::STEP_BYTES >> 20
+    );
+    Error::Invalid {
+        field: "result",
+        given,
+        allowed,
+    }
 }
 
 /// Saves the result of a step, or the start or the outcome of a wait.
@@ -87,7 +119,7 @@ impl Verb for SaveStep {
         if let Some(timeout) = self.timeout.filter(|timeout| *timeout > limits::DURATION) {
             return Err(Error::invalid("duration", format!("{timeout} ms"), "at most ten years"));
         }
-        check::blob("result", self.value.as_deref().map(str::as_bytes))
+        check_result(self.value.as_deref())
     }
 
     fn blobs(&self) -> Vec<Blob> {

@@ -51,6 +51,7 @@ local function delete_task(key)
         workflow.delete_step(record.id, step_key)
         has_freed = true
     end
+    workflow.delete_call_log(record.id)
 
     if record.has_description then
         delete_blob('task', record.id, record.text or 'description')

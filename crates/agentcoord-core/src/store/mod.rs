@@ -40,7 +40,7 @@ use crate::time::LeaseClock;
 const SCAN_PAGE_SIZE: usize = 1_000;
 /// The number of records per fetch.
 const FETCH_PAGE_SIZE: usize = 200;
-/// The number of blobs per read. Each can be a megabyte.
+/// The number of blobs per read. The Redis backend splits a read further if they're large.
 const BLOB_PAGE_SIZE: usize = 32;
 /// The maximum number of candidates listed for an ambiguous ID.
 const MAX_CANDIDATES: usize = 6;

@@ -1,13 +1,14 @@
-//! Reads a task's saved steps.
+//! Reads a task's saved steps and its call log.
 
 use super::{Store, record_keys};
 use crate::boxed;
 use crate::error::{Error, Result};
 use crate::ids::Id;
+use crate::key_table::{KeyKind, typed};
 use crate::op::Blob;
 use crate::record::KeyRecord;
 use crate::table::Keyed;
-use crate::workflow::{RETRY_KIND, SavedStep, StepKind, StepRecord, steps_of};
+use crate::workflow::{CallLogRecord, RETRY_KIND, SavedStep, StepKind, StepRecord, steps_of};
 
 impl Store {
     /// Returns the saved steps of the task with this full ID, in the order they were saved.
@@ -20,6 +21,42 @@ impl Store {
             Err(Error::Corrupt { .. }) => self.read_steps(task).await,
             steps => steps,
         }
+    }
+
+    /// Returns the record of the call log of the task with this full ID, which has its warnings.
+    ///
+    /// # Errors
+    /// `Unavailable` if the backend is unreachable.
+    #[boxed]
+    pub async fn call_log(&self, task: &Id) -> Result<CallLogRecord> {
+        let key = KeyKind::CallLog.key(task);
+        let stored = self
+            .get_all::<KeyRecord>(std::slice::from_ref(&key))
+            .await?
+            .pop()
+            .flatten();
+        // It never expires, so the time doesn't matter.
+        Ok(typed::decode(&key, stored, 0)?.unwrap_or_default())
+    }
+
+    /// Like [`Store::call_log`], but also returns the entries, if the task has a log.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn call_log_with_entries(&self, task: &Id) -> Result<(CallLogRecord, Option<String>)> {
+        let mut log = self.call_log(task).await?;
+        while !log.blob.is_empty() {
+            let name = Blob::name("task", task, &log.blob);
+            if let Some(entries) = self.read_blobs(std::slice::from_ref(&name)).await?.pop().flatten() {
+                return Ok((log, Some(entries)));
+            }
+
+            // A running handler may have replaced the log in the meantime.
+            let earlier = std::mem::replace(&mut log, self.call_log(task).await?);
+            if earlier.blob == log.blob {
+                return Err(Error::corrupt(&name, "the call log's entries are missing"));
+            }
+        }
+        Ok((log, None))
     }
 
     #[boxed]
@@ -43,7 +80,8 @@ impl Store {
                 return Err(Error::corrupt(&key, "it has no name"));
             };
             if kind == RETRY_KIND {
-                mark_retried(&mut steps, &record, Some(record.seq) == latest);
+                let reopened = self.call_log(task).await?.reopened;
+                mark_retried(&mut steps, &record, &reopened, Some(record.seq) == latest);
                 continue;
             }
 
@@ -73,13 +111,17 @@ impl Store {
     }
 }
 
-/// Marks where a task had stopped before a retry: at any wait that it hadn't left, and at the last step that it saved.
+/// Marks where a task had stopped before a retry: at any wait that it hadn't left, and at the calls that ended it.
 ///
-/// Repeating a wait saves it again, after the retry. That mustn't make the step before it look like the last one, so a
-/// finished step is only marked while the retry `is_latest`.
-fn mark_retried(earlier: &mut [SavedStep], retry: &StepRecord, is_latest: bool) {
+/// If no call ended it, that's the last step that it saved. Repeating a wait saves it again, after the retry, which
+/// mustn't make the step before it look like the last one. So that step is only marked while the retry `is_latest`.
+fn mark_retried(earlier: &mut [SavedStep], retry: &StepRecord, reopened: &[String], is_latest: bool) {
     for (distance, step) in earlier.iter_mut().rev().enumerate() {
-        if step.value.is_none() || (distance == 0 && is_latest) {
+        let is_cause = match reopened {
+            [] => distance == 0 && is_latest,
+            names => names.contains(&step.name),
+        };
+        if step.value.is_none() || is_cause {
             step.retried_at = Some(retry.at);
         }
     }

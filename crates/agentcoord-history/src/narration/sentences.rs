@@ -268,6 +268,10 @@ fn describe_workflow_event(event: &Event, verb: &str, who: &str) -> Option<Strin
             let task = find_subject_tasks(event, verb).pop()?;
             format!("{who} left {} {}", label_task(&task), task.facts().wait()?)
         }
+        "redo" => {
+            let task = find_subject_tasks(event, verb).pop()?;
+            format!("{who} retried {} from an earlier step", label_task(&task))
+        }
         "restart" => {
             let task = find_subject_tasks(event, verb).pop()?;
             format!("{who} retried {} from the start", label_task(&task))

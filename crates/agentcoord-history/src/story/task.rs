@@ -37,7 +37,12 @@ pub(super) fn describe_change(
         return is_creation(event, task).then(|| change.describe_creation());
     };
     if is_restart(event, key) {
-        return Some(change.routine_entry("retried it from the start"));
+        let place = if event.verb == "workflow/redo" {
+            "an earlier step"
+        } else {
+            "the start"
+        };
+        return Some(change.routine_entry(&format!("retried it from {place}")));
     }
 
     let state = TaskState::of(task);
@@ -59,7 +64,7 @@ pub(super) fn is_creation(event: &Event, task: &TaskRecord) -> bool {
 }
 
 pub(super) fn is_restart(event: &Event, key: &str) -> bool {
-    event.verb == "workflow/restart" && find_task_key(event).as_deref() == Some(key)
+    matches!(event.verb.as_str(), "workflow/restart" | "workflow/redo") && find_task_key(event).as_deref() == Some(key)
 }
 
 /// An event that wrote a task's record.

@@ -12,4 +12,4 @@ pub use self::outcomes::{
 };
 pub use self::requests::{consume_request, id_prefix, lane, lock_path, lock_request, registration, strings, vote};
 pub use self::scene::Scene;
-pub(crate) use self::workflows::numbered_tasks;
+pub(crate) use self::workflows::{Run, numbered_tasks};

@@ -5,6 +5,7 @@ pub mod agents;
 pub mod approvals;
 pub mod audit;
 pub mod board;
+pub mod call_logs;
 pub mod claims;
 pub mod deadlocks;
 pub mod delegation;

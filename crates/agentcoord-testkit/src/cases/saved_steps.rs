@@ -54,7 +54,7 @@ pub async fn saved_steps_outlive_their_claim(scene: Scene) {
     let again = second.save_request(StepKind::Step, "plan");
     assert_refused(bob.run(again.clone().with_value("4".to_owned())).await, "key_reused");
     assert_invalid(
-        bob.run(again.with_value("4".repeat(limits::BLOB_BYTES + 1))).await,
+        bob.run(again.with_value("4".repeat(limits::STEP_BYTES + 1))).await,
         "result",
     );
 

@@ -12,7 +12,10 @@ use agentcoord_core::record::TaskRecord;
 use agentcoord_core::task::{
     CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, RedriveTask, SettleTask, TaskStatus, WakeTask,
 };
-use agentcoord_core::workflow::{AskApproval, Awaited, ParkTask, RestartTask, SaveStep, SpawnSubtasks, StepKind, Wait};
+use agentcoord_core::workflow::{
+    AskApproval, Awaited, CallLogRecord, ParkTask, RedoStep, RestartTask, SaveCallLog, SaveStep, SpawnSubtasks,
+    StepKind, Wait,
+};
 
 use super::known_workflows::{StartedWait, TAG};
 use super::operations::{Generator, Request};
@@ -105,7 +108,7 @@ impl Generator {
             .map(|(key, _)| key);
         let any = self.pick_workflow(|_| true).map(|(key, _)| key);
 
-        Some(match self.random.below(24) {
+        Some(match self.random.below(26) {
             0..3 => self.encode(
                 actor,
                 CancelTask {
@@ -133,6 +136,7 @@ impl Generator {
                 },
             ),
             14 => self.prune(),
+            15..17 => self.redo(actor)?,
             _ => {
                 let verdict = self.pick(&[Verdict::Approve, Verdict::Reject]);
                 let body = vote(self.known.workflows.pending_requests.first()?, verdict);
@@ -158,6 +162,7 @@ impl Generator {
         match started {
             Some(wait) if !self.random.one_in(10) => self.continue_wait(handler, wait),
             _ if self.random.one_in(if is_subtask { 3 } else { 12 }) => self.finish_handler(handler),
+            _ if self.random.one_in(6) => self.log(handler),
             _ if self.random.one_in(3) => self.ask(handler),
             _ => self.save(handler),
         }
@@ -172,9 +177,35 @@ impl Generator {
         let audit = "{\"decision_type\":\"dead_letter\"}".to_owned();
         let body = FailTask {
             chance: 0,
-            ..FailTask::new(key, token, "no luck".to_owned(), false, audit)
+            ..FailTask::new(key, token, "no luck".to_owned(), self.random.one_in(3), audit)
         };
         self.encode(actor, body)
+    }
+
+    fn redo(&mut self, actor: Actor) -> Option<Request> {
+        let (_, task) = self.pick_workflow(|task| task.wait().is_some() || task.status.is_retriable())?;
+        let keep = self.pick_step_names();
+        let mut body = RedoStep::new(task.id, self.pick(&STEP_NAMES).to_owned(), keep, "{}".to_owned());
+        body.blob = self.random.id();
+        Some(self.encode(actor, body))
+    }
+
+    fn log(&mut self, handler: Handler) -> Request {
+        let mut body = SaveCallLog::new(handler.id, handler.token, CallLogRecord::default(), "{}".to_owned());
+        body.log.blob = self.random.id().to_string();
+        body.log.revision = self.pick(&[1, 2, 3]);
+        body.log.refunded_attempts = self.pick(&[0, 1, 5]);
+        body.log.ended_by = self.pick_step_names();
+        body.log.warnings = self.pick_step_names();
+        self.encode(handler.actor, body)
+    }
+
+    fn pick_step_names(&mut self) -> Vec<String> {
+        STEP_NAMES
+            .into_iter()
+            .filter(|_| self.random.one_in(2))
+            .map(str::to_owned)
+            .collect()
     }
 
     fn ask(&mut self, handler: Handler) -> Request {

@@ -71,6 +71,7 @@ fn delete_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, has_freed: 
         workflow::delete_step(step, &task.id, entry.key())?;
         *has_freed = true;
     }
+    workflow::delete_call_log(step, &task.id)?;
 
     let blobs = [
         (task.has_description, task.description_name()),

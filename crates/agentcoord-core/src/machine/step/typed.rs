@@ -5,10 +5,6 @@ use crate::key_table::typed::{self, TypedRecord};
 use crate::record::KeyRecord;
 use crate::time::LeaseMs;
 
-#[cfg_attr(
-    not(test),
-    expect(dead_code, reason = "every kind that's listed has a released format")
-)]
 impl Step<'_> {
     pub(crate) fn get_typed<T: TypedRecord>(&mut self, name: &str) -> StepResult<Option<T>> {
         let key = T::KIND.key(name);

@@ -10,6 +10,7 @@ use crate::machine::audit;
 use crate::machine::step::{SessionActor, Step, StepError, StepResult};
 use crate::record::TaskRecord;
 use crate::task::{CompleteTask, EndTask, FailTask, TaskChanged, TaskStatus, TurnTasks, Turned};
+use crate::workflow::CallLogRecord;
 
 pub(in crate::machine) fn complete(step: &mut Step<'_>, request: CompleteTask) -> StepResult<TaskChanged> {
     let actor = step.require_actor()?;
@@ -112,8 +113,10 @@ fn fail_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, request: Fail
     record_failure(step, key, &mut task, &request.reason, false)?;
     task.error = Some(request.reason);
 
-    if request.retry && task.attempt < task.max_attempts {
-        let pause = task.backoff.unwrap_or_default().pause(task.attempt, request.chance);
+    let log = step.get_typed::<CallLogRecord>(task.id.as_str())?;
+    let attempts = log.map_or(task.attempt, |log| log.counted_attempts(task.attempt));
+    if request.retry && attempts < task.max_attempts {
+        let pause = task.backoff.unwrap_or_default().pause(attempts, request.chance);
         end_claim(step, key, &mut task)?;
         task.retry_at = Some(step.now + pause);
         return enqueue(step, key, task);

@@ -2,7 +2,7 @@
 //!
 //! Subtasks that don't fit in one step are listed in a [`KeyRecord`] that's due at once, with the reason as its digest.
 
-use super::steps::get_step;
+use super::steps::{get_step, list_except};
 use crate::approval::ApprovalStatus;
 use crate::engine::LEADER;
 use crate::ids::Id;
@@ -13,9 +13,15 @@ use crate::machine::{approval, task};
 use crate::record::{ApprovalRecord, KeyRecord, TaskRecord};
 use crate::workflow::{StepKind, steps_of_kind};
 
-/// Cancels what a task has started. `fate` says what happened to the task.
-pub(super) fn cancel_outstanding(step: &mut Step<'_>, key: &str, id: &Id, fate: &str) -> StepResult<()> {
-    for entry in step.scan(&steps_of_kind(id, StepKind::Approval), limits::SAVED_STEPS)? {
+/// Cancels what a task has started, except in the steps named in `keep`. `fate` says what happened to the task.
+pub(super) fn cancel_outstanding(
+    step: &mut Step<'_>,
+    key: &str,
+    id: &Id,
+    fate: &str,
+    keep: &[String],
+) -> StepResult<()> {
+    for entry in list_except(step, &steps_of_kind(id, StepKind::Approval), keep)? {
         cancel_request(step, entry.key())?;
     }
 
@@ -24,7 +30,7 @@ pub(super) fn cancel_outstanding(step: &mut Step<'_>, key: &str, id: &Id, fate: 
         .get::<KeyRecord>(&list_key)?
         .map(|list| list.key)
         .unwrap_or_default();
-    for entry in step.scan(&steps_of_kind(id, StepKind::Subtasks), limits::SAVED_STEPS)? {
+    for entry in list_except(step, &steps_of_kind(id, StepKind::Subtasks), keep)? {
         subtasks += &get_step(step, entry.key())?.unwrap_or_default().targets;
     }
 

@@ -1,19 +1,21 @@
-//! The rules for workflows. [`steps`] stores what a task has done, [`waits`] decides when a waiting task continues, and
-//! [`cancellation`] stops what it has started.
+//! The rules for workflows. [`steps`] and [`call_log`] store what a task has done, [`waits`] decides when a waiting
+//! task continues, and [`cancellation`] stops what it has started.
 //!
 //! The rules for tasks and approvals don't call these. They leave a [`Cue`], which is handled later in the same step.
 
+mod call_log;
 mod cancellation;
 mod steps;
 mod waits;
 
+pub(super) use call_log::{delete_call_log, log};
 pub(super) use cancellation::continue_cancelling;
 pub(super) use steps::{delete_step, save};
 pub(super) use waits::{park, recheck};
 
 use crate::approval::ApprovalRef;
 use crate::error::{Noun, Refusal};
-use crate::limits;
+use crate::ids::Id;
 use crate::machine::step::{Step, StepResult};
 use crate::machine::work::Cue;
 use crate::machine::{approval, task};
@@ -21,7 +23,8 @@ use crate::record::TaskRecord;
 use crate::task::{Created, CreatedTask, TaskChanged};
 use crate::time::NEVER;
 use crate::workflow::{
-    AskApproval, Origin, RETRY_KIND, RestartTask, SpawnSubtasks, StepKind, StepRecord, step_key, steps_of,
+    AskApproval, CallLogRecord, Origin, RETRY_KIND, RedoStep, RestartTask, SpawnSubtasks, StepKind, StepRecord,
+    step_key, steps_of,
 };
 
 pub(super) fn ask(step: &mut Step<'_>, request: AskApproval) -> StepResult<ApprovalRef> {
@@ -93,8 +96,25 @@ pub(super) fn spawn(step: &mut Step<'_>, request: SpawnSubtasks) -> StepResult<C
 }
 
 pub(super) fn restart(step: &mut Step<'_>, request: RestartTask) -> StepResult<TaskChanged> {
+    start_over(step, &request.key, &[]).map(|(_, changed)| changed)
+}
+
+pub(super) fn redo(step: &mut Step<'_>, request: RedoStep) -> StepResult<TaskChanged> {
+    let (id, changed) = start_over(step, request.id.as_str(), &request.keep)?;
+    let log = CallLogRecord {
+        blob: request.blob.to_string(),
+        // Otherwise, the retry would reopen the last call that's left.
+        ended_by: vec![request.name],
+        ..CallLogRecord::default()
+    };
+    step.put_typed(id.as_str(), &log, NEVER)?;
+    Ok(changed)
+}
+
+/// Retries a task without its call log, and with only the steps that are named in `keep`. Returns its full ID too.
+fn start_over(step: &mut Step<'_>, typed_id: &str, keep: &[String]) -> StepResult<(Id, TaskChanged)> {
     step.require_principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
+    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, typed_id, |record| &record.id)?;
     if !task.status.is_retriable() && !waits::is_waiting(step, &key, &task)? {
         return Err(task::wrong_state(
             &key,
@@ -104,15 +124,17 @@ pub(super) fn restart(step: &mut Step<'_>, request: RestartTask) -> StepResult<T
     }
 
     waits::forget_wait(step, &key)?;
-    cancellation::cancel_outstanding(step, &key, &task.id, "restarted")?;
+    cancellation::cancel_outstanding(step, &key, &task.id, "restarted", keep)?;
     // These go all at once, however many there are, or an ordinary retry could continue from half of them.
-    for entry in step.scan(&steps_of(&task.id), limits::SAVED_STEPS + 1)? {
+    for entry in steps::list_except(step, &steps_of(&task.id), keep)? {
         delete_step(step, &task.id, entry.key())?;
     }
+    delete_call_log(step, &task.id)?;
 
+    let id = task.id.clone();
     task.retry_at = None;
     let status = task::requeue(step, &key, task)?;
-    Ok(TaskChanged { key, status })
+    Ok((id, TaskChanged { key, status }))
 }
 
 /// Handles the cues that the other rules have left, and any that this leads to.
@@ -140,7 +162,7 @@ fn abandon(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<(
         task.note = None;
         step.put(key, &task)?;
     }
-    cancellation::cancel_outstanding(step, key, &task.id, task.status.word())
+    cancellation::cancel_outstanding(step, key, &task.id, task.status.word(), &[])
 }
 
 /// Records a manual retry among a task's steps, so that its handler repeats a wait that went badly.
@@ -148,6 +170,7 @@ fn record_retry(step: &mut Step<'_>, key: &str, task: &TaskRecord) -> StepResult
     if let Some(origin) = task.facts().origin() {
         waits::rewind(step, origin.task)?;
     }
+    call_log::reopen_calls(step, &task.id)?;
     if step.scan(&steps_of(&task.id), 1)?.is_empty() {
         return Ok(());
     }

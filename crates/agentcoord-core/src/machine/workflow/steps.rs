@@ -2,9 +2,11 @@
 
 use crate::error::Policy;
 use crate::ids::Id;
+use crate::limits;
 use crate::machine::step::{Step, StepResult};
 use crate::machine::task;
 use crate::record::KeyRecord;
+use crate::table::{Entry, Range};
 use crate::task::TaskStatus;
 use crate::time::NEVER;
 use crate::workflow::{SaveStep, StepKind, StepRecord, StepSaved, step_key};
@@ -40,6 +42,16 @@ pub(in crate::machine) fn save(step: &mut Step<'_>, request: SaveStep) -> StepRe
 pub(super) fn get_step(step: &mut Step<'_>, key: &str) -> StepResult<Option<StepRecord>> {
     let stored = step.get::<KeyRecord>(key)?;
     Ok(stored.map(|record| StepRecord::decode(key, record)).transpose()?)
+}
+
+/// Lists the steps in a range, apart from those that are named in `keep`.
+pub(super) fn list_except(step: &mut Step<'_>, range: &Range, keep: &[String]) -> StepResult<Vec<Entry>> {
+    let mut entries = step.scan(range, limits::SAVED_STEPS + 1)?;
+    entries.retain(|entry| {
+        let name = entry.key().splitn(4, '/').last().unwrap_or_default();
+        !keep.iter().any(|kept| kept == name)
+    });
+    Ok(entries)
 }
 
 /// Stores a record as the task's latest step, in place of any with the same key.

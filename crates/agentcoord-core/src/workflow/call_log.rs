@@ -1,0 +1,144 @@
+//! A task's call log: what a replay needs besides the saved steps, such as the failures that the handler has caught.
+//!
+//! The entries are a blob that only the library reads. What the rules and the views need is in the record.
+
+use serde::{Deserialize, Serialize};
+
+use super::{check_name, check_result};
+use crate::error::Result;
+use crate::ids::{Id, Token};
+use crate::op::{Blob, Verb};
+use crate::task::TaskChanged;
+use crate::{check, limits};
+
+/// The record of a task's call log. A task that has never needed one has the default.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CallLogRecord {
+    /// The task's blob that holds the entries, or empty if there's none.
+    pub blob: String,
+    /// Grows with each write.
+    pub revision: u64,
+    /// How many attempts don't count, because the steps that failed in them have succeeded since.
+    pub refunded_attempts: u32,
+    /// The names of the calls whose failure ended the latest run.
+    pub ended_by: Vec<String>,
+    /// What `ended_by` was at the latest manual retry.
+    pub reopened: Vec<String>,
+    /// The names of the latest steps whose failures are saved.
+    pub failed_steps: Vec<String>,
+    /// The handler's likely mistakes, and how to fix them.
+    pub warnings: Vec<String>,
+}
+
+impl CallLogRecord {
+    /// Returns how many attempts count towards the task's limit and its backoff, including this one.
+    #[must_use]
+    pub fn counted_attempts(&self, attempt: u32) -> u32 {
+        attempt.saturating_sub(self.refunded_attempts).max(1)
+    }
+}
+
+/// Replaces the call log of a claimed task.
+///
+/// # Behavior
+/// - `only_the_claimer_replaces_the_call_log`, and never with an earlier revision.
+/// - `refunded_attempts_do_not_count`, until the task is retried by hand.
+/// - `a_retry_reopens_the_call_that_ended_the_task`.
+/// - `the_call_log_is_deleted_with_the_steps`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SaveCallLog {
+    /// The task's full ID.
+    pub id: Id,
+    /// The claim's token.
+    pub token: Token,
+    /// The new record.
+    pub log: CallLogRecord,
+    /// The entries, which are stored as the record's blob.
+    #[serde(skip)]
+    pub entries: Option<String>,
+}
+
+impl SaveCallLog {
+    /// Creates the request, with a new name for the blob.
+    #[must_use]
+    pub fn new(id: Id, token: Token, mut log: CallLogRecord, entries: String) -> Self {
+        log.blob = Id::random().to_string();
+        Self {
+            id,
+            token,
+            log,
+            entries: Some(entries),
+        }
+    }
+}
+
+impl Verb for SaveCallLog {
+    const NAME: &'static str = "workflow/log";
+    type Reply = TaskChanged;
+
+    fn validate(&self) -> Result<()> {
+        check::name("blob", &self.log.blob)?;
+        check::range(
+            "warnings",
+            self.log.warnings.len() as u64,
+            0,
+            limits::TASK_WARNINGS as u64,
+        )?;
+        check_result(self.entries.as_deref())
+    }
+
+    fn blobs(&self) -> Vec<Blob> {
+        Blob::from_text_fields("task", &self.id, [(self.log.blob.as_str(), &self.entries)])
+    }
+}
+
+/// Retries a waiting, failed, cancelled or dead task from one of its calls.
+///
+/// # Behavior
+/// - `redo_only_forgets_and_cancels_the_later_calls`, and reopens none of the earlier ones.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RedoStep {
+    /// The task's full ID.
+    pub id: Id,
+    /// The name of the call to start from.
+    pub name: String,
+    /// The names of the steps that were saved before it. Any other is forgotten, even one that the sender hasn't seen.
+    pub keep: Vec<String>,
+    /// Names the blob for `entries`.
+    pub blob: Id,
+    /// The entries of the call log that came before the call.
+    #[serde(skip)]
+    pub entries: Option<String>,
+}
+
+impl RedoStep {
+    /// Creates the request.
+    #[must_use]
+    pub fn new(id: Id, name: String, keep: Vec<String>, entries: String) -> Self {
+        Self {
+            id,
+            name,
+            keep,
+            blob: Id::random(),
+            entries: Some(entries),
+        }
+    }
+}
+
+impl Verb for RedoStep {
+    const NAME: &'static str = "workflow/redo";
+    type Reply = TaskChanged;
+
+    fn validate(&self) -> Result<()> {
+        check_name(&self.name)?;
+        check::names("keep", &self.keep, limits::SAVED_STEPS)?;
+        check_result(self.entries.as_deref())
+    }
+
+    fn blobs(&self) -> Vec<Blob> {
+        Blob::from_text_fields("task", &self.id, [(self.blob.as_str(), &self.entries)])
+    }
+}
