@@ -13,4 +13,4 @@ def handle(task: Task) -> None:
 
 with CoordinationClient.session("heron", use_settings=True) as coord:
     coord.create_task("Add a /health endpoint", tags="api", key="health")
-    coord.work(handle, "api", until_done=True)
+    coord.work(handle, "api", until_done=True, strict=True)

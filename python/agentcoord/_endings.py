@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import inspect
+import sys
 import traceback
 from itertools import pairwise
 
 from . import _json
+from . import _parse as parse
 from ._calls import logger
+from ._failures.causes import find_causes, group_members
+from ._failures.credentials import find_credentials, redact
 from ._native import Ending, Task
 from .errors import Denied, Fatal, InvalidInput, Snooze
 
@@ -40,9 +44,23 @@ def after_return(task: Task, result: object) -> Ending:
 
 def after_block(error: BaseException) -> Ending:
     """Ends the task of a `with` block that raised an exception. A cancellation releases it, like an interruption."""
-    error = unwrap(error)
-    is_failure = isinstance(error, Exception | SystemExit) and not is_interruption(error)
-    return _from_exception(error) if is_failure else Ending.release()
+    inner = unwrap(error)
+    is_failure = isinstance(inner, Exception | SystemExit) and not is_interruption(inner)
+    ending = _from_exception(inner) if is_failure else Ending.release()
+    return ending.caused_by(find_causes(error))
+
+
+def after_fail(reason: str | BaseException, retry: bool) -> Ending:
+    """Fails a task for a reason that the program has given."""
+    text = parse.reason(reason)
+    if isinstance(reason, str):
+        return Ending.fail(text, retry)
+    return Ending.fail(redact(text, find_credentials(reason)), retry).caused_by(find_causes(reason))
+
+
+def after_snooze(delay: float, reason: str) -> Ending:
+    """Snoozes a task. As with `Snooze`, any exception that's being handled counts as the cause."""
+    return Ending.snooze(delay, reason).caused_by(find_causes(sys.exc_info()[1]))
 
 
 def after_raise(task: Task, error: BaseException) -> Ending:
@@ -56,15 +74,12 @@ def after_raise(task: Task, error: BaseException) -> Ending:
         logger.error("task %s failed and won't be retried: %s", task.id, inner, exc_info=inner.__cause__)
     elif not isinstance(inner, Snooze):
         logger.error("the handler of task %s raised an exception", task.id, exc_info=error)
-    return _from_exception(inner)
+    return _from_exception(inner).caused_by(find_causes(error))
 
 
 def unwrap(error: BaseException) -> BaseException:
     """Returns the exception that counts, out of those that a task group has wrapped."""
-    # Python 3.10 only has the class in a backport.
-    if not any(base.__name__ == "BaseExceptionGroup" for base in type(error).__mro__):
-        return error
-    return max(map(unwrap, getattr(error, "exceptions", ())), key=_severity, default=error)
+    return max(map(unwrap, group_members(error)), key=_severity, default=error)
 
 
 def _severity(error: BaseException) -> tuple[int, float]:
@@ -87,13 +102,14 @@ def _is_fatal(error: BaseException) -> bool:
 
 def _from_exception(error: BaseException) -> Ending:
     """Fails or snoozes the task."""
+    credentials = find_credentials(error)
     if isinstance(error, Snooze):
         try:
-            return Ending.snooze(float(error.delay), str(error.reason))
+            return Ending.snooze(float(error.delay), redact(str(error.reason), credentials))
         except (InvalidInput, OverflowError) as invalid:
             return Ending.fail(str(invalid), retry=False)
     if _is_fatal(error):
-        return Ending.fail(str(error), retry=False)
+        return Ending.fail(redact(str(error), credentials), retry=False)
 
     # Unlike str(), this names the type, and copes with an exception that can't be printed.
-    return Ending.fail("".join(traceback.format_exception_only(error)), retry=True)
+    return Ending.fail(redact("".join(traceback.format_exception_only(error)), credentials), retry=True)

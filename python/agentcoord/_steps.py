@@ -2,27 +2,45 @@
 
 from __future__ import annotations
 
+import functools
 import inspect
+import sys
 from collections.abc import Generator
 from contextlib import closing, contextmanager
 from contextvars import ContextVar
 
 from . import _json, _native
 from . import _parse as parse
-from .errors import InvalidInput
+from ._endings import is_interruption
+from ._failures.causes import find_causes, is_cancellation, mark
+from ._failures.rebuilding import CannotRebuild, rebuild
+from ._failures.saving import save
+from .errors import InvalidInput, Suspended
 from .records import StepKind
 
 # The task and the name of the step whose function is running.
 _enclosing: ContextVar[tuple[_native.Task, str] | None] = ContextVar("agentcoord step", default=None)
 
 
+def _open(task: _native.Task, kind: StepKind, name: str, is_side_branch: bool = False) -> closing[_native.Step]:
+    owner, enclosing = _enclosing.get() or (None, None)
+    name = parse.text("name", name)
+    return closing(_native.Step(task, kind, name, enclosing if owner is task else None, is_side_branch))
+
+
 @contextmanager
-def open_step(task: _native.Task, name: str) -> Generator[_native.Step, None, None]:
-    with closing(_native.Step(task, "step", parse.text("name", name), None)) as step:
+def open_step(task: _native.Task, name: str, is_main_branch: bool) -> Generator[_native.Step, None, None]:
+    """Surrounds a step. `is_main_branch` says whether the caller is the handler's own thread or asyncio task."""
+    with _open(task, "step", name, not is_main_branch and sys.exc_info()[1] is None) as step:
         outer = _enclosing.get()
         _enclosing.set((task, name))
         try:
             yield step
+        except BaseException as error:
+            if is_cancellation(error):
+                step.record_cancellation()
+                mark(error, step.id)
+            raise
         finally:
             # `reset` would raise if an abandoned coroutine were closed from another context.
             _enclosing.set(outer)
@@ -31,12 +49,34 @@ def open_step(task: _native.Task, name: str) -> Generator[_native.Step, None, No
 @contextmanager
 def open_wait(task: _native.Task, kind: StepKind, name: str) -> Generator[_native.Step, None, None]:
     """Surrounds a wait, and makes a bad argument fatal, since another attempt would only repeat it."""
-    owner, enclosing = _enclosing.get() or (None, None)
-    with closing(_native.Step(task, kind, parse.text("name", name), enclosing if owner is task else None)) as step:
+    with _open(task, kind, name) as step:
         try:
             yield step
         except (TypeError, InvalidInput) as error:
             step.fail_task(str(error))
+
+
+def record_failure(step: _native.Step, error: BaseException) -> None:
+    """Records the exception of a step's function, unless the function was only interrupted."""
+    if not (isinstance(error, Suspended | GeneratorExit) or is_cancellation(error) or is_interruption(error)):
+        step.record_exception(save(error), find_causes(error))
+        mark(error, step.id)
+
+
+def replay_failure(task: _native.Task, step: _native.Step, name: str, saved: str) -> None:
+    """Raises a saved exception. This only returns if that can't be rebuilt, and the step may run again instead."""
+    try:
+        error = rebuild(saved, functools.partial(task.start_over, name))
+    except CannotRebuild as problem:
+        step.discard_failure(str(problem))
+        return
+
+    mark(error, step.id)
+    try:
+        raise error
+    finally:
+        # Its traceback includes this frame. That cycle would keep the handler's locals alive.
+        del error
 
 
 def encode_result(step: _native.Step, result: object) -> str:

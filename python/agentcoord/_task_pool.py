@@ -118,6 +118,7 @@ class Pool(Generic[T]):
         # A second cancellation would interrupt the handler's cleanup.
         if token in self._running and token not in self._cancelled:
             self._cancelled.add(token)
+            self._jobs[token].interrupt()
             self._running[token].cancel()
 
     def _finish(self, job: _native.Job, task: _native.Task, running: asyncio.Task[_native.Ending]) -> None:

@@ -19,7 +19,7 @@ from ._async.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, Task
 from ._async.workflow import WorkflowMethods
 from ._awaiting import lane, lock_around, pending, run
 from ._calls import call_site
-from ._endings import after_block
+from ._endings import after_block, after_fail, after_snooze
 from ._exits import fail_exiting_handlers
 from ._native import Ending, Message
 from ._new_task import NewTask, encode
@@ -295,13 +295,15 @@ class CoordinationClient:
         """Cancels a task, even one that's running. Raises `Refused` if it's already completed or cancelled."""
         await run(self._session.cancel_task(parse.text("task_id", task_id), parse.optional(parse.text, "reason", reason)))
 
-    async def redrive_task(self, task_id: str, *, from_start: bool = False) -> None:
+    async def redrive_task(self, task_id: str, *, from_start: bool = False, from_step: str | None = None) -> None:
         """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset.
 
         The task keeps its saved steps. If it stopped at a denied request or at failed subtasks, it asks again or
         retries them. `from_start=True` forgets the steps, cancels what's outstanding, and also works on a waiting task.
+        `from_step` does the same for the call with that name, and everything that was saved after it.
         """
-        await run(self._session.redrive_task(parse.text("task_id", task_id), parse.flag("from_start", from_start)))
+        task_id, step = parse.text("task_id", task_id), parse.optional(parse.text, "from_step", from_step)
+        await run(self._session.redrive_task(task_id, parse.flag("from_start", from_start), step))
 
     async def watch_task(self, task_id: str) -> AsyncIterator[TaskInfo]:
         """Yields a task's current state, and then each progress note and change until it finishes."""
@@ -339,12 +341,15 @@ class CoordinationClient:
         limit: int | None = None,
         grace: Timeout = math.inf,
         lease: Duration | None = None,
+        strict: bool = False,
     ) -> Worked:
         """Claims tasks and calls your handler for each one. If you pass `tags`, a task must have at least one of them.
 
         `concurrency` is how many handlers can run at once (1 to 1,000). The handler's return value is the task's
         result. If the handler raises `Fatal`, the task fails without a retry. If it raises `Snooze`, the task is
         postponed. Any other exception counts as a failed attempt, and so does `sys.exit`.
+
+        With `strict=True`, a likely mistake in a workflow fails its task, instead of only causing a warning.
 
         `limit` is the maximum number of tasks to claim. With `until_empty=True`, the worker stops when none of its
         tasks is running or waiting, and there's nothing left to claim or retry. `until_done=True` also waits for the
@@ -365,6 +370,7 @@ class CoordinationClient:
             "concurrency": parse.integer("concurrency", concurrency),
             "until_empty": parse.flag("until_empty", until_empty),
             "until_done": parse.flag("until_done", until_done),
+            "strict": parse.flag("strict", strict),
             "limit": 0 if is_stopped else parse.optional(parse.integer, "limit", limit),
             "grace": parse.timeout("grace", grace),
             "lease": parse.optional(parse.seconds, "lease", lease),
@@ -576,6 +582,7 @@ class Task(WorkflowMethods):
     def __init__(self, session: _native.Session, task: _native.Task) -> None:
         self._session = session
         self._task = task
+        self._main_lane = lane()
         self.id = task.id
         self.title = task.title
         self.description = task.description
@@ -603,18 +610,18 @@ class Task(WorkflowMethods):
 
     async def fail(self, reason: str | BaseException, *, retry: bool = True) -> None:
         """Marks this attempt as failed. The task is retried if it has attempts left, unless you pass `retry=False`."""
-        await run(self._task.end(Ending.fail(parse.reason(reason), parse.flag("retry", retry))))
+        await run(self._task.end(after_fail(reason, parse.flag("retry", retry))))
 
     async def snooze(self, delay: Duration, reason: str = "snoozed") -> None:
         """Postpones the task without using up an attempt. `delay` is how long to postpone it for."""
-        await run(self._task.end(Ending.snooze(parse.time_left("delay", delay), parse.reason(reason))))
+        await run(self._task.end(after_snooze(parse.time_left("delay", delay), parse.reason(reason))))
 
     async def release(self) -> None:
         """Gives up the claim, and puts the task back in its original place in the queue."""
         await run(self._task.end(Ending.release()))
 
     async def progress(self, note: str, percent: float | None = None) -> None:
-        """Reports progress on the task, with a note and an optional percentage."""
+        """Reports progress on the task, with a note and an optional percentage. A replay skips old reports."""
         await run(self._task.progress(parse.text("note", note), parse.optional(parse.percent, "percent", percent)))
 
     async def extend(self, lease: Duration) -> None:

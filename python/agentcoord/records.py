@@ -50,9 +50,10 @@ class TaskOutcome:
     def result(self) -> Any:
         """Returns the task's result.
 
-        Raises `TimeoutError` if the task hasn't finished yet, or `TaskFailed` if it finished unsuccessfully.
+        Raises `TimeoutError` if the task hasn't finished yet, or `TaskFailed` if it finished unsuccessfully or is a
+        subtask whose result was too large.
         """
-        if self.is_completed:
+        if self.is_completed and self.reason is None:
             return decode(self._json)
         if not self.is_finished:
             raise TimeoutError(f"task {self.id} is {self.reason}")
@@ -158,6 +159,8 @@ class TaskDetail(TaskInfo):
     result: Any
     depends_on: list[str]
     failed_attempts: list[FailedAttempt]
+    warnings: list[str] = field(default_factory=list, kw_only=True)
+    """The likely mistakes of its handler, and how to fix them."""
 
 
 @dataclass(frozen=True)

@@ -54,14 +54,38 @@ def test_the_first_program_survives_a_kill(coord, agentcoord, code, prefix):
     assert len(coord.approvals.list()) == 1
 
 
-def test_open_reviews_do_not_stop_the_example_service(coord):
+def test_open_reviews_do_not_stop_the_example_service(coord, agentcoord):
     reviews = coord.create_tasks(NewTask(f"page-{number}", tags="review") for number in range(4))
     with running(ROOT / "examples/service/worker.py"):
         assert coord.wait_task(coord.create_task("ordinary"), timeout=PATIENCE).is_completed
+        next(task for task in coord.watch_task(reviews[0]) if task.waiting_for)
+        agentcoord("tasks", "edit", reviews[0], "--title", "home")
         load("review", input=lambda _: "")(coord, reviews[0], "ada")
 
     [request] = coord.approvals.list(status="approved")
-    assert coord.wait_task(reviews[0]).result().endswith(coord.approvals.get(request.id).payload)
+    shown = coord.approvals.get(request.id).payload
+    assert coord.wait_task(reviews[0]).result() == f"published {shown['page']}: {shown['draft']}"
+
+
+def test_a_trip_that_was_undone_stays_undone(coord):
+    calls = []
+
+    def book_flight(_trip):
+        calls.append("flight")
+        raise LookupError
+
+    book_trip = load(
+        "book_trip",
+        book_hotel=lambda _: calls.append("hotel"),
+        cancel_hotel=lambda _: calls.append("cancel"),
+        book_flight=book_flight,
+        SoldOut=LookupError,
+    )
+    task_id = coord.create_task("trip")
+    for _ in range(2):
+        coord.work(book_trip, limit=1, strict=True)
+        assert (coord.tasks.get(task_id).error, calls) == ("there's no flight", ["hotel", "flight", "cancel"])
+        coord.redrive_task(task_id)
 
 
 class Provider(BaseHTTPRequestHandler):

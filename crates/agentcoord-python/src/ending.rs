@@ -6,7 +6,7 @@ use pyo3::types::PyString;
 
 use crate::convert::seconds;
 use crate::error::raise;
-use crate::interpreter::to_object;
+use crate::interpreter::{from_list, to_object};
 
 /// Either an optional JSON-encoded result, or a failure.
 ///
@@ -38,6 +38,14 @@ impl Ending {
     fn snooze(py: Python<'_>, delay: f64, reason: &Bound<'_, PyString>) -> PyResult<Py<Self>> {
         let delay = seconds("delay", delay).map_err(|error| raise(py, error))?;
         to_object(py, Self(Err(Failure::snooze(delay, reason.to_string_lossy()))))
+    }
+
+    /// Returns the same ending, with the IDs of the calls, approvals and subtasks that have led to it.
+    fn caused_by(&self, py: Python<'_>, #[pyo3(from_py_with = from_list)] causes: Vec<String>) -> PyResult<Py<Self>> {
+        to_object(
+            py,
+            Self(self.0.clone().map_err(|failure| failure.with_cause_ids(causes))),
+        )
     }
 
     #[staticmethod]

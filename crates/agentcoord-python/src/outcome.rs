@@ -11,7 +11,10 @@ pub(crate) fn to_records(py: Python<'_>, outcomes: Vec<TaskOutcome>) -> PyResult
 
 fn to_record(py: Python<'_>, outcome: TaskOutcome) -> PyResult<Object> {
     let (json, reason) = match &outcome.kind {
-        OutcomeKind::Completed { result } => (result.clone(), None),
+        OutcomeKind::Completed { result } => match outcome.require_whole() {
+            Ok(()) => (result.clone(), None),
+            Err(error) => (None, Some(error.to_string())),
+        },
         OutcomeKind::Failed { reason, .. } => (None, Some(reason.clone())),
         other => (None, Some(other.to_string())),
     };

@@ -287,10 +287,17 @@ impl Session {
         Ok(writer.call(move |client| async move { Ok(client.cancel_task(&id, reason).await?) }))
     }
 
-    fn redrive_task(&self, py: Python<'_>, id: String, from_start: bool) -> PyResult<Call> {
+    fn redrive_task(&self, py: Python<'_>, id: String, from_start: bool, from_step: Option<String>) -> PyResult<Call> {
         let writer = self.writer(py)?;
         Ok(writer.call(move |client| async move {
-            if from_start {
+            if let Some(step) = from_step {
+                if from_start {
+                    return Err(
+                        agentcoord::Error::invalid("from_step", step, "either `from_step` or `from_start`").into(),
+                    );
+                }
+                client.restart_task_from(&id, &step).await?;
+            } else if from_start {
                 client.restart_task(&id).await?;
             } else {
                 client.redrive_task(&id).await?;

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use agentcoord::{CoordinationClient, Error, Noun};
+use pyo3::exceptions::PyAttributeError;
 use pyo3::prelude::*;
 use pyo3::types::PyList;
 use tokio::runtime::Handle;
@@ -15,6 +16,7 @@ use crate::call::Call;
 use crate::closing::{Endings, OpenSession};
 use crate::convert::{in_range, seconds};
 use crate::ending::Ending;
+use crate::error::CallError;
 use crate::holds::{Hold, Holder, Holds};
 use crate::interpreter::to_list;
 use crate::outcome;
@@ -71,6 +73,10 @@ impl Claim {
     /// Returns the fencing token, which no other claim has.
     pub(crate) fn token(&self) -> u64 {
         self.task.token().0
+    }
+
+    pub(crate) fn interrupt(&self) {
+        self.task.interrupt();
     }
 
     pub(crate) fn mark_lost(&self) {
@@ -288,6 +294,15 @@ impl Task {
     #[getter]
     fn is_suspended(&self, py: Python<'_>) -> bool {
         self.claim.get(py).is_ok_and(|claim| claim.task.is_suspended())
+    }
+
+    /// Ends the run, because the handler needs part of a step's exception that wasn't saved. This always raises.
+    fn start_over(&self, py: Python<'_>, step: &str, reason: &str) -> PyResult<()> {
+        // The handler has returned, so this is something like an error reporter.
+        if lock(&self.claim.get(py)?.hold).is_none() {
+            return Err(PyAttributeError::new_err(reason.to_owned()));
+        }
+        Err(CallError::from(self.claimed(py)?.start_over(step, reason)).raise(py))
     }
 
     /// Records how the attempt ended. A result is stored unchanged.

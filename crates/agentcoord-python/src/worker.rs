@@ -70,6 +70,13 @@ impl Job {
         self.is_abandoned.load(Ordering::Relaxed)
     }
 
+    /// Says that the handler is about to be cancelled, which is no failure of its steps.
+    fn interrupt(&self, py: Python<'_>) {
+        if let Ok(claim) = self.claim.get(py) {
+            claim.interrupt();
+        }
+    }
+
     /// Reports that the handler has returned, which frees its slot.
     fn finish(&self, py: Python<'_>, mut ending: Ending) -> PyResult<()> {
         // A signal may have reached the handler's subprocesses too, and cut its work short.
@@ -181,6 +188,7 @@ struct Options {
     limit: Option<i64>,
     until_empty: bool,
     until_done: bool,
+    strict: bool,
 }
 
 impl Options {
@@ -209,6 +217,9 @@ impl Options {
         }
         if self.until_done {
             worker = worker.until_done();
+        }
+        if self.strict {
+            worker = worker.strict();
         }
         Ok(worker)
     }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use agentcoord::core::approval::RequestApproval;
 use agentcoord::core::limits;
 use agentcoord::core::time::millis;
-use agentcoord::{ApprovalOutcome, StepKind, WorkflowCall};
+use agentcoord::{ApprovalOutcome, StepKind, StepReplay, WorkflowCall, WorkflowCaller};
 use pyo3::IntoPyObjectExt;
 use pyo3::exceptions::{PyRuntimeError, PyValueError};
 use pyo3::prelude::*;
@@ -30,6 +30,9 @@ type Parts = (Arc<agentcoord::Task>, Arc<WorkflowCall>);
 pub(crate) struct Step {
     /// `None` once it has been closed.
     parts: Owned<Mutex<Option<Parts>>>,
+    /// Identifies this try of the step, as the cause of a failure.
+    #[pyo3(get)]
+    id: String,
 }
 
 impl Step {
@@ -42,16 +45,28 @@ impl Step {
 #[pymethods]
 impl Step {
     #[new]
-    fn open(py: Python<'_>, task: &Task, kind: &str, name: &str, enclosing: Option<&str>) -> PyResult<Py<Self>> {
+    fn open(
+        py: Python<'_>,
+        task: &Task,
+        kind: &str,
+        name: &str,
+        enclosing: Option<String>,
+        is_side_branch: bool,
+    ) -> PyResult<Py<Self>> {
         let kind = StepKind::ALL.into_iter().find(|known| known.word() == kind);
         let kind = kind.ok_or_else(|| PyValueError::new_err("unknown kind of step"))?;
 
+        let mut caller = WorkflowCaller::default();
+        caller.enclosing = enclosing;
+        caller.is_side_branch = is_side_branch;
+
         let task = task.claimed(py)?;
         let call = task
-            .open_call(kind, name, enclosing)
+            .open_call(kind, name, caller)
             .map_err(|error| CallError::from(error).raise(py))?;
+        let id = call.id().to_owned();
         let parts = Owned::new(Mutex::new(Some((task, Arc::new(call)))));
-        to_object(py, Self { parts })
+        to_object(py, Self { parts, id })
     }
 
     /// Ends the call, once any save that it has started is done. This does nothing in a child that was forked inside it.
@@ -67,10 +82,45 @@ impl Step {
         Err(CallError::from(call.fail_task(reason.to_string_lossy())).raise(py))
     }
 
-    /// Returns the saved result, or `None` if the function has to be called.
+    /// Returns the saved result and the saved exception. If there's neither, the function has to be called.
     fn replay(&self, py: Python<'_>) -> PyResult<Call> {
         let (task, call) = self.parts(py)?;
-        Ok(Call::new(async move { Ok(task.replay_step(&call).await?) }))
+        Ok(Call::new(async move {
+            loop {
+                match task.replay_step(&call).await? {
+                    None => return Ok((None, None)),
+                    Some(StepReplay::Result(json)) => return Ok((Some(json), None)),
+                    Some(StepReplay::Exception(json)) => return Ok((None, Some(json))),
+                    Some(_) => task.discard_failure(&call, "it isn't a Python exception")?,
+                }
+            }
+        }))
+    }
+
+    /// Gives up on the exception that `replay` has returned, or raises `Fatal` if the step may not run again.
+    fn discard_failure(&self, py: Python<'_>, reason: &str) -> PyResult<()> {
+        let (task, call) = self.parts(py)?;
+        task.discard_failure(&call, reason)
+            .map_err(|error| CallError::from(error).raise(py))
+    }
+
+    /// Like `close`, this does nothing in a forked child.
+    #[expect(clippy::needless_pass_by_value, reason = "PyO3 can't lend a list")]
+    fn record_exception(
+        &self,
+        py: Python<'_>,
+        exception: String,
+        #[pyo3(from_py_with = from_list)] causes: Vec<String>,
+    ) {
+        if let Ok((_, call)) = self.parts(py) {
+            call.record_exception(exception, &causes);
+        }
+    }
+
+    fn record_cancellation(&self, py: Python<'_>) {
+        if let Ok((_, call)) = self.parts(py) {
+            call.record_cancellation();
+        }
     }
 
     fn save(&self, py: Python<'_>, result: String) -> PyResult<Call> {

@@ -330,7 +330,44 @@ impl RedisEngine {
     /// Same as [`Engine::blobs`].
     pub async fn blobs_with_log(&self, names: &[String], known: Option<Csn>) -> Result<WithLog<Vec<Option<Vec<u8>>>>> {
         let names: Vec<String> = names.iter().map(|name| self.keys.blob(name)).collect();
-        self.read_strings(&names, known).await
+
+        let mut blobs = Vec::with_capacity(names.len());
+        let mut start = 0;
+        for end in self.find_page_breaks(&names).await? {
+            blobs.extend(self.read_strings(&names[start..end], None).await?.answer);
+            start = end;
+        }
+
+        // The events that come with the last page cover the earlier pages too.
+        let mut reply = self.read_strings(&names[start..], known).await?;
+        reply.answer.splice(..0, blobs);
+        Ok(reply)
+    }
+
+    /// Returns where to split a read of blobs. A reply of hundreds of megabytes takes so long that it looks like an outage.
+    async fn find_page_breaks(&self, names: &[String]) -> Result<Vec<usize>> {
+        /// A task has this many texts, and reading them shouldn't cost another round trip.
+        const UNMEASURED_BLOBS: usize = 3;
+        if names.len() <= UNMEASURED_BLOBS {
+            return Ok(Vec::new());
+        }
+
+        let mut pipe = Pipeline::with_capacity(names.len() + 1);
+        for name in names {
+            pipe.strlen(name);
+        }
+        let sizes = self.read::<Vec<usize>>(pipe, None).await.map_err(self.read_error())?;
+
+        let mut breaks = Vec::new();
+        let mut page_bytes = 0;
+        for (index, bytes) in sizes.answer.into_iter().enumerate() {
+            page_bytes += bytes;
+            if page_bytes > agentcoord_core::limits::STEP_BYTES {
+                breaks.push(index);
+                page_bytes = bytes;
+            }
+        }
+        Ok(breaks)
     }
 
     /// Like [`Engine::scan`], but also returns the events after `known`.

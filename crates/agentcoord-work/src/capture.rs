@@ -150,7 +150,7 @@ impl Capture {
                 (*stream, take_labelled_lines(&mut self.held, label))
             }
             Destination::Result => {
-                if self.held.len() <= limits::BLOB_BYTES {
+                if self.held.len() <= limits::STEP_BYTES {
                     self.held.extend_from_slice(chunk);
                 }
                 return None;
@@ -165,7 +165,7 @@ impl Capture {
 
         let result = match format {
             // This is only the start of the output. It stays too long, so that the worker marks it as truncated.
-            _ if self.held.len() > limits::BLOB_BYTES => JsonText::quote(&text),
+            _ if self.held.len() > limits::STEP_BYTES => JsonText::quote(&text),
             _ if text.trim().is_empty() => return None,
             ResultFormat::Json => JsonText::parse_or_quote(text.trim()),
             ResultFormat::Text => JsonText::quote(text.trim_end_matches(['\r', '\n'])),

@@ -152,7 +152,7 @@ pub use task::{
     WorkflowError,
 };
 #[doc(hidden)]
-pub use task::{Fate, WorkflowCall};
+pub use task::{Fate, StepReplay, WorkflowCall, WorkflowCaller};
 pub use temporary::TempWorkspace;
 pub use updates::Updates;
 #[doc(hidden)]

@@ -141,6 +141,7 @@ pub struct LockBuilder {
     wait: Duration,
     mode: LockMode,
     caller: CallSite,
+    pub(crate) is_permit: bool,
 }
 
 impl LockBuilder {
@@ -161,6 +162,7 @@ impl LockBuilder {
             wait: Duration::ZERO,
             mode: LockMode::Exclusive,
             caller: CallSite::Rust(Location::caller()),
+            is_permit: false,
         }
     }
 
@@ -276,10 +278,18 @@ impl LockBuilder {
             outcome => return Err(self.to_error(&request.paths, outcome)),
         };
 
-        let taken = self
+        let handler = self
             .client
-            .held_locks()
-            .add(grant.paths.clone(), self.mode, request.lane.clone(), self.caller);
+            .calling_handler()
+            .filter(|_| !self.is_permit)
+            .map(|handler| handler.token);
+        let taken = self.client.held_locks().add(
+            grant.paths.clone(),
+            self.mode,
+            request.lane.clone(),
+            self.caller,
+            handler,
+        );
         Ok(FileLock {
             client: self.client,
             lane: request.lane,

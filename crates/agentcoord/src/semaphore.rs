@@ -209,7 +209,8 @@ impl PermitBuilder {
     }
 
     fn request(&self, path: String, lane: &str) -> LockBuilder {
-        let request = self.semaphore.client.lock_file(path).lane(lane);
+        let mut request = self.semaphore.client.lock_file(path).lane(lane);
+        request.is_permit = true;
         match &self.intent {
             Some(intent) => request.intent(intent),
             None => request,

@@ -8,10 +8,10 @@ from typing import ParamSpec, TypeVar, cast
 
 from .. import _json, _native
 from .. import _parse as parse
-from .._waiting import resolve, run
+from .._waiting import lane, resolve, run
 from .._new_task import NewTask, encode
 from .._parse import Duration, Timeout
-from .._steps import encode_result, open_step, open_wait
+from .._steps import encode_result, open_step, open_wait, record_failure, replay_failure
 from ..errors import Denied
 from ..records import ApprovalOutcome, TaskOutcome
 
@@ -24,22 +24,35 @@ class WorkflowMethods:
 
     _session: _native.Session
     _task: _native.Task
+    _main_lane: str
 
     def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls `function` and saves its result, unless the task has already saved a step with this name.
 
         After a wait, a retry or a crash, the handler starts from the top, and saved steps return at once. You always
-        get the result as decoded from JSON, so a tuple comes back as a list. Exceptions aren't saved.
+        get the result as decoded from JSON, so a tuple comes back as a list.
 
-        Raises `Fatal` if this run has already used the name, or if the result isn't JSON or exceeds 1 MiB. Raises
+        If the step fails and the handler carries on, later runs get the same exception. If the exception ends the
+        handler, the next attempt calls `function` again, and the task gets its attempts back once that succeeds.
+
+        Raises `Fatal` if this run has already used the name, or if the result isn't JSON or exceeds 8 MiB. Raises
         `LeaseLost` instead of calling `function` if you no longer hold the claim.
         """
-        with open_step(self._task, name) as step:
-            result = run(step.replay())
+        with open_step(self._task, name, lane() == self._main_lane) as step:
+            result, failure = run(step.replay())
+            while failure is not None:
+                replay_failure(self._task, step, name, failure)
+                result, failure = run(step.replay())
+
             if result is None:
                 if not callable(function):
                     step.fail_task("pass the function and then its arguments, instead of calling it")
-                result = encode_result(step, resolve(function(*args, **kwargs)))
+                try:
+                    value = resolve(function(*args, **kwargs))
+                except BaseException as error:
+                    record_failure(step, error)
+                    raise
+                result = encode_result(step, value)
                 run(step.save(result))
         return cast(T, _json.decode(result))
 
@@ -56,7 +69,7 @@ class WorkflowMethods:
         """Asks people once to approve an action, and waits for their decision, in the way that `sleep` describes.
 
         `name` is also the kind of action, and the options are the same as for `request_approval`. Make `payload` and
-        `diff` in a step, because the task fails if they differ on a later run.
+        `diff` in a step, because the task fails if they differ on a later run. Concurrent approvals take turns.
 
         Raises `Denied` unless the action is approved. If you don't catch that, the task fails without a retry.
         """

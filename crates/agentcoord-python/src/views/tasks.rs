@@ -73,7 +73,10 @@ impl Tasks {
         let client = self.session.get().client(py)?;
         let work = async move {
             let id = IdPrefix::parse("id", &id)?;
-            Ok(client.store().await?.tasks().show(&id).await?)
+            let store = client.store().await?;
+            let detail = store.tasks().show(&id).await?;
+            let warnings = store.call_log(&detail.task.id).await?.warnings;
+            Ok((detail, warnings))
         };
         Ok(Call::with_conversion(work, detail_record))
     }
@@ -174,12 +177,13 @@ fn task_record(py: Python<'_>, task: Task) -> PyResult<Object> {
     record("TaskInfo", &task_fields(py, task)?)
 }
 
-fn detail_record(py: Python<'_>, detail: TaskDetail) -> PyResult<Object> {
+fn detail_record(py: Python<'_>, (detail, warnings): (TaskDetail, Vec<String>)) -> PyResult<Object> {
     let fields = fields!(
         py,
         description = detail.description,
         payload = detail.payload,
         result = detail.result,
+        warnings = warnings,
         depends_on = detail.depends_on.into_iter().map(|task| task.key).collect::<Vec<_>>(),
         failed_attempts = list_of(py, detail.failed_attempts, attempt_record)?,
     );

@@ -110,7 +110,7 @@ impl Handlers {
 #[derive(Clone)]
 pub(crate) struct Handler {
     all: Arc<Handlers>,
-    pub(super) token: Token,
+    pub(crate) token: Token,
 }
 
 impl Handler {

@@ -5,6 +5,7 @@ use std::fmt;
 use std::panic::Location;
 use std::sync::Arc;
 
+use agentcoord_core::ids::Token;
 use agentcoord_core::lock::{LockMode, LockPath};
 use agentcoord_core::owner::Lane;
 use parking_lot::Mutex;
@@ -32,6 +33,8 @@ struct HeldLock {
     mode: LockMode,
     lane: Lane,
     call_site: CallSite,
+    /// The claim of the handler that took it. This isn't set for a permit.
+    handler: Option<Token>,
 }
 
 #[derive(Debug, Default)]
@@ -56,7 +59,14 @@ pub(crate) struct HeldLockEntry {
 
 impl HeldLocks {
     /// Records a lock and where it was acquired.
-    pub(crate) fn add(&self, paths: Vec<LockPath>, mode: LockMode, lane: Lane, call_site: CallSite) -> HeldLockEntry {
+    pub(crate) fn add(
+        &self,
+        paths: Vec<LockPath>,
+        mode: LockMode,
+        lane: Lane,
+        call_site: CallSite,
+        handler: Option<Token>,
+    ) -> HeldLockEntry {
         let mut state = self.state.lock();
         state.last_id += 1;
 
@@ -68,6 +78,7 @@ impl HeldLocks {
                 mode,
                 lane,
                 call_site,
+                handler,
             },
         );
         HeldLockEntry {
@@ -96,6 +107,13 @@ impl HeldLocks {
             .locks
             .values()
             .find(|lock| lock.lane.as_str().starts_with(lane.as_str()))?;
+        lock.paths.first().cloned()
+    }
+
+    /// Returns a path that the handler of a claim has locked.
+    pub(crate) fn find_taken_by(&self, claim: Token) -> Option<LockPath> {
+        let state = self.state.lock();
+        let lock = state.locks.values().find(|lock| lock.handler == Some(claim))?;
         lock.paths.first().cloned()
     }
 

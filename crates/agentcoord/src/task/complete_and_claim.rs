@@ -66,7 +66,7 @@ impl Task {
     /// Works out how to record an outcome.
     pub(crate) fn end_request<'a>(&self, outcome: &'a Outcome) -> Result<EndRequest<'a>> {
         let end = match outcome {
-            Ok(result) => EndTask::Complete(self.complete_request(result.clone())),
+            Ok(result) => EndTask::Complete(self.complete_request(result.clone())?),
             Err(failure) => match self.fail_request(failure)? {
                 Some(request) => EndTask::Fail(request),
                 None => return Ok(EndRequest::PutBack(failure)),
@@ -106,7 +106,8 @@ impl CompleteAndClaimBuilder<'_> {
         let Self { task, outcome, claim } = self;
         let client = &task.client;
 
-        match task.end_request(&outcome?)? {
+        let outcome = task.conclude(outcome?).await;
+        match task.end_request(&outcome)? {
             EndRequest::PutBack(failure) => task.put_back(failure).await.map(drop)?,
             EndRequest::Batched(end) => {
                 let next = NextTasks {

@@ -30,10 +30,18 @@ pub(crate) enum RetryPolicy {
 /// The `?` operator converts an error, including an `anyhow::Error`, into a retryable failure whose reason includes the
 /// error's causes. To make that possible, this type doesn't implement `Error` itself. Rust's coherence rules leave out
 /// `Box<dyn Error + Send + Sync>`, so convert that with [`IntoFailure::into_failure`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Eq)]
 pub struct Failure {
     reason: String,
     policy: RetryPolicy,
+    /// The IDs of the failed calls, denied approvals and failed subtasks that it comes from.
+    causes: Vec<String>,
+}
+
+impl PartialEq for Failure {
+    fn eq(&self, other: &Self) -> bool {
+        self.reason == other.reason && self.policy == other.policy
+    }
 }
 
 impl Failure {
@@ -42,6 +50,7 @@ impl Failure {
         Self {
             reason: sanitize_reason(&format!("{reason:#}")),
             policy,
+            causes: Vec::new(),
         }
     }
 
@@ -71,6 +80,26 @@ impl Failure {
         Self::new(reason, RetryPolicy::Snooze(delay))
     }
 
+    /// Says that this failure comes from the error of a step or a wait, so that a retry repeats that call.
+    ///
+    /// `?` does this for you. You only need it if you replace the error, and have saved another step since, as in
+    /// `Failure::snooze(delay, "rate limited").caused_by(error)`.
+    #[must_use]
+    pub fn caused_by(self, error: impl IntoFailure) -> Self {
+        self.with_cause_ids(error.into_failure().causes)
+    }
+
+    /// Like [`Failure::caused_by`], given the IDs of the calls, approvals or subtasks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_cause_ids(self, causes: Vec<String>) -> Self {
+        Self { causes, ..self }
+    }
+
+    pub(crate) fn causes(&self) -> &[String] {
+        &self.causes
+    }
+
     pub(crate) fn wait(wait: Wait) -> Self {
         Self::new(format!("the task is {wait}"), RetryPolicy::Wait(Box::new(wait)))
     }
@@ -78,6 +107,7 @@ impl Failure {
     fn with_causes(error: &dyn Error) -> Self {
         let mut reason = error.to_string();
         let mut policy = RetryPolicy::Retry;
+        let mut causes = Vec::new();
         let mut source = error.source();
 
         while let Some(cause) = source {
@@ -88,11 +118,12 @@ impl Failure {
             }
             if let Some(FailureCause(failure)) = cause.downcast_ref() {
                 policy = failure.policy.clone();
+                causes.clone_from(&failure.causes);
             }
             source = cause.source();
         }
 
-        Self::new(reason, policy)
+        Self::new(reason, policy).with_cause_ids(causes)
     }
 
     pub(crate) fn from_panic(panic: &(dyn Any + Send)) -> Self {
@@ -187,6 +218,12 @@ pub(crate) fn truncate_result(json: String) -> String {
     serde_json::Value::String(start + TRUNCATION_MARKER).to_string()
 }
 
+/// Returns whether a result has the length and the ending that [`truncate_result`] gives it, in every release.
+pub(crate) fn is_truncated(json: &str) -> bool {
+    let lengths = limits::BLOB_BYTES - escaped_len('\0')..=limits::BLOB_BYTES;
+    lengths.contains(&json.len()) && json.trim_end_matches('"').ends_with(TRUNCATION_MARKER)
+}
+
 /// Returns how many bytes a character takes up in a JSON string.
 fn escaped_len(character: char) -> usize {
     match character {
@@ -234,6 +271,7 @@ mod tests {
             let truncated = truncate_result(json);
 
             assert!((limits::BLOB_BYTES - 5..=limits::BLOB_BYTES).contains(&truncated.len()));
+            assert!(is_truncated(&truncated));
             let text: String = serde_json::from_str(&truncated).expect("a JSON string");
             assert_eq!(text.trim_start_matches(unit), TRUNCATION_MARKER);
         }

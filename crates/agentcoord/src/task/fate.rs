@@ -178,7 +178,7 @@ impl Task {
             RetryPolicy::Snooze(delay) => Fate::Released(*delay),
             RetryPolicy::Wait(wait) => Fate::Waiting(Wait::clone(wait)),
             RetryPolicy::Fatal => Fate::Failed(reason),
-            RetryPolicy::Retry if self.attempt() < self.detail.task.max_attempts => {
+            RetryPolicy::Retry if self.counted_attempts() < self.detail.task.max_attempts => {
                 Fate::Retried(reason, self.max_retry_delay())
             }
             RetryPolicy::Retry => Fate::Dead(reason),
@@ -188,7 +188,7 @@ impl Task {
     /// Returns the longest possible retry delay if this attempt fails.
     fn max_retry_delay(&self) -> Duration {
         let backoff = self.detail.task.backoff.unwrap_or_default();
-        Duration::from_millis(backoff.longest_pause(self.attempt()))
+        Duration::from_millis(backoff.longest_pause(self.counted_attempts()))
     }
 
     /// Finds out what became of a claim that's over, given the task's current record.

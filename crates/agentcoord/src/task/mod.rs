@@ -17,7 +17,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use agentcoord_core::Result;
 use agentcoord_core::ids::Token;
 use agentcoord_core::op::Verb;
 use agentcoord_core::owner::{Lane, Owner};
@@ -27,22 +26,25 @@ use agentcoord_core::task::{
 };
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::ParkTask;
+use agentcoord_core::{Result, limits};
 pub use complete_and_claim::CompleteAndClaimBuilder;
 pub(crate) use complete_and_claim::EndRequest;
 pub use failure::{Failure, FailureCause, IntoFailure};
-pub(crate) use failure::{Outcome, RetryPolicy, encode_result, truncate_result};
+pub(crate) use failure::{Outcome, RetryPolicy, encode_result};
 pub(crate) use fate::ClaimStatus;
 pub use fate::Fate;
 pub use outcome::{OutcomeKind, TaskOutcome};
 pub use queue::ClaimBuilder;
 pub(crate) use queue::claim;
-pub use run::{ApprovalOutcome, Call as WorkflowCall, WorkflowError};
+pub(crate) use run::Headway;
+pub use run::{ApprovalOutcome, Call as WorkflowCall, Caller as WorkflowCaller, WorkflowError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 pub use tags::Tags;
 pub use wait::{WaitTaskBuilder, WaitTasksBuilder};
 pub use watch::TaskWatch;
-pub use workflow::{SubtasksBuilder, TaskApprovalBuilder};
+pub(crate) use workflow::WorkerMode;
+pub use workflow::{Replay as StepReplay, SubtasksBuilder, TaskApprovalBuilder};
 
 use crate::audit_entry::Entry;
 use crate::connection::UnreadClaim;
@@ -64,7 +66,8 @@ pub struct Task {
     last_valid_csn: AtomicU64,
     is_completed: AtomicBool,
     releases_on_drop: bool,
-    is_in_worker: AtomicBool,
+    /// Set if a worker is running its handler.
+    worker_mode: OnceLock<WorkerMode>,
     /// Set by the first step or wait.
     run: OnceLock<Arc<run::Run>>,
 }
@@ -104,7 +107,7 @@ impl Task {
             last_valid_csn: AtomicU64::new(0),
             is_completed: AtomicBool::new(false),
             releases_on_drop: false,
-            is_in_worker: AtomicBool::new(false),
+            worker_mode: OnceLock::new(),
             run: OnceLock::new(),
         })
     }
@@ -259,11 +262,16 @@ impl Task {
         self.update(request).await.map(drop)
     }
 
-    /// Reports progress, so that the agent isn't flagged as stuck.
+    /// Reports progress, so that the agent isn't flagged as stuck. A [replay](Task::step) doesn't repeat old reports.
     ///
     /// # Errors
     /// `Stale` if the claim is over.
     pub async fn progress(&self, note: impl Into<String> + Send, percent: Option<u8>) -> Result<()> {
+        if self.is_replaying().await? {
+            self.record_progress();
+            return self.require_claim().await;
+        }
+
         let request = ProgressTask {
             key: self.key(),
             token: self.token(),
@@ -307,7 +315,9 @@ impl Task {
     #[doc(hidden)]
     pub async fn complete_raw(&self, result: Option<String>) -> Result<()> {
         self.require_unhalted()?;
-        self.end(self.complete_request(result)).await?;
+        let request = self.complete_request(result)?;
+        self.conclude_success().await;
+        self.end(request).await?;
         self.is_completed.store(true, Ordering::Relaxed);
         Ok(())
     }
@@ -317,8 +327,20 @@ impl Task {
         self.is_completed.load(Ordering::Relaxed)
     }
 
-    fn complete_request(&self, result: Option<String>) -> CompleteTask {
-        CompleteTask::new(self.key(), self.detail.task.id.clone(), self.token(), result)
+    fn complete_request(&self, result: Option<String>) -> Result<CompleteTask> {
+        let request = CompleteTask::new(self.key(), self.detail.task.id.clone(), self.token(), result);
+        request.check_size(&self.detail.task)?;
+        Ok(request)
+    }
+
+    /// Truncates a result that's too large for this task.
+    pub(crate) fn fit_result(&self, json: String) -> String {
+        let is_subtask = self.detail.task.facts().origin().is_some();
+        if is_subtask && json.len() <= limits::STEP_BYTES {
+            json
+        } else {
+            failure::truncate_result(json)
+        }
     }
 
     /// Records a failed attempt, and returns the task's new status. Pass any error, or a [`Failure`] to control whether
@@ -328,6 +350,7 @@ impl Task {
     /// `Stale` if the claim is over, in which case nothing is written.
     pub async fn fail(&self, failure: impl Into<Failure> + Send) -> Result<TaskStatus> {
         let failure = self.vet_failure(failure.into())?;
+        let failure = self.conclude_failure(failure).await;
         match self.fail_request(&failure)? {
             Some(request) => self.end(request).await,
             None => self.put_back(&failure).await,

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use agentcoord_core::task::{TaskDetail, TaskStatus};
+use agentcoord_core::workflow::oversized_result;
 use agentcoord_core::{Error, Result, Store, boxed};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,8 @@ pub struct TaskOutcome {
     pub title: Option<String>,
     /// How the task finished, or why it hasn't.
     pub kind: OutcomeKind,
+    /// Whether this is a subtask's result that was too large to store whole.
+    pub(super) is_cut: bool,
 }
 
 /// How a task finished, or why it hasn't.
@@ -94,7 +97,8 @@ impl TaskOutcome {
     /// Decodes the task's result. A task that completed without one has `null`, which decodes as `()` or `None`.
     ///
     /// # Errors
-    /// [`Error::NoResult`] if the task didn't complete, and [`Error::Invalid`] if the result isn't a `T`.
+    /// [`Error::NoResult`] if the task didn't complete, and [`Error::Invalid`] if the result isn't a `T`, or was too
+    /// large for a subtask.
     pub fn result<T: DeserializeOwned>(&self) -> Result<T> {
         let json = self.result_json()?;
         serde_json::from_str(json).map_err(|error| {
@@ -107,7 +111,17 @@ impl TaskOutcome {
         })
     }
 
+    /// Fails if this is a subtask's result that was too large to store whole.
+    #[doc(hidden)]
+    pub fn require_whole(&self) -> Result<()> {
+        if self.is_cut {
+            return Err(oversized_result(format!("of subtask {}, which was cut short", self.id)));
+        }
+        Ok(())
+    }
+
     fn result_json(&self) -> Result<&str> {
+        self.require_whole()?;
         match &self.kind {
             OutcomeKind::Completed { result } => Ok(result.as_deref().unwrap_or("null")),
             other => Err(Error::NoResult {
@@ -193,7 +207,12 @@ pub(super) async fn read_outcomes(store: &Store, states: Vec<(String, TaskState)
                 (Some(record.title.clone()), kind)
             }
         };
-        TaskOutcome { id, title, kind }
+        TaskOutcome {
+            id,
+            title,
+            kind,
+            is_cut: false,
+        }
     };
     Ok(states.into_iter().map(to_outcome).collect())
 }

@@ -181,8 +181,8 @@ impl CoordinationClient {
     /// Retries a failed, cancelled or dead task, by returning it to the queue with a full set of attempts. Returns its
     /// new status.
     ///
-    /// It keeps its [saved steps](Task::step). If it stopped at a request that was denied, it asks again, and if it
-    /// stopped at subtasks that failed, it retries them.
+    /// It keeps its [saved steps](Task::step). If a denied request ended it, it asks again, and if failed subtasks
+    /// did, it retries them.
     ///
     /// # Errors
     /// `NotFound` if the task doesn't exist, or `WrongState` if it's completed or hasn't finished yet.

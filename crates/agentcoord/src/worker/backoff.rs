@@ -3,12 +3,14 @@
 //! The worker can't tell an outage from a queue full of bad tasks, except by waiting. So it tries one task after each
 //! pause, and once it has paused for long enough, it blames the tasks and returns to full speed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use agentcoord_core::time::millis;
 use agentcoord_util::duration::format_short;
 use tokio::time::Instant;
+
+use crate::task::Headway;
 
 /// How many different tasks have to fail in a row before the worker backs off.
 const MIN_FAILED_TASKS: usize = 5;
@@ -40,6 +42,8 @@ pub(super) struct Backoff {
     limits: PauseLimits,
     /// The tasks that have failed, up to [`MIN_FAILED_TASKS`] of them.
     failed: BTreeSet<String>,
+    /// The names of the last few steps that failed.
+    failed_steps: VecDeque<String>,
     /// The sum of all pauses.
     total_paused: Duration,
     pause: Duration,
@@ -51,6 +55,7 @@ impl Backoff {
         Self {
             limits,
             failed: BTreeSet::new(),
+            failed_steps: VecDeque::new(),
             total_paused: Duration::ZERO,
             pause: Duration::ZERO,
             resume_at: None,
@@ -75,6 +80,25 @@ impl Backoff {
             tracing::info!("the failures have stopped, so the worker is back to full speed");
         }
         *self = Self::new(self.limits);
+    }
+
+    /// Counts a newly saved step as a success, unless the run then failed at the same step as others. During an outage,
+    /// every task still gets through the steps before the one that needs the provider.
+    pub(super) fn record_headway(&mut self, headway: Headway) {
+        let mut failed_steps = std::mem::take(&mut self.failed_steps);
+        let is_repeated = headway
+            .failed_step
+            .as_ref()
+            .is_some_and(|step| failed_steps.contains(step));
+        if headway.has_saved_step && !is_repeated {
+            self.reset();
+        }
+
+        if let Some(step) = headway.failed_step {
+            failed_steps.push_front(step);
+            failed_steps.truncate(MIN_FAILED_TASKS);
+        }
+        self.failed_steps = failed_steps;
     }
 
     /// Records a failed attempt, and returns whether it starts a pause. `is_recent` is false for a task that was
@@ -133,6 +157,18 @@ mod tests {
 
         backoff.reset();
         assert_eq!(collect_pauses(&mut backoff, 0..6), [1, 2]);
+    }
+
+    #[test]
+    fn a_saved_step_is_a_success_unless_tasks_keep_failing_at_the_next_one() {
+        for (steps, backs_off) in [(20, false), (2, true)] {
+            let mut backoff = Backoff::new(PauseLimits::BATCH);
+            for task in 0..8 {
+                backoff.record_headway(Headway { has_saved_step: true, failed_step: Some((task % steps).to_string()) });
+                collect_pauses(&mut backoff, [task]);
+            }
+            assert_eq!(backoff.resume_at().is_some(), backs_off);
+        }
     }
 
     #[test]

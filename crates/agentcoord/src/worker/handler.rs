@@ -1,15 +1,17 @@
 //! Runs a handler for one task, and stops it if the claim is lost.
 
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tracing::Instrument;
 
 use super::phase::{Phase, Phases};
-use crate::task::{Failure, Fate, Task};
+use crate::task::{Failure, Fate, Task, WorkerMode};
 
 /// How long a slot waits for its handler to be dropped, which can't happen while the handler blocks its thread.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -28,6 +30,7 @@ pub(super) struct Handler {
     pub(super) start: RawHandler,
     /// Whether it returns by itself when its claim is lost. If not, it's dropped at that point.
     pub(super) stops_itself: bool,
+    pub(super) mode: WorkerMode,
 }
 
 /// How a handler's run ended.
@@ -47,11 +50,14 @@ impl Handler {
 
         // A `JoinSet` aborts the handler when it's dropped, which happens before the task is released.
         let mut running = JoinSet::new();
+        task.enter_worker(self.mode);
         let handle = async move {
-            handler_task.enter_worker();
-            let returned = start(Arc::clone(&handler_task), claim_lost).await;
-            handler_task.let_steps_save(&returned).await;
-            returned
+            let handling = AssertUnwindSafe(async { start(Arc::clone(&handler_task), claim_lost).await });
+            let returned = handling
+                .catch_unwind()
+                .await
+                .unwrap_or_else(|panic| Err(Failure::from_panic(&*panic)));
+            handler_task.end_handler(returned).await
         };
         let tracked = task.client().handlers().start(task.token());
         running.spawn(tracked.scope(handle).in_current_span());
@@ -90,13 +96,14 @@ impl Handler {
         match fate {
             Some(fate) => HandlerExit::ClaimEnded(fate),
             None if task.is_completed() => HandlerExit::ClaimEnded(Fate::Completed),
-            // Frameworks wrap and swallow errors, so a wait or a misuse counts whatever the handler has returned.
+            // A wait or a misuse counts even if the handler has been dropped since.
             None => HandlerExit::Returned(task.halt().map_or(result, Err)),
         }
     }
 }
 
 async fn abort(mut running: JoinSet<HandlerResult>, task: &Task) {
+    task.interrupt();
     if tokio::time::timeout(ABORT_TIMEOUT, running.shutdown()).await.is_err() {
         tracing::warn!(
             task = task.id(),

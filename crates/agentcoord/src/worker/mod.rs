@@ -37,7 +37,7 @@ use tokio::task::JoinSet;
 use tracing::Instrument;
 
 use crate::session::{CoordinationClient, ReopeningClient};
-use crate::task::{Failure, Fate, IntoFailure, Tags, Task, encode_result};
+use crate::task::{Failure, Fate, IntoFailure, Tags, Task, WorkerMode, encode_result};
 
 type Signal = Pin<Box<dyn Future<Output = ()> + Send>>;
 
@@ -68,6 +68,7 @@ impl CoordinationClient {
                 until: Until::Stopped,
                 on_fate: Box::new(|_, _| {}),
             },
+            mode: WorkerMode { is_strict: false },
             succession: Succession::Stop,
             until: Box::pin(std::future::pending()),
             release: Box::pin(std::future::pending()),
@@ -124,6 +125,7 @@ impl CoordinationClient {
 pub struct Worker {
     client: CoordinationClient,
     config: SlotConfig,
+    mode: WorkerMode,
     succession: Succession,
     until: Signal,
     release: Signal,
@@ -174,6 +176,17 @@ impl Worker {
     /// tasks that can't start, such as those that depend on a dead task.
     pub fn until_done(mut self) -> Self {
         self.config.until = Until::Done;
+        self
+    }
+
+    /// Fails a task if its handler makes one of these likely mistakes, which otherwise only get a warning:
+    ///
+    /// - A replay changes a list of subtasks, or the description of an approval that has no payload or diff.
+    /// - A wait would release a lock that the handler has taken through the session.
+    /// - A step's error is returned after a later step has run, which has probably undone something.
+    /// - A saved failure can't be replayed, so its step would run again.
+    pub fn strict(mut self) -> Self {
+        self.mode.is_strict = true;
         self
     }
 
@@ -252,7 +265,7 @@ impl Worker {
 
     /// Claims and runs tasks until the worker is stopped. The handler's return value is encoded as JSON and stored as
     /// the task's result. Return `()` for no result. A result of more than 1 MiB is stored as a string that has the
-    /// start of it, and ends in `[truncated]`.
+    /// start of it, and ends in `[truncated]`. A [subtask](Task::subtasks) may return up to 8 MiB.
     ///
     /// Each handler is spawned as a separate task on the current Tokio runtime. It runs in a `tracing` span called
     /// `task`, inside the span that this future runs in. An event in that span reports the outcome.
@@ -326,6 +339,7 @@ impl Worker {
 
         let handler = Handler {
             start,
+            mode: self.mode,
             stops_itself: false,
         };
         self.run_slots(handler).await
@@ -337,6 +351,7 @@ impl Worker {
     pub async fn run_raw(self, start: RawHandler) -> Result<WorkerSummary> {
         let handler = Handler {
             start,
+            mode: self.mode,
             stops_itself: true,
         };
         self.run_slots(handler).await
@@ -350,6 +365,7 @@ impl Worker {
             succession,
             until,
             release,
+            ..
         } = self;
 
         let concurrency = config.concurrency;

@@ -188,6 +188,7 @@ impl Pace {
         {
             state.expect_return(*delay);
         }
+        state.backoff.record_headway(task.headway());
         match fate {
             // A fatal failure is the task's own fault, and a snooze doesn't use up an attempt.
             Fate::Completed | Fate::Failed(_) | Fate::Released(_) => state.backoff.reset(),

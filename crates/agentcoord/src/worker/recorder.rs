@@ -12,7 +12,7 @@ use super::claim_guard::ClaimGuard;
 use super::pace::ClaimPermit;
 use super::phase::{Phase, Phases};
 use crate::session::CoordinationClient;
-use crate::task::{ClaimStatus, EndRequest, Failure, Fate, Outcome, RetryPolicy, Task, truncate_result};
+use crate::task::{ClaimStatus, EndRequest, Failure, Fate, Outcome, RetryPolicy, Task};
 
 /// How often a delegated claim is checked. Nothing wakes the worker when it ends or comes back.
 const DELEGATION_POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -52,7 +52,7 @@ impl Recorder {
             return Ok((Fate::session_ended(), None));
         }
 
-        let mut outcome = outcome.map(|result| result.map(truncate_result));
+        let mut outcome = outcome.map(|result| result.map(|json| guard.task.fit_result(json)));
         let mut ended = self.send_outcome(guard, &outcome, permit).await;
 
         // The backend won't accept this outcome, and retrying wouldn't help.

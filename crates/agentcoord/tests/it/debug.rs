@@ -126,7 +126,8 @@ async fn debug_is_short_and_hides_the_password() {
     check!(client.wait_task(&id), client.wait_tasks(vec![&id; 1_000]));
     check!(
         client.watch_task(id.as_ref()).await.unwrap(),
-        task.open_call(StepKind::Step, "draft", None).unwrap(),
+        task.open_call(StepKind::Step, "draft", agentcoord::WorkflowCaller::default())
+            .unwrap(),
         task.approval("publish", "Publish the draft"),
         task.subtasks("reviews", [NewTask::titled("Review")])
     );

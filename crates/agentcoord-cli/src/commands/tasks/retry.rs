@@ -1,6 +1,6 @@
 //! `tasks retry`.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use agentcoord::Error;
 use agentcoord::core::op::Actor;
@@ -22,11 +22,10 @@ use crate::output::{Answer, IntoAnswer, Page, Render, Total, items};
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(after_help = "\
-A retry keeps the task's saved steps, so they don't run again. If the task stopped at an approval that was denied, it \
-asks again about the same draft. If it stopped at subtasks that failed, it retries those. To redo everything, use \
---from-start.
+A retry keeps the task's saved steps, and resumes at the call that failed. If that was a denied approval, it asks again \
+about the same draft. If it was subtasks, it retries those that failed. To redo more, use --from-step or --from-start.
 
-If an ID is unknown, no task is retried. If a task can't be retried because it's unfinished or completed, the others are \
+If an ID or step is unknown, no task is retried. If a task can't be retried because it's unfinished or completed, the others are \
 still retried, and the exit code is 5.
 
 You can also retry a task that's blocked because one of its dependencies was deleted. The task then runs without that \
@@ -45,6 +44,9 @@ pub(crate) struct Args {
     /// that's waiting for an approval, subtasks or a timer
     #[arg(long)]
     from_start: bool,
+    /// Like --from-start, but only forget this step or wait, and everything that was saved after it
+    #[arg(long, value_name = "NAME", conflicts_with = "from_start")]
+    from_step: Option<String>,
 }
 
 /// The tasks that were retried.
@@ -70,14 +72,20 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
 
     match args.ids.as_slice() {
-        [id] => Ok(retry_one(context, &actor, id, args.from_start).await?.into_answer()),
+        [id] => Ok(retry_one(context, &actor, id, &args).await?.into_answer()),
         _ => Ok(retry_several(context, &actor, args).await?.into_answer()),
     }
 }
 
-async fn retry_one(context: &Context, actor: &Actor, id: &str, from_start: bool) -> Result<OneTask, CliError> {
+async fn retry_one(context: &Context, actor: &Actor, id: &str, args: &Args) -> Result<OneTask, CliError> {
     let known = find_task(context, id).await?.task;
-    let retried = if from_start {
+    let retried = if let Some(step) = &args.from_step {
+        let connection = context.connection().await?;
+        let request = connection.plan_redo(&known.key, step).await?;
+        let redone = change_task(context, actor, &known.key, |_| request).await;
+        connection.finish_cancelling().await;
+        redone
+    } else if args.from_start {
         let restarted = change_task(context, actor, &known.key, |key| RestartTask { key }).await;
         context.connection().await?.finish_cancelling().await;
         restarted
@@ -104,10 +112,22 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
     keys.retain(|key| seen.insert(key.clone()));
 
     let connection = context.connection().await?;
+    // If any of them doesn't have the step, none is retried.
+    let mut redos = HashMap::new();
+    if let Some(step) = &args.from_step {
+        for key in &keys {
+            redos.insert(key.clone(), connection.plan_redo(key, step).await?);
+        }
+    }
+
     let mut items = Vec::new();
     let mut errors = Vec::new();
     for key in keys {
-        let retried = if args.from_start {
+        let retried = if let Some(request) = redos.remove(&key) {
+            let redone = connection.run(actor, request).await;
+            connection.finish_cancelling().await;
+            redone
+        } else if args.from_start {
             let restarted = connection.run(actor, RestartTask { key: key.clone() }).await;
             connection.finish_cancelling().await;
             restarted

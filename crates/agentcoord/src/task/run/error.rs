@@ -26,7 +26,8 @@ pub enum WorkflowError {
         /// Describes the outcome.
         source: FailureCause,
     },
-    /// A step's function returned an error, and nothing was saved. A fatal failure or a snooze keeps its meaning.
+    /// A step's function returned an error, in this run or an earlier one. A fatal failure or a snooze keeps its
+    /// meaning.
     #[error("step `{step}` failed")]
     #[non_exhaustive]
     Failed {

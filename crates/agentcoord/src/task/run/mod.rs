@@ -1,23 +1,25 @@
 //! One run of a handler: the calls that it has made, the ones in progress, and whether it has to end.
 
+mod call;
 mod error;
+mod history;
+mod log;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::fmt::{self, Display};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::fmt::Display;
 
-use agentcoord_core::workflow::{SavedStep, StepKind, Wait, check_name};
-use agentcoord_core::{Error, Result, limits};
-use parking_lot::Mutex;
+use agentcoord_core::Result;
+use agentcoord_core::workflow::{SavedStep, StepKind, check_name};
+use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::sync::{Notify, OnceCell};
+use tokio::time::Instant;
 
+pub use self::call::{Call, Caller};
 pub use self::error::{ApprovalOutcome, WorkflowError};
+pub(super) use self::history::History;
+use self::log::FailedTry;
+pub(super) use self::log::Fault;
 use super::failure::{Failure, RetryPolicy};
-
-/// How long a wait is held up by running steps before it logs that.
-const NOTICE_DELAY: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
 pub(super) struct Run {
@@ -25,21 +27,76 @@ pub(super) struct Run {
     saved: OnceCell<HashMap<String, SavedStep>>,
     // Never held across an await.
     state: Mutex<State>,
-    step_finished: Notify,
+    /// Announces the end of each call, and each new stage.
+    changed: Notify,
+    /// Held while the call log is being stored.
+    pub(super) storing: tokio::sync::Mutex<()>,
+}
+
+/// How close a run is to its end.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stage {
+    /// It has only repeated what earlier runs did.
+    #[default]
+    Replaying,
+    Acting,
+    /// The worker is stopping the handler, so whatever now happens to a step isn't a failure.
+    Interrupted,
+    /// The handler has failed. Its running steps may finish, but no others may start.
+    Draining,
+}
+
+/// What a run has achieved, for the worker's backoff.
+#[derive(Clone, Default)]
+pub(crate) struct Headway {
+    pub(crate) has_saved_step: bool,
+    /// The step that the attempt was spent on.
+    pub(crate) failed_step: Option<String>,
 }
 
 #[derive(Default)]
 struct State {
+    stage: Stage,
+    first_call_at: Option<Instant>,
+    /// Ticks whenever a call is opened or closed.
+    clock: u64,
+    /// How many calls have had each name.
+    tries: HashMap<String, u32>,
     used_names: HashSet<String>,
     /// The used names that earlier runs hadn't saved.
     new_names: HashSet<String>,
+    /// The names of the calls that have ended.
+    passed_names: HashSet<String>,
     running_steps: BTreeSet<String>,
-    open_wait: Option<String>,
+    /// In the order of their turns.
+    open_waits: Vec<(StepKind, String)>,
+    /// Whether any calls have been open side by side.
+    is_concurrent: bool,
+    /// The name of the wait for each denied approval and incomplete subtask, by its short ID.
+    bad_outcomes: HashMap<String, String>,
+    history: History,
+    has_history: bool,
+    /// The steps that were cancelled before the history had been read.
+    early_cancellations: Vec<FailedTry>,
+    headway: Headway,
     /// The wait or the misuse that has ended the run.
     halt: Option<Failure>,
 }
 
 impl State {
+    fn tick(&mut self) -> u64 {
+        self.clock += 1;
+        self.clock
+    }
+
+    /// Returns an open wait that a call of this kind can't be beside. Only approvals can take turns.
+    fn find_rival(&self, kind: StepKind) -> Option<&String> {
+        match (kind, self.open_waits.first()?) {
+            (StepKind::Step, _) | (StepKind::Approval, (StepKind::Approval, _)) => None,
+            (_, (_, name)) => Some(name),
+        }
+    }
+
     /// Returns why a call can't be made.
     fn find_misuse(&self, kind: StepKind, name: &str, enclosing: Option<&str>) -> Option<String> {
         if let Err(error) = check_name(name) {
@@ -50,20 +107,25 @@ impl State {
                 "the step name `{name}` was used twice in one run; in a loop, number it, as in `{name}-1` and `{name}-2`"
             ));
         }
-        if kind == StepKind::Step {
-            return None;
-        }
-
-        if let Some(step) = enclosing.filter(|step| self.running_steps.contains(*step)) {
+        if let Some(step) = enclosing.filter(|_| kind != StepKind::Step) {
             return Some(format!(
                 "`{name}` waits inside step `{step}`, which would have to run again afterwards; move it out of the step"
             ));
         }
-        self.open_wait.as_ref().map(|other| {
+        self.find_rival(kind).map(|other| {
             format!(
                 "`{name}` waits at the same time as `{other}`; wait for one after the other, or give each a subtask"
             )
         })
+    }
+
+    /// Fails if the run is over, apart from the steps that are still running.
+    fn require_running(&self, is_inside_step: bool) -> Result<(), WorkflowError> {
+        match &self.halt {
+            Some(halt) => Err(to_error(halt)),
+            None if self.stage == Stage::Draining && !is_inside_step => Err(WorkflowError::Suspended),
+            None => Ok(()),
+        }
     }
 
     fn halt_fatally(&mut self, reason: impl Display) -> WorkflowError {
@@ -71,6 +133,33 @@ impl State {
             // The first misuse is the one to report.
             Some(earlier) if *earlier.policy() == RetryPolicy::Fatal => to_error(earlier),
             _ => to_error(self.halt.insert(Failure::fatal(reason))),
+        }
+    }
+
+    /// Logs the cancellation of a step whose function hadn't been called. Returns `false` if it has a saved result.
+    fn cancel_unstarted(&mut self, tried: FailedTry) -> bool {
+        let call = &tried.calls[0];
+        if self.history.replay_failure(&tried.step, call).is_some() {
+            self.history.mark_seen(call, tried.seen_at.unwrap_or(self.clock));
+        } else if self.history.is_saved(&tried.step) {
+            return false;
+        } else {
+            self.history.record_failure(tried, &[]);
+        }
+        true
+    }
+
+    fn set_history(&mut self, history: History) {
+        self.history = history;
+        self.has_history = true;
+
+        for tried in std::mem::take(&mut self.early_cancellations) {
+            let step = tried.step.clone();
+            // The handler would go on as if the step hadn't succeeded.
+            if !self.cancel_unstarted(tried) && self.stage < Stage::Interrupted {
+                let reason = format!("step `{step}` was cancelled while its saved result was being read");
+                self.halt.get_or_insert(Failure::retry(reason));
+            }
         }
     }
 }
@@ -83,178 +172,90 @@ fn to_error(halt: &Failure) -> WorkflowError {
 }
 
 impl Run {
-    pub(super) fn open(
-        self: &Arc<Self>,
-        kind: StepKind,
-        name: &str,
-        enclosing: Option<&str>,
-    ) -> Result<Call, WorkflowError> {
-        let mut state = self.state.lock();
-        // Two waits side by side are a misuse even if the first one has already ended the run.
-        let is_second_wait = kind != StepKind::Step && state.open_wait.is_some();
-        if !is_second_wait && let Some(halt) = &state.halt {
-            return Err(to_error(halt));
-        }
-        if let Some(reason) = state.find_misuse(kind, name, enclosing) {
-            return Err(state.halt_fatally(reason));
-        }
+    /// Returns what earlier runs have saved. `read` is only awaited if no other call has done that.
+    pub(super) async fn load(
+        &self,
+        read: impl Future<Output = Result<(Vec<SavedStep>, History)>>,
+    ) -> Result<&HashMap<String, SavedStep>> {
+        let load = async {
+            let (steps, history) = read.await?;
+            self.state.lock().set_history(history);
+            Ok(steps.into_iter().map(|step| (step.name.clone(), step)).collect())
+        };
+        self.saved.get_or_try_init(|| load).await
+    }
 
-        state.used_names.insert(name.to_owned());
-        if kind == StepKind::Step {
-            state.running_steps.insert(name.to_owned());
-        } else {
-            state.open_wait = Some(name.to_owned());
-        }
-        Ok(Call {
-            run: Arc::clone(self),
-            kind,
-            name: name.to_owned(),
-            has_result: AtomicBool::new(false),
-        })
+    /// Returns the history, which is empty until [`Run::load`] has returned.
+    pub(super) fn history(&self) -> MappedMutexGuard<'_, History> {
+        MutexGuard::map(self.state.lock(), |state| &mut state.history)
+    }
+
+    pub(super) fn headway(&self) -> MappedMutexGuard<'_, Headway> {
+        MutexGuard::map(self.state.lock(), |state| &mut state.headway)
     }
 
     pub(super) fn halt(&self) -> Option<Failure> {
         self.state.lock().halt.clone()
     }
 
-    /// Waits until no step is running.
-    pub(super) async fn steps_finished(&self) {
+    /// Ends the run with this failure, unless it has already been ended.
+    pub(super) fn halt_with(&self, failure: Failure) -> WorkflowError {
+        to_error(self.state.lock().halt.get_or_insert(failure))
+    }
+
+    pub(super) fn advance(&self, stage: Stage) {
+        let mut state = self.state.lock();
+        state.stage = state.stage.max(stage);
+        self.changed.notify_waiters();
+    }
+
+    /// Returns whether an earlier run got further than this one has.
+    pub(super) fn is_replaying(&self) -> bool {
+        let state = self.state.lock();
+        let last = state.history.last_saved();
+        state.stage == Stage::Replaying && last.is_some_and(|name| !state.passed_names.contains(name))
+    }
+
+    /// Returns a wait that an earlier run began, and that this one hasn't reached.
+    pub(super) fn find_skipped_wait(&self) -> Option<&String> {
+        let state = self.state.lock();
+        let unfinished = self.saved.get()?.values().filter(|step| step.value.is_none());
+        unfinished
+            .map(|step| &step.name)
+            .filter(|name| !state.tries.contains_key(*name))
+            .min()
+    }
+
+    /// Returns the waits whose denial or failed subtasks have caused a failure.
+    pub(super) fn find_escaped_waits(&self, failure: &Failure) -> BTreeSet<String> {
+        // `?` can't look inside the error of `TaskOutcome::result`, but its text has the subtask's unique ID.
+        let is_named = |id: &str| failure.causes().is_empty() && failure.reason().contains(id);
+
+        let state = self.state.lock();
+        let escaped = state
+            .bad_outcomes
+            .iter()
+            .filter(|(id, _)| failure.causes().contains(id) || is_named(id));
+        escaped.map(|(_, wait)| wait.clone()).collect()
+    }
+
+    async fn wait_until(&self, is_met: impl Fn(&State) -> bool) {
         loop {
-            let finished = self.step_finished.notified();
-            if self.state.lock().running_steps.is_empty() {
+            let changed = self.changed.notified();
+            if is_met(&self.state.lock()) {
                 return;
             }
-            finished.await;
-        }
-    }
-}
-
-/// A step or a wait, which is in progress until this is dropped.
-pub struct Call {
-    run: Arc<Run>,
-    kind: StepKind,
-    name: String,
-    has_result: AtomicBool,
-}
-
-impl fmt::Debug for Call {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Call").field("name", &self.name).finish_non_exhaustive()
-    }
-}
-
-impl Call {
-    pub(super) fn kind(&self) -> StepKind {
-        self.kind
-    }
-
-    /// Returns the step's name.
-    #[must_use]
-    pub fn name(&self) -> &str {
-        &self.name
-    }
-
-    /// Ends the run, and makes the task fail without a retry.
-    pub fn fail_task(&self, reason: impl Display) -> WorkflowError {
-        self.run
-            .state
-            .lock()
-            .halt_fatally(format!("step `{}`: {reason}", self.name))
-    }
-
-    /// Makes an error fatal if another attempt would only repeat it.
-    pub(super) fn escalate(&self, error: WorkflowError) -> WorkflowError {
-        match error {
-            WorkflowError::Backend(
-                error @ (Error::Invalid { .. } | Error::NotFound { .. } | Error::Refused { .. }),
-            ) => self.fail_task(error),
-            other => other,
+            changed.await;
         }
     }
 
-    /// Uses up a step's name. Until then, a step that fails may be tried again in the same run.
-    pub(super) fn keep_name(&self) {
-        self.has_result.store(true, Ordering::Relaxed);
+    /// Waits until no step is running.
+    pub(super) async fn steps_finished(&self) {
+        self.wait_until(|state| state.running_steps.is_empty()).await;
     }
 
-    /// Returns what has been saved under this call's name. `load` reads the task's steps, if no other call has.
-    pub(super) async fn find_saved(
-        &self,
-        load: impl Future<Output = Result<Vec<SavedStep>>>,
-    ) -> Result<Option<&SavedStep>, WorkflowError> {
-        let by_name = |steps: Vec<SavedStep>| steps.into_iter().map(|step| (step.name.clone(), step)).collect();
-        let saved = self
-            .run
-            .saved
-            .get_or_try_init(|| async { load.await.map(by_name) })
-            .await?;
-
-        match saved.get(&self.name) {
-            Some(step) if step.kind == self.kind => Ok(Some(step)),
-            Some(step) => Err(self.fail_task(format!(
-                "an earlier run saved this name with `{}`; give this call another name",
-                step.kind.word()
-            ))),
-            None if saved.len() + self.count_as_new() > limits::SAVED_STEPS => Err(self.fail_task(format!(
-                "a task can have at most {} steps and waits; move some of them into subtasks",
-                limits::SAVED_STEPS
-            ))),
-            None => Ok(None),
-        }
-    }
-
-    /// Returns how many steps this run adds, including this one.
-    fn count_as_new(&self) -> usize {
-        let mut state = self.run.state.lock();
-        state.new_names.insert(self.name.clone());
-        state.new_names.len()
-    }
-
-    /// Waits until the running steps have saved their results. Fails if the run has been halted in the meantime.
-    pub(super) async fn let_steps_finish(&self) -> Result<(), WorkflowError> {
-        if tokio::time::timeout(NOTICE_DELAY, self.run.steps_finished())
-            .await
-            .is_err()
-        {
-            // A wait can't tell that it's inside a step if it's in another thread or task.
-            let steps = Vec::from_iter(self.run.state.lock().running_steps.clone()).join("`, `");
-            tracing::warn!(
-                "`{}` will start to wait once step `{steps}` has finished; if that step has called it, move it out",
-                self.name
-            );
-            self.run.steps_finished().await;
-        }
-        self.run.halt().map_or(Ok(()), |halt| Err(to_error(&halt)))
-    }
-
-    /// Ends the run with a wait, as soon as no step is running.
-    pub(super) async fn suspend(&self, wait: Wait) -> WorkflowError {
-        loop {
-            if let Err(error) = self.let_steps_finish().await {
-                return error;
-            }
-
-            let mut state = self.run.state.lock();
-            if state.running_steps.is_empty() {
-                return to_error(state.halt.get_or_insert(Failure::wait(wait)));
-            }
-        }
-    }
-}
-
-impl Drop for Call {
-    fn drop(&mut self) {
-        let mut state = self.run.state.lock();
-        if self.kind != StepKind::Step {
-            state.open_wait = None;
-            return;
-        }
-
-        state.running_steps.remove(&self.name);
-        if !*self.has_result.get_mut() {
-            state.used_names.remove(&self.name);
-            state.new_names.remove(&self.name);
-        }
-        self.run.step_finished.notify_waiters();
+    /// Waits until the handler has failed.
+    pub(super) async fn draining(&self) {
+        self.wait_until(|state| state.stage == Stage::Draining).await;
     }
 }

@@ -7,7 +7,7 @@ use agentcoord_core::approval::{ApprovalDetail, ApprovalStatus, Consumed, Reques
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::{AskApproval, Awaited, Origin, SavedStep, StepKind};
-use agentcoord_core::{Error, Result, boxed, json};
+use agentcoord_core::{Error, Result, Store, boxed, json};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 use tokio::time::Instant;
@@ -15,13 +15,14 @@ use tokio::time::Instant;
 use crate::connection::Asked;
 use crate::task::Task;
 use crate::task::failure::{Failure, FailureCause};
-use crate::task::run::{ApprovalOutcome, Call, WorkflowError};
+use crate::task::run::{ApprovalOutcome, Call, History, WorkflowError};
 
 impl Task {
     /// Asks people to approve an action, and waits for their decision, in the way that [`Task::sleep`] describes.
     ///
     /// The task only asks once, however often its handler runs. `name` is also the request's kind of action. Make the
-    /// payload in a [step](Task::step), because it has to be the same on every run.
+    /// payload in a [step](Task::step), because it has to be the same on every run. Several approvals can be awaited at
+    /// once, and are asked for in turn.
     ///
     /// ```no_run
     /// # async fn write_draft() -> std::io::Result<String> { Ok(String::new()) }
@@ -57,7 +58,7 @@ impl Task {
         let client = self.patient_client();
         let saved = self.prepare_wait(call).await?;
         let standing = match saved {
-            Some(saved) => self.find_standing_request(saved, &request).await?,
+            Some(saved) => self.find_standing_request(call, saved, &request).await?,
             None => None,
         };
         let is_replay = standing.is_some() && saved.is_some_and(|saved| saved.value.is_some());
@@ -67,6 +68,12 @@ impl Task {
             Some((asked, _)) => self.wait_for_votes(call, &asked).await?,
             None => self.wait_for_votes(call, &self.ask(request).await?).await?,
         };
+
+        let is_approved = decision.status == ApprovalStatus::Approved;
+        self.run().history().record_verdict(call.name(), is_approved);
+        if !is_approved {
+            call.record_bad_outcome(&decision.key);
+        }
 
         // This only records that the task has moved on. Each replay verifies the votes again.
         if !is_replay {
@@ -103,6 +110,7 @@ impl Task {
 
     #[boxed]
     async fn wait_for_votes(&self, call: &Call, asked: &Asked) -> Result<Consumed, WorkflowError> {
+        self.run().history().record_saved(call.name());
         let awaited = Awaited::Approval(asked.id().to_owned());
         self.wait_for(call, awaited, self.read_verdict(asked, None)).await
     }
@@ -118,15 +126,17 @@ impl Task {
     /// again, because the request went badly and someone has retried the task since.
     async fn find_standing_request(
         &self,
+        call: &Call,
         saved: &SavedStep,
         request: &RequestApproval,
-    ) -> Result<Option<(Asked, Consumed)>> {
+    ) -> Result<Option<(Asked, Consumed)>, WorkflowError> {
         let check = async {
             let stored = self.read_request(saved).await?;
             if was_denied_before_retry(saved, &stored) {
                 return Ok(None);
             }
             require_same_action(&stored, request)?;
+            self.check_description(call, &stored, request)?;
 
             let asked = Asked::with_key(
                 stored.approval.key.clone(),
@@ -138,15 +148,58 @@ impl Task {
         };
 
         match check.await {
-            Err(Error::NotFound { .. } | Error::Refused { .. }) if saved.retried_at.is_some() => Ok(None),
+            Err(WorkflowError::Backend(Error::NotFound { .. } | Error::Refused { .. }))
+                if saved.retried_at.is_some() =>
+            {
+                Ok(None)
+            }
             standing => standing,
         }
+    }
+
+    /// Without a payload or a diff, the description is all that people saw.
+    fn check_description(
+        &self,
+        call: &Call,
+        stored: &ApprovalDetail,
+        request: &RequestApproval,
+    ) -> Result<(), WorkflowError> {
+        if request.payload.is_some() || request.diff.is_some() || request.description == stored.approval.description {
+            return Ok(());
+        }
+        let mistake = format!(
+            "its description differs from the one that people saw in approval {}; make the details in a step, and pass \
+             them as the payload. To ask again, run {}",
+            stored.approval.key,
+            self.redo_command(call.name())
+        );
+        self.report_mistake(call, &mistake)
     }
 
     async fn read_request(&self, saved: &SavedStep) -> Result<ApprovalDetail> {
         let id = IdPrefix::parse("approval", &saved.targets.concat())?;
         self.patient_client().store().await?.approvals().show(&id).await
     }
+}
+
+/// Finds out which approvals haven't been granted. A failure is replayed before the handler gets to the answer.
+pub(super) async fn read_verdicts(store: &Store, steps: &[SavedStep], history: &mut History) -> Result<()> {
+    for step in steps.iter().filter(|step| step.kind == StepKind::Approval) {
+        let status = match &step.value {
+            Some(status) => serde_json::from_str(status).ok(),
+            None if !history.has_failures() => continue,
+            None => match store
+                .approvals()
+                .find(&IdPrefix::parse("approval", &step.targets.concat())?)
+                .await
+            {
+                Err(Error::NotFound { .. }) => None,
+                approval => Some(approval?.status),
+            },
+        };
+        history.record_verdict(&step.name, status == Some(ApprovalStatus::Approved));
+    }
+    Ok(())
 }
 
 /// A request that was still open at the time of the retry stands, however it's decided afterwards.
@@ -255,14 +308,14 @@ impl<'a> IntoFuture for TaskApprovalBuilder<'a> {
         } = self;
 
         Box::pin(async move {
-            let call = task.open_wait(StepKind::Approval, &request.action_type)?;
+            let call = task.open_in_rust(StepKind::Approval, &request.action_type)?;
             request.payload = payload.transpose().map_err(|error| call.fail_task(error))?;
 
             let outcome = task.run_approval(&call, request).await?;
             if outcome.status == ApprovalStatus::Approved {
                 return Ok(outcome);
             }
-            let source = FailureCause(Failure::fatal(&outcome));
+            let source = FailureCause(Failure::fatal(&outcome).with_cause_ids(vec![outcome.id.clone()]));
             Err(WorkflowError::Denied { outcome, source })
         })
     }

@@ -4,82 +4,82 @@
 //! only does what's left. The halves that take a `Call` are shared with Python.
 
 mod approval;
+mod ending;
+mod redo;
 mod sleep;
 mod step;
 mod subtasks;
 mod wait;
 
+use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
-use std::time::Duration;
 
-use agentcoord_core::workflow::{SaveStep, SavedStep, StepKind};
-use agentcoord_core::{Error, Noun, Result, boxed};
+use agentcoord_core::ids::Id;
+use agentcoord_core::workflow::{SaveCallLog, SaveStep, SavedStep, StepKind};
+use agentcoord_core::{Error, Noun, Result, Store, boxed, limits};
+use agentcoord_system::quote::shell_quote;
 pub use approval::TaskApprovalBuilder;
+pub use step::Replay;
 pub use subtasks::SubtasksBuilder;
 
 use super::Task;
-use super::failure::{Failure, Outcome, RetryPolicy};
-use super::run::{Call, WorkflowError};
+use super::run::{Call, Caller, History, Run, WorkflowError};
 use crate::session::CoordinationClient;
 
-/// How long a failed handler's other steps get to save their results. They may be the reason that it gave up.
-const TIME_TO_SAVE: Duration = Duration::from_secs(30);
+/// The options of the worker that's running a task's handler.
+#[derive(Clone, Copy)]
+pub(crate) struct WorkerMode {
+    pub(crate) is_strict: bool,
+}
 
 impl Task {
-    /// Opens a call. `enclosing` is the step that contains the caller, if any.
+    /// Opens a call.
     #[doc(hidden)]
-    pub fn open_call(&self, kind: StepKind, name: &str, enclosing: Option<&str>) -> Result<Call, WorkflowError> {
-        self.run.get_or_init(Arc::default).open(kind, name, enclosing)
+    pub fn open_call(&self, kind: StepKind, name: &str, caller: Caller) -> Result<Call, WorkflowError> {
+        Call::open(self.run(), self.id(), kind, name, caller)
     }
 
-    /// Returns the failure that a wait or a fatal misuse has ended this run with.
-    pub(crate) fn halt(&self) -> Option<Failure> {
-        self.run.get()?.halt()
-    }
-
-    /// Returns whether a wait has ended this run.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_suspended(&self) -> bool {
-        self.halt()
-            .is_some_and(|halt| matches!(halt.policy(), RetryPolicy::Wait(_)))
+    fn run(&self) -> &Arc<Run> {
+        self.run.get_or_init(Arc::default)
     }
 
     /// Makes the task's waits end its handler instead of blocking.
-    pub(crate) fn enter_worker(&self) {
-        self.is_in_worker.store(true, Ordering::Relaxed);
+    pub(crate) fn enter_worker(&self, mode: WorkerMode) {
+        self.worker_mode.get_or_init(|| mode);
     }
 
-    /// Gives the steps that a failed handler has left running some time to save their results.
-    pub(crate) async fn let_steps_save(&self, returned: &Outcome) {
-        if let (Some(run), Err(failure)) = (self.run.get(), returned)
-            && *failure.policy() != RetryPolicy::PutBack
-        {
-            // A step that takes longer will run again.
-            drop(tokio::time::timeout(TIME_TO_SAVE, run.steps_finished()).await);
+    fn is_in_worker(&self) -> bool {
+        self.worker_mode.get().is_some()
+    }
+
+    fn is_strict(&self) -> bool {
+        self.worker_mode.get().is_some_and(|mode| mode.is_strict)
+    }
+
+    /// Logs a warning, and adds it to the task, unless an earlier run has.
+    fn warn(&self, warning: &str) {
+        let is_new = self.run().history().warn(warning);
+        if is_new {
+            tracing::warn!("task {}: {warning}", self.id());
         }
     }
 
-    /// Refuses to let the program finish a task whose run has been halted.
-    pub(super) fn require_unhalted(&self) -> Result<()> {
-        let Some(halt) = self.halt() else { return Ok(()) };
-        Err(Error::Refused {
-            policy: "handler_halted",
-            reason: format!(
-                "task {} can't be finished, because its handler has to return: {halt}",
-                self.id()
-            ),
-        })
+    /// Reports a likely mistake. In a strict worker, that fails the task.
+    fn report_mistake(&self, call: &Call, mistake: &str) -> Result<(), WorkflowError> {
+        if self.is_strict() {
+            return Err(call.fail_task(mistake));
+        }
+        self.warn(&format!("step `{}`: {mistake}", call.name()));
+        Ok(())
     }
 
-    /// Returns the failure to record when the program ends the claim itself. After a misuse, the task can only fail for
-    /// good, and after a wait, only the worker may end the claim.
-    pub(super) fn vet_failure(&self, failure: Failure) -> Result<Failure> {
-        match self.halt() {
-            Some(misuse) if *misuse.policy() == RetryPolicy::Fatal => Ok(misuse),
-            _ => self.require_unhalted().map(|()| failure),
-        }
+    /// Returns the command that retries the task from a step.
+    fn redo_command(&self, step: &str) -> String {
+        format!(
+            "`agentcoord tasks retry {} --from-step {}`",
+            self.id(),
+            shell_quote(step)
+        )
     }
 
     /// Returns a client that waits out an outage, because giving up would drop a result that has been paid for.
@@ -99,17 +99,60 @@ impl Task {
         }
     }
 
-    /// Returns what an earlier run has saved for a call. The first call reads all of the task's steps.
+    /// Returns what earlier runs have saved. The first call reads it all.
     #[boxed]
-    async fn find_saved<'a>(&'a self, call: &'a Call) -> Result<Option<&'a SavedStep>, WorkflowError> {
-        let load = async {
-            self.patient_client()
-                .store()
-                .await?
-                .saved_steps(&self.detail.task.id)
-                .await
+    async fn load<'a>(&'a self, client: CoordinationClient) -> Result<&'a HashMap<String, SavedStep>> {
+        let read = async {
+            let store = client.store().await?;
+            let (steps, mut history) = read_history(&store, &self.detail.task.id).await?;
+            history.begin_attempt(self.attempt());
+            approval::read_verdicts(&store, &steps, &mut history).await?;
+            Ok((steps, history))
         };
-        call.find_saved(load).await
+        self.run().load(read).await
+    }
+
+    /// Returns what an earlier run has saved for a call.
+    async fn find_saved(&self, call: &Call) -> Result<Option<&SavedStep>, WorkflowError> {
+        call.find_in(self.load(self.patient_client()).await?)
+    }
+
+    /// Returns whether an earlier run got further than this one has.
+    pub(super) async fn is_replaying(&self) -> Result<bool> {
+        self.load(self.client.clone()).await?;
+        Ok(self.run().is_replaying())
+    }
+
+    /// Lets a call act, once the failures that have led the handler to it are safely stored.
+    async fn start_call(&self, call: &Call) -> Result<(), WorkflowError> {
+        call.start()?;
+        self.store_log().await.map_err(|error| call.escalate(error.into()))
+    }
+
+    /// Stores the call log, if it has changed.
+    #[boxed]
+    async fn store_log(&self) -> Result<()> {
+        let run = self.run();
+        let _storing = run.storing.lock().await;
+        let Some(draft) = run.history().draft()? else {
+            return Ok(());
+        };
+        if draft.entries.len() > limits::STEP_BYTES {
+            let allowed = format!(
+                "at most {} MiB; catch these errors inside their steps",
+                limits::STEP_BYTES >> 20
+            );
+            return Err(Error::invalid(
+                "saved failures",
+                format!("{} bytes", draft.entries.len()),
+                allowed,
+            ));
+        }
+
+        let request = SaveCallLog::new(self.detail.task.id.clone(), self.token(), draft.record, draft.entries);
+        self.patient_client().run(request).await?;
+        run.history().mark_stored(draft.changes);
+        Ok(())
     }
 
     fn save_request(&self, call: &Call) -> SaveStep {
@@ -129,4 +172,10 @@ impl Task {
             current: None,
         }
     }
+}
+
+async fn read_history(store: &Store, task: &Id) -> Result<(Vec<SavedStep>, History)> {
+    let (steps, (record, entries)) = tokio::try_join!(store.saved_steps(task), store.call_log_with_entries(task))?;
+    let history = History::new(&steps, record, entries.as_deref())?;
+    Ok((steps, history))
 }

@@ -22,7 +22,7 @@ impl Task {
     ///   one of the task's locks.
     /// - `Backend` if the claim has been lost.
     pub async fn sleep(&self, name: impl AsRef<str>, duration: Duration) -> Result<(), WorkflowError> {
-        let call = self.open_wait(StepKind::Sleep, name.as_ref())?;
+        let call = self.open_in_rust(StepKind::Sleep, name.as_ref())?;
         self.run_sleep(&call, duration).await
     }
 
@@ -50,6 +50,7 @@ impl Task {
                     .until
             }
         };
+        self.run().history().record_saved(call.name());
 
         let left = self.time_left(until).await?;
         if !left.is_zero() {

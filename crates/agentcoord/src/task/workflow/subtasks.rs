@@ -13,6 +13,7 @@ use futures_util::future::BoxFuture;
 
 use crate::session::timeout_millis;
 use crate::task::Task;
+use crate::task::failure::is_truncated;
 use crate::task::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
 use crate::task::run::{Call, WorkflowError};
 
@@ -71,7 +72,37 @@ impl Task {
         timeout: Duration,
     ) -> Result<Vec<TaskOutcome>, WorkflowError> {
         let outcomes = self.within_session(self.fan_out_once(call, tasks, timeout));
-        outcomes.await.map_err(|error| call.escalate(error))
+        let mut outcomes = outcomes.await.map_err(|error| call.escalate(error))?;
+
+        for outcome in &mut outcomes {
+            match &outcome.kind {
+                OutcomeKind::Completed { result } => outcome.is_cut = result.as_deref().is_some_and(is_truncated),
+                _ => call.record_bad_outcome(&outcome.id),
+            }
+        }
+        Ok(outcomes)
+    }
+
+    /// Records a new list of subtasks, or compares it with the one that the subtasks were created from.
+    async fn check_list(&self, call: &Call, tasks: &[NewTask]) -> Result<(), WorkflowError> {
+        let digest = digest_list(tasks);
+        let saved = self.find_saved(call).await?;
+        let Some(saved) = saved.filter(|saved| saved.value.is_some() || !saved.targets.is_empty()) else {
+            self.run().history().record_subtask_list(call.name(), digest);
+            return Ok(());
+        };
+
+        // An earlier release has only saved the length.
+        let earlier = self.run().history().subtask_list(call.name());
+        if saved.total == count(tasks.len()) && earlier.is_none_or(|earlier| earlier == digest) {
+            return Ok(());
+        }
+        let mistake = format!(
+            "its list of subtasks has changed, so the outcomes belong to the earlier one; make the list in a step. To \
+             use the new list, run {}",
+            self.redo_command(call.name())
+        );
+        self.report_mistake(call, &mistake)
     }
 
     async fn fan_out_once(
@@ -80,6 +111,7 @@ impl Task {
         tasks: Vec<NewTask>,
         timeout: Duration,
     ) -> Result<Vec<TaskOutcome>, WorkflowError> {
+        self.check_list(call, &tasks).await?;
         let saved = self.prepare_wait(call).await?;
         if let Some(saved) = saved
             && let Some(value) = &saved.value
@@ -162,6 +194,7 @@ impl Task {
                     .until
             }
         };
+        self.run().history().record_saved(call.name());
 
         for mut batch in batches {
             batch.after = keys.last().cloned();
@@ -213,6 +246,27 @@ impl Task {
         require_all_stored(&outcomes)?;
         Ok(outcomes)
     }
+}
+
+/// Identifies the work in a list of subtasks. A deploy may change how they're scheduled.
+fn digest_list(tasks: &[NewTask]) -> String {
+    let parts = tasks.iter().flat_map(|task| {
+        // The keys of a hash map come in a different order each time.
+        let payload = task.payload.as_deref().unwrap_or_default();
+        let payload = match serde_json::from_str::<serde_json::Value>(payload) {
+            Ok(mut value) => {
+                value.sort_all_objects();
+                value.to_string()
+            }
+            Err(_) => payload.to_owned(),
+        };
+        [
+            task.title.clone(),
+            task.description.clone().unwrap_or_default(),
+            payload,
+        ]
+    });
+    agentcoord_util::digest::digest(parts)
 }
 
 /// Converts a number of subtasks. One that doesn't fit is refused later, along with any other that's over the limit.
@@ -298,7 +352,7 @@ impl<'a> IntoFuture for SubtasksBuilder<'a> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let call = self.task.open_wait(StepKind::Subtasks, &self.name)?;
+            let call = self.task.open_in_rust(StepKind::Subtasks, &self.name)?;
             self.task.run_subtasks(&call, self.tasks, self.timeout).await
         })
     }
@@ -315,6 +369,7 @@ mod tests {
         let failure = |number| TaskOutcome {
             id: format!("{number:08x}"),
             title: None,
+            is_cut: false,
             kind: OutcomeKind::Failed {
                 status: TaskStatus::Failed,
                 reason: "é".repeat(40),

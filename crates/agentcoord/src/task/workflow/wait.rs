@@ -1,6 +1,5 @@
 //! What the three kinds of wait have in common.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use agentcoord_core::Result;
@@ -19,12 +18,27 @@ impl Task {
             return Ok(saved);
         }
 
-        call.let_steps_finish().await?;
-        match self.client.held_locks().find_in_lane(&self.owner().lane) {
-            Some(path) => Err(call.fail_task(format!(
+        call.wait_for_turn().await?;
+        self.check_locks(call)?;
+        self.run().history().keep_place(call.name());
+        self.start_call(call).await?;
+        Ok(saved)
+    }
+
+    fn check_locks(&self, call: &Call) -> Result<(), WorkflowError> {
+        let locks = self.client.held_locks();
+        let describe = |path| {
+            format!(
                 "a task can't keep its lock on {path} while it waits; release the lock first, and take it again afterwards"
-            ))),
-            None => Ok(saved),
+            )
+        };
+
+        if let Some(path) = locks.find_in_lane(&self.owner().lane) {
+            return Err(call.fail_task(describe(path)));
+        }
+        match locks.find_taken_by(self.token()) {
+            Some(path) if self.is_in_worker() => self.report_mistake(call, &describe(path)),
+            _ => Ok(()),
         }
     }
 
@@ -35,7 +49,7 @@ impl Task {
         awaited: Awaited,
         block: impl Future<Output = Result<T>>,
     ) -> Result<T, WorkflowError> {
-        if self.is_in_worker.load(Ordering::Relaxed) {
+        if self.is_in_worker() {
             let step = call.name().to_owned();
             return Err(call.suspend(Wait { step, awaited }).await);
         }

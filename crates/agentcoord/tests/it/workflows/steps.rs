@@ -14,7 +14,7 @@ use crate::test_env::TestEnv;
 const HOUR: Duration = Duration::from_secs(3_600);
 
 on_both_backends!(
-    steps_match_by_name_and_errors_are_not_saved,
+    steps_match_by_name_and_each_try_keeps_its_outcome,
     errors_keep_their_meaning_inside_anyhow,
     misuse_is_fatal_even_if_it_is_ignored,
     wait_lets_running_steps_save_first,
@@ -22,7 +22,7 @@ on_both_backends!(
     worker_stays_until_its_waiting_task_has_finished,
 );
 
-async fn steps_match_by_name_and_errors_are_not_saved(env: &TestEnv) {
+async fn steps_match_by_name_and_each_try_keeps_its_outcome(env: &TestEnv) {
     let agent = env.session("worker").await.unwrap();
     agent.create_task("job").await.unwrap();
 
@@ -39,6 +39,8 @@ async fn steps_match_by_name_and_errors_are_not_saved(env: &TestEnv) {
         .await
         .unwrap();
     task.step("added by a deploy", ask_model).await.unwrap();
+    let replayed = task.step("draft", ask_model).await.unwrap_err();
+    assert_eq!(Failure::from(replayed), Failure::retry("step `draft` failed: overloaded"));
     assert_eq!(task.step("draft", ask_model).await.unwrap(), draft);
     assert_eq!(task.step("plan", ask_model).await.unwrap(), plan);
 }

@@ -122,7 +122,14 @@ fn describe_wait(task: &TaskView) -> Option<String> {
 }
 
 fn describe_attempt(task: &TaskView) -> String {
-    let attempt = format!("{} of {}", task.attempt, task.max_attempts);
+    let attempt = match task.workflow.as_ref().and_then(|workflow| workflow.refunded_attempts) {
+        Some(refunded) => format!(
+            "{} of {}, with {refunded} given back by steps that recovered",
+            task.attempt,
+            task.max_attempts + refunded
+        ),
+        None => format!("{} of {}", task.attempt, task.max_attempts),
+    };
     match task.crashes {
         0 => attempt,
         n => format!("{attempt} (not counting {n} lost with a worker)"),
@@ -141,7 +148,7 @@ fn describe_progress(task: &TaskView) -> Option<String> {
     }
 }
 
-fn print_section(heading: &str, text: &str, page: &mut Page) {
+pub(super) fn print_section(heading: &str, text: &str, page: &mut Page) {
     page.gap();
     page.line(heading);
     page.block(text, 2);

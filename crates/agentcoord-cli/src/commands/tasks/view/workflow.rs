@@ -13,6 +13,7 @@ use agentcoord::{Error, Result, SavedStep, StepKind, Store};
 use agentcoord_util::text::{shorten_title, truncate};
 use serde::Serialize;
 
+use super::details::print_section;
 use super::{TaskView, status_tone};
 use crate::output::text::count;
 use crate::output::{Grid, Label, Page, Stamp, Tone, ago};
@@ -25,6 +26,15 @@ const MAX_RESULT_CHARS: usize = 120;
 pub(crate) struct WorkflowView {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     saved_steps: Vec<StepView>,
+    /// The latest steps whose failures the handler has caught, and later runs replay.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    failed_steps: Vec<String>,
+    /// The handler's likely mistakes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+    /// How many attempts don't count, because their steps have succeeded since.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) refunded_attempts: Option<u32>,
     #[serde(skip)]
     max_rows: usize,
 }
@@ -71,10 +81,27 @@ impl WorkflowView {
         }
 
         let max_rows = if lists_all { usize::MAX } else { MAX_LISTED_ROWS };
-        Ok(Self { saved_steps, max_rows })
+        let log = store.call_log(&task.id).await?;
+        Ok(Self {
+            saved_steps,
+            failed_steps: log.failed_steps,
+            warnings: log.warnings,
+            refunded_attempts: Some(log.refunded_attempts).filter(|count| *count > 0),
+            max_rows,
+        })
     }
 
     pub(super) fn print(&self, task: &TaskView, page: &mut Page) {
+        if !self.warnings.is_empty() {
+            print_section("warnings", &self.warnings.join("\n"), page);
+        }
+        self.print_steps(task, page);
+        if !self.failed_steps.is_empty() {
+            print_section("saved failures", &self.failed_steps.join(", "), page);
+        }
+    }
+
+    fn print_steps(&self, task: &TaskView, page: &mut Page) {
         if self.saved_steps.is_empty() {
             return;
         }

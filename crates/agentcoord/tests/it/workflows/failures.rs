@@ -1,0 +1,156 @@
+//! Saved failures, as Rust handlers meet them. The Python package's oracle tests the rules that both share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentcoord::core::limits;
+use agentcoord::{Ballot, CoordinationClient, Failure, NewTask, Task, TaskStatus, WorkflowError};
+use agentcoord_testkit::wait;
+use anyhow::Context;
+use tokio::time::timeout;
+
+use super::{ask_model, run_once, step_names, vote};
+use crate::support::find_task;
+use crate::test_env::TestEnv;
+
+on_both_backends!(
+    an_escaped_failure_is_retried_and_refunded,
+    a_strict_worker_keeps_a_failure_that_was_undone,
+    a_retry_reopens_the_subtasks_whose_failure_escaped,
+    approvals_take_turns,
+);
+
+async fn fail_if(task: &Task, name: &str, is_down: bool) -> Result<(), WorkflowError> {
+    task.step(name, async || if is_down { Err("down") } else { Ok(()) }).await
+}
+
+async fn create_job(agent: &CoordinationClient) -> String {
+    let task = NewTask::titled("job").max_attempts(2).backoff(Duration::from_millis(1));
+    agent.create_task(task).await.unwrap().key
+}
+
+async fn claim(agent: &CoordinationClient) -> Task {
+    agent.claim_task([]).await.unwrap().unwrap()
+}
+
+async fn an_escaped_failure_is_retried_and_refunded(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let id = create_job(&agent).await;
+
+    let worker = agent.worker([]).until_empty().run(async |task| {
+        let wrapped = fail_if(&task, "wrapped", task.attempt() == 1).await;
+        task.step("log-1", ask_model).await?;
+        wrapped.context("in a tool")?;
+
+        let replaced = fail_if(&task, "replaced", task.attempt() == 2).await;
+        task.step("log-2", ask_model).await?;
+        replaced.map_err(|error| Failure::retry("no luck").caused_by(error))?;
+
+        fail_if(&task, "panics", task.attempt() == 3).await.unwrap();
+        Ok(())
+    });
+    let summary = wait::for_future("the worker", worker).await.unwrap();
+
+    assert_eq!((summary.retried, summary.completed), (3, 1));
+    assert_eq!(find_task(&agent, &id).await.attempt, 4);
+}
+
+async fn a_strict_worker_keeps_a_failure_that_was_undone(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let id = create_job(&agent).await;
+    let book = async |is_down| {
+        let worker = agent.worker([]).strict().limit(1).run(move |task| async move {
+            task.step("hotel", ask_model).await?;
+            let flight = fail_if(&task, "flight", is_down).await;
+            if flight.is_err() {
+                task.step("cancel-hotel", ask_model).await?;
+            }
+            Ok(flight?)
+        });
+        worker.await.unwrap();
+        find_task(&agent, &id).await
+    };
+
+    assert_eq!(book(true).await.status, TaskStatus::Failed);
+    agent.redrive_task(&id).await.unwrap();
+    assert_eq!(book(false).await.status, TaskStatus::Failed);
+    agent.restart_task_from(&id, "hotel").await.unwrap();
+    assert_eq!(step_names(&agent, &book(false).await).await, ["hotel", "flight"]);
+}
+
+async fn a_retry_reopens_the_subtasks_whose_failure_escaped(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let id = create_job(&agent).await;
+    let handle = async |task: Arc<Task>| {
+        if task.title() == "part" {
+            return Ok(fail_if(&task, "work", task.detail().failed_attempts.is_empty()).await?);
+        }
+        let parts = task.subtasks("parts", [NewTask::titled("part").max_attempts(1)]).await?;
+        task.step("log", ask_model).await?;
+        Ok(parts[0].result::<()>()?)
+    };
+
+    agent.worker([]).until_empty().run(handle).await.unwrap();
+    agent.redrive_task(&id).await.unwrap();
+    assert_eq!(agent.worker([]).until_empty().run(handle).await.unwrap().completed, 2);
+}
+
+async fn approvals_take_turns(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let id = create_job(&agent).await;
+    let handle = async |task: Arc<Task>| {
+        tokio::try_join!(task.approval("a", "Refund A").into_future(), task.approval("b", "Refund B").into_future())?;
+        Ok(())
+    };
+
+    for name in ["a", "b"] {
+        let task = run_once(&agent, &id, handle).await;
+        assert_eq!(task.wait().unwrap().step, name);
+        vote(&agent, &task, Ballot::approve()).await;
+    }
+    assert_eq!(run_once(&agent, &id, handle).await.status, TaskStatus::Completed);
+}
+
+#[tokio::test]
+async fn a_dropped_step_only_runs_again_if_a_replay_does_not_drop_it() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+    create_job(&agent).await;
+
+    for is_replay in [false, true] {
+        let task = claim(&agent).await;
+        let slow = task.step("slow", || {
+            assert!(!is_replay);
+            std::future::pending::<Result<String, Failure>>()
+        });
+        timeout(Duration::from_millis(100), slow).await.unwrap_err();
+        task.step("fallback", ask_model).await.unwrap();
+        task.release().await.unwrap();
+    }
+
+    let task = claim(&agent).await;
+    wait::for_future("the step", task.step("slow", ask_model)).await.unwrap();
+    let log = agent.store().await.unwrap().call_log(&task.detail().task.id).await;
+    assert!(log.unwrap().warnings[0].starts_with("step `slow` runs again"));
+}
+
+#[tokio::test]
+async fn repeated_failures_take_no_room() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+    create_job(&agent).await;
+
+    for is_down in [true, false] {
+        let task = claim(&agent).await;
+        for _ in 0..=limits::SAVED_STEPS {
+            let tried = fail_if(&task, "poll", is_down).await;
+            assert!(matches!(tried, Err(WorkflowError::Failed { .. })));
+        }
+        fail_if(&task, "poll", false).await.unwrap();
+        task.release().await.unwrap();
+
+        let store = agent.store().await.unwrap();
+        let (_, entries) = store.call_log_with_entries(&task.detail().task.id).await.unwrap();
+        assert!(entries.unwrap().len() < 1_000);
+    }
+}

@@ -1,0 +1,69 @@
+"""Traces an exception back to the steps and waits that it comes from."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+
+from ..errors import Denied, Fatal, Snooze, TaskFailed
+
+# The attribute that says which try of a step has raised an exception.
+MARK = "_agentcoord_step"
+
+
+def mark(error: BaseException, call_id: str) -> None:
+    # This also works for a frozen dataclass.
+    vars(error)[MARK] = call_id
+
+
+def is_cancellation(error: BaseException) -> bool:
+    # Importing asyncio just to ask would slow down blocking programs.
+    return isinstance(error, getattr(sys.modules.get("asyncio"), "CancelledError", ()))
+
+
+def group_members(error: BaseException) -> Sequence[BaseException]:
+    """Returns the exceptions in a group, and nothing for any other exception."""
+    # Python 3.10 only has the class in a backport.
+    is_group = any(base.__name__ == "BaseExceptionGroup" for base in type(error).__mro__)
+    return getattr(error, "exceptions", ()) if is_group else ()
+
+
+def find_causes(error: BaseException | None) -> list[str]:
+    """Returns the IDs of the failed steps, denied approvals and failed subtasks that have led to an exception."""
+    causes: list[str] = []
+    seen: set[int] = set()
+    pending = [error]
+
+    while pending:
+        error = pending.pop()
+        if error is None or id(error) in seen:
+            continue
+        seen.add(id(error))
+
+        if cause := _identify(error):
+            causes.append(cause)
+        elif not isinstance(error, Fatal):
+            pending += [_find_earlier(error), *group_members(error)]
+    return causes
+
+
+def _identify(error: BaseException) -> str | None:
+    fields = vars(error)
+    if MARK in fields:
+        return str(fields[MARK])
+    if isinstance(error, Denied) and error.outcome is not None:
+        return error.outcome.id
+    return fields.get("id") if isinstance(error, TaskFailed) else None
+
+
+def _find_earlier(error: BaseException) -> BaseException | None:
+    """Returns an exception's cause. Its context doesn't usually count, because that may have been handled by now."""
+    if error.__cause__ is not None:
+        return error.__cause__
+
+    # Some timeouts, and Python 3.10, replace a cancellation without naming it as the cause.
+    context = error.__context__
+    is_timeout = isinstance(error, TimeoutError) or is_cancellation(error)
+    if isinstance(error, Snooze) or (is_timeout and context is not None and is_cancellation(context)):
+        return context
+    return None

@@ -1,0 +1,76 @@
+"""Keeps API keys out of what's stored about an exception. Its text can quote a URL, a header or a server's reply."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from typing import Any
+
+from .causes import group_members
+from .unsaved import Unsaved
+
+_NAME = re.compile(
+    r"(authorization|cookie|password|secret|(api|access|secret|private|subscription)[-_]?key"
+    r"|(api|access|auth|bot|private|refresh|security|session)[-_]?token)$",
+    re.IGNORECASE,
+)
+# In a URL, `key` and `token` are enough.
+_IN_URL = re.compile(r"[?&][\w-]*(?:key|token|secret|password|sig|signature)=([^&\s]+)|://[^/:]*:([^/@]+)@", re.I)
+
+# Anything shorter is likely to appear in other text by chance.
+_MIN_LENGTH = 12
+_MAX_DEPTH = 4
+
+
+def names_credential(name: object) -> bool:
+    return type(name) is str and _NAME.search(name) is not None
+
+
+def find_credentials(error: BaseException) -> list[str]:
+    """Returns the credentials in the environment, and in an exception, its request and its causes, longest first."""
+    found = [value for name, value in os.environ.items() if names_credential(name) or name.endswith("_TOKEN")]
+    seen: set[int] = set()
+    pending: list[BaseException | None] = [error]
+
+    while pending:
+        current = pending.pop()
+        if current is not None and id(current) not in seen:
+            seen.add(id(current))
+            found += _search(vars(current))
+            found += _search_rejected_input(current)
+            pending += [current.__cause__, current.__context__, *group_members(current)]
+
+    # A header has a scheme before its key, as in `Bearer KEY`.
+    words = {word for value in found for word in value.split() if len(word) >= _MIN_LENGTH}
+    return sorted(words, key=len, reverse=True)
+
+
+def _search_rejected_input(error: Any) -> Iterator[str]:
+    """Searches the input that pydantic quotes, which may be a program's settings."""
+    if type(error).__name__ == "ValidationError":
+        with suppress(Exception):
+            for detail in error.errors():
+                yield from _search({".".join(map(str, detail["loc"])): detail["input"]})
+
+
+def _search(fields: dict[str, Any], depth: int = 0) -> Iterator[str]:
+    for name, value in fields.items():
+        if type(value) is str and names_credential(name):
+            yield value
+        elif type(value) is dict and depth < _MAX_DEPTH:
+            yield from _search(value, depth + 1)
+        elif name in ("request", "_request", "request_info") and type(value) is not Unsaved:
+            # It may not be an HTTP request.
+            with suppress(Exception):
+                yield from (str(text) for header, text in value.headers.items() if names_credential(str(header)))
+                yield from map("".join, _IN_URL.findall(str(value.url)))
+        elif name == "url" and type(value) is str:
+            yield from map("".join, _IN_URL.findall(value))
+
+
+def redact(text: str, credentials: Iterable[str]) -> str:
+    for credential in credentials:
+        text = text.replace(credential, "[redacted]")
+    return text

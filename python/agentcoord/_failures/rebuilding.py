@@ -1,0 +1,182 @@
+"""Rebuilds an exception from what `saving` has stored.
+
+Stored data never causes an import, and an exception's own constructor isn't called.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from datetime import timedelta
+from enum import Enum
+from types import BuiltinFunctionType
+from typing import Any, NoReturn, cast
+
+from .saving import HEADER_CLASS, RESPONSE_CLASSES, TEXT_CLASSES, VALIDATION_CLASS, identify
+from .unsaved import Unsaved
+
+_COLLECTIONS: dict[str, Callable[[Any], object]] = {"list": list, "tuple": tuple, "set": set, "frozenset": frozenset}
+
+
+class CannotRebuild(Exception):
+    """Says what's missing."""
+
+
+def rebuild(text: str, on_missing: Callable[[str], NoReturn]) -> BaseException:
+    """Returns the exception. Any use of a part that wasn't saved calls `on_missing` with a reason."""
+    kind, *parts = json.loads(text)
+    if kind != "exception":
+        raise CannotRebuild("the exception was too large or unusual to save")
+
+    decoder = _Decoder()
+    try:
+        error = decoder.decode_exception(_find_class(*parts[0]), parts[1])
+    except CannotRebuild:
+        raise
+    except Exception as problem:
+        raise CannotRebuild(f"`{parts[0][1]}` can't be created from its attributes") from problem
+    decoder.on_missing = on_missing
+    return error
+
+
+def _give_up(reason: str) -> NoReturn:
+    raise CannotRebuild(reason)
+
+
+class _Decoder:
+    def __init__(self) -> None:
+        self.on_missing: Callable[[str], NoReturn] = _give_up
+
+    def _unsaved(self, place: str) -> Unsaved:
+        return Unsaved(lambda: self.on_missing(f"the handler uses `{place}`, which isn't saved"))
+
+    def _decode(self, saved: Any, place: str) -> Any:
+        if not isinstance(saved, list):
+            return saved
+        try:
+            return self._decode_by_kind(saved, place)
+        except Exception:
+            # That only matters if the handler uses this part.
+            return self._unsaved(place)
+
+    def _decode_by_kind(self, saved: list[Any], place: str) -> object:
+        match saved:
+            case ["bytes", text]:
+                return text.encode("latin-1")
+            case ["dict", pairs]:
+                return {self._decode(key, place): self._decode(item, place) for key, item in pairs}
+            case ["timedelta", seconds]:
+                return timedelta(seconds=seconds)
+            case [kind, items]:
+                return _COLLECTIONS[kind](self._decode(item, place) for item in items)
+            case [kind, name, content]:
+                return self._decode_instance(kind, _find_class(*name), content, place)
+        return self._unsaved(place)
+
+    def _decode_instance(self, kind: str, cls: Any, content: Any, place: str) -> object:
+        if kind == "exception":
+            return self.decode_exception(cls, content)
+        if kind == "text" and identify(cls) in TEXT_CLASSES:
+            return getattr(cls, "fromisoformat", cls)(content)
+        if kind == "response" and identify(cls) in RESPONSE_CLASSES:
+            return self._decode_response(cls, content, place)
+        if kind == "headers" and identify(cls) == HEADER_CLASS:
+            headers = cls()
+            for name, value in content:
+                headers[name] = value
+            return headers
+        if kind == "enum" and issubclass(cls, Enum):
+            return cls(self._decode(content, place))
+        return self._unsaved(place)
+
+    def _decode_response(self, cls: Any, saved: dict[str, Any], place: str) -> object:
+        if identify(cls)[0] == "requests":
+            response = cls()
+            response.status_code = saved["status"]
+            response.headers.update(saved["headers"])
+            vars(response).update(saved["fields"], _content_consumed=True)
+            unsaved = ["request", "url", "elapsed", "cookies"]
+        else:
+            response = cls(saved["status"], headers=[(name.encode(), text.encode()) for name, text in saved["headers"]])
+            unsaved = ["request", "elapsed"]
+
+        response._content = self._decode(saved["body"], f"{place}.content")
+        for name in unsaved:
+            setattr(response, name, self._unsaved(f"{place}.{name}"))
+        return response
+
+    def decode_exception(self, cls: type, saved: dict[str, Any]) -> BaseException:
+        if not issubclass(cls, BaseException):
+            raise CannotRebuild(f"`{cls.__qualname__}` isn't an exception")
+
+        error = self._create_exception(cls, saved)
+        with suppress(Exception):
+            if str(error) == saved["text"]:
+                return error
+
+        # Its text depends on something that wasn't saved.
+        members = {"__module__": cls.__module__, "__qualname__": cls.__qualname__, "__str__": lambda _: saved["text"]}
+        return self._create_exception(type(cls.__name__, (cls,), members), saved)
+
+    def _create_exception(self, cls: Any, saved: dict[str, Any]) -> BaseException:
+        def decode(name: str, value: object) -> Any:
+            return self._decode(value, f"{cls.__name__}.{name.lstrip('_')}")
+
+        args = tuple(decode("args", arg) for arg in saved["args"])
+        if identify(cls) == VALIDATION_CLASS:
+            error = cast(BaseException, _create_validation_error(cls, *decode("errors()", saved["validation"])))
+        else:
+            builtin = next(base for base in cls.__mro__ if isinstance(vars(base).get("__new__"), BuiltinFunctionType))
+            error = cast(BaseException, builtin.__new__(cls, *args))
+
+        # This gets past the `__setattr__` of a frozen dataclass.
+        assign = BaseException.__setattr__
+        assign(error, "args", args)
+        for name, value in saved["slots"].items():
+            assign(error, name, decode(name, value))
+        vars(error).update({name: decode(name, value) for name, value in saved["fields"].items()})
+        if issubclass(type(cause := decode("__cause__", saved["cause"])), BaseException):
+            assign(error, "__cause__", cause)
+        return error
+
+
+def _create_validation_error(cls: Any, title: str, details: list[dict[str, Any]]) -> Any:
+    """Creates pydantic's exception, which keeps its state out of Python's reach."""
+    custom = sys.modules["pydantic_core"].PydanticCustomError
+
+    def to_line(detail: dict[str, Any], is_custom: bool) -> dict[str, Any]:
+        return {**detail, "type": custom(detail["type"], detail["msg"], detail.get("ctx"))} if is_custom else detail
+
+    # Only pydantic's own kinds of error have a URL. Some are worded differently if the input was JSON.
+    lines = [to_line(detail, "url" not in detail) for detail in details]
+    for input_type in ("python", "json"):
+        with suppress(Exception):
+            error = cls.from_exception_data(title, lines, input_type)
+            if [detail["msg"] for detail in error.errors()] == [detail["msg"] for detail in details]:
+                return error
+    return cls.from_exception_data(title, [to_line(detail, True) for detail in details])
+
+
+def _find_class(module: str, name: str) -> type:
+    """Finds a class that the program has already loaded."""
+    found: object = sys.modules.get(module)
+    for part in name.split("."):
+        # `getattr` could make a lazy module import something.
+        found = getattr(found, "__dict__", {}).get(part)
+    if isinstance(found, type):
+        return found
+
+    # A function may have created it, as in botocore. If it has created several, we can't tell which will be caught.
+    matches: set[type] = set()
+    pending: list[type] = [BaseException]
+    while pending:
+        cls = pending.pop()
+        if (cls.__module__, cls.__qualname__) == (module, name):
+            matches.add(cls)
+        else:
+            pending += type.__subclasses__(cls)
+    if len(matches) != 1:
+        raise CannotRebuild(f"`{module}.{name}` isn't defined at the top level of a module that has been imported")
+    return matches.pop()

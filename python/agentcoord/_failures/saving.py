@@ -1,0 +1,156 @@
+"""Encodes an exception as JSON. `rebuilding` does the reverse.
+
+A JSON scalar stands for itself. Any other value is a list that starts with its kind, such as `["tuple", [1, 2]]`.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from contextlib import suppress
+from datetime import timedelta
+from enum import Enum
+from types import MemberDescriptorType
+from typing import Any
+
+from .._json import ExactFloat
+from .causes import MARK, group_members
+from .credentials import find_credentials, names_credential, redact
+
+# The classes that are saved as `str(value)`, by package and name.
+TEXT_CLASSES = {
+    ("datetime", "date"),
+    ("datetime", "datetime"),
+    ("decimal", "Decimal"),
+    ("pathlib", "PosixPath"),
+    ("pathlib", "WindowsPath"),
+    ("uuid", "UUID"),
+}
+RESPONSE_CLASSES = {("httpx", "Response"), ("httpx2", "Response"), ("requests", "Response")}
+HEADER_CLASS = ("http", "HTTPMessage")
+VALIDATION_CLASS = ("pydantic_core", "ValidationError")
+
+_UNSAVED = ["unsaved"]
+_MAX_DEPTH = 24
+_MAX_VALUES = 20_000
+_MAX_ATTRIBUTE_BYTES = 128 * 1024
+_MAX_BYTES = 1024 * 1024
+
+# The body is saved after it has been decoded, so its encoding doesn't apply any more.
+_UNSAFE_HEADER = re.compile(r"auth|cookie|key|secret|session|signature|token(?!s)|location|encoding", re.IGNORECASE)
+
+
+def save(error: BaseException) -> str:
+    """Returns an exception as JSON text. If that's impossible, `rebuild` will say so."""
+    # A class can do anything when it's inspected, which mustn't replace the step's own exception.
+    with suppress(Exception):
+        text = json.dumps(_Encoder(find_credentials(error)).encode(error))
+        if len(text) <= _MAX_BYTES:
+            return text
+    return json.dumps(_UNSAVED)
+
+
+def identify(kind: type) -> tuple[str, str]:
+    return kind.__module__.partition(".")[0], kind.__name__
+
+
+class _Encoder:
+    def __init__(self, credentials: list[str]) -> None:
+        self._credentials = credentials
+        self._path: list[int] = []
+        self._count = 0
+
+    def encode(self, value: object) -> object:
+        self._count += 1
+        if id(value) in self._path or len(self._path) > _MAX_DEPTH or self._count > _MAX_VALUES:
+            return _UNSAVED
+
+        self._path.append(id(value))
+        try:
+            return self._encode_by_type(value)
+        finally:
+            self._path.pop()
+
+    def _encode_by_type(self, value: Any) -> object:
+        # `isinstance` would count as a use of an `Unsaved`.
+        kind = type(value)
+        name = [kind.__module__, kind.__qualname__]
+
+        if value is None or kind in (bool, int, float, ExactFloat):
+            return value
+        if kind is str:
+            return self._redact(value)
+        if kind is bytes:
+            return ["bytes", self._redact(value.decode("latin-1"))]
+        if kind in (list, tuple, set, frozenset):
+            return [kind.__name__, [self.encode(item) for item in value]]
+        if kind is dict:
+            return ["dict", [[self.encode(key), self._encode_field(key, item)] for key, item in value.items()]]
+        if kind is timedelta:
+            return ["timedelta", value.total_seconds()]
+        if issubclass(kind, Enum):
+            return ["enum", name, self.encode(value.value)]
+        if issubclass(kind, BaseException):
+            return ["exception", name, self._encode_exception(value)]
+        if identify(kind) in TEXT_CLASSES:
+            return ["text", name, self._redact(str(value))]
+        if identify(kind) == HEADER_CLASS:
+            return ["headers", name, self._encode_headers(value)]
+        if identify(kind) in RESPONSE_CLASSES:
+            return ["response", name, self._encode_response(value)]
+        return _UNSAVED
+
+    def _redact(self, text: str) -> str:
+        return redact(text, self._credentials)
+
+    def _encode_field(self, name: object, value: object) -> object:
+        # Something like `{"password": "is too short"}` is only a message.
+        is_credential = names_credential(name) and type(value) is str and " " not in value
+        return _UNSAVED if is_credential else self.encode(value)
+
+    def _encode_attribute(self, name: str, value: object) -> object:
+        encoded = self._encode_field(name, value)
+        return encoded if len(json.dumps(encoded)) <= _MAX_ATTRIBUTE_BYTES else _UNSAVED
+
+    def _encode_exception(self, error: Any) -> dict[str, object]:
+        members = group_members(error)
+        saved = {
+            "text": self._redact(str(error)),
+            "args": [self.encode(arg) for arg in ((error.message, list(members)) if members else error.args)],
+            "slots": {name: self._encode_attribute(name, value) for name, value in _read_slots(error).items()},
+            "fields": {name: self._encode_attribute(name, item) for name, item in vars(error).items() if name != MARK},
+            "cause": self.encode(error.__cause__),
+        }
+        if identify(type(error)) == VALIDATION_CLASS:
+            saved["validation"] = self.encode([error.title, error.errors()])
+        return saved
+
+    def _encode_headers(self, headers: Any) -> list[list[str]]:
+        return [[name, self._redact(value)] for name, value in headers.items() if not _UNSAFE_HEADER.search(name)]
+
+    def _encode_response(self, response: Any) -> dict[str, object]:
+        # Asking for `content` could read from the network.
+        body = vars(response).get("_content")
+        is_saved = type(body) is bytes and len(body) <= _MAX_ATTRIBUTE_BYTES // 2
+        return {
+            "status": int(response.status_code),
+            "headers": self._encode_headers(response.headers),
+            "body": self.encode(body) if is_saved else _UNSAVED,
+            "fields": {name: self.encode(vars(response).get(name)) for name in ("reason", "encoding")},
+        }
+
+
+def _read_slots(error: BaseException) -> dict[str, object]:
+    """Returns the attributes that aren't in `vars(error)`, such as an `OSError`'s `errno`."""
+    slots = {}
+    for base in type(error).__mro__:
+        # A group's slots are its arguments, and an `AttributeError` has the whole object that lacked the attribute.
+        if base.__name__ in ("BaseException", "BaseExceptionGroup", "AttributeError"):
+            continue
+        for name, member in vars(base).items():
+            if type(member) is MemberDescriptorType and not name.startswith("__") and hasattr(error, name):
+                value = getattr(error, name)
+                # A built-in slot reads as `None` if it's unset, but prints differently once it's set to that.
+                if value is not None or "__slots__" in vars(base):
+                    slots[name] = value
+    return slots

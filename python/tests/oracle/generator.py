@@ -1,0 +1,67 @@
+"""Generates a handler, as a list of statements for `interpreter`."""
+
+import itertools
+import random
+
+
+def generate(seed):
+    return Generator(seed).program()
+
+
+class Generator:
+    def __init__(self, seed):
+        self.random = random.Random(seed)
+        self.numbers = itertools.count()
+        self.client = "blocking" if seed % 3 == 0 else "asyncio"
+
+    def program(self):
+        return {
+            "client": self.client,
+            "body": self.block(0) + self.block(0),
+            "max_attempts": self.random.choice([3, 12, 12]),
+            # The numbers of the opportunities at which the worker is killed. A third crash would be fatal.
+            "kills": self.random.sample(range(16), self.random.choice([0, 0, 1, 2])),
+        }
+
+    def name(self, kind):
+        return f"{kind}-{next(self.numbers)}"
+
+    def call(self, faults=("down", "down", "missing", "snooze")):
+        """Returns a function that fails a few times, and then works."""
+        fails = self.random.choice([0, 0, 1, 1, 2])
+        return {"name": self.name("step"), "fails": fails, "fault": self.random.choice(faults)}
+
+    def question(self):
+        return {"name": self.name("ask"), "verdict": self.random.choice(["approve", "approve", "reject"])}
+
+    def block(self, depth):
+        return [self.statement(depth) for _ in range(self.random.randint(1, 2))]
+
+    def statement(self, depth):
+        choose = self.random.choice
+        kinds = ["step", "step", "step", "loop", "approval", "sleep", "subtasks"]
+        kinds += ["timeout", "gather", "tools"] if self.client == "asyncio" else []
+        kinds += ["catch", "catch", "catch", "catch", "cleanup"] * (2 - depth)
+
+        match kind := choose(kinds):
+            case "step":
+                return [kind, self.call()]
+            case "timeout":
+                return [kind, self.call(["hang"])]
+            case "loop":
+                return [kind, self.call(), choose([2, 3]), choose([True, False])]
+            case "gather":
+                return [kind, [self.call() for _ in range(3)], choose([True, False])]
+            case "tools":
+                return [kind, [[self.question(), {**self.call(), "fails": 0}] for _ in range(2)]]
+            case "approval":
+                return [kind, self.question()]
+            case "sleep":
+                return [kind, self.name(kind)]
+            case "subtasks":
+                return [kind, self.name(kind), ["works", choose(["works", "works", "fails"])]]
+            case "catch":
+                then = choose(["continue"] * 6 + ["raise", "wrap", "snooze", "fatal"])
+                return [kind, self.block(depth + 1), choose(["all", "all", "down"]), self.block(depth + 1), then]
+            case _:
+                return [kind, self.block(depth + 1), self.block(depth + 1)]

@@ -1,0 +1,141 @@
+"""Runs a generated handler, with either a real task or the model."""
+
+import asyncio
+import sys
+
+from agentcoord import Denied, Fatal, NewTask, Snooze, Suspended, TaskFailed
+
+FAULTS = {"down": ConnectionError, "missing": KeyError, "snooze": lambda text: Snooze(0.001, text)}
+
+
+class World:
+    """Whatever is outside the handler, and outlives its runs."""
+
+    def __init__(self):
+        self.events = []
+
+    def record(self, event):
+        self.events.append(event)
+
+    def count(self, event):
+        return self.events.count(event)
+
+    def maybe_crash(self):
+        pass
+
+
+class Handler:
+    """One run. Its result lists every value and exception that it has seen."""
+
+    def __init__(self, task, world, program):
+        self.task, self.world, self.program = task, world, program
+        self.seen = []
+
+    async def run(self):
+        try:
+            await self.block(self.program["body"])
+        except Exception as error:
+            self.world.record("end of try")
+            # A saved snooze that a denial has followed would go on forever.
+            if self.world.count("end of try") > 30:
+                raise Fatal("endless") from error
+            raise
+        return self.seen
+
+    async def block(self, statements):
+        for kind, *arguments in statements:
+            await getattr(self, kind)(*arguments)
+
+    def function(self, call, is_alone):
+        # Beside other steps, it would be down to chance which of them were in flight.
+        if is_alone:
+            self.world.maybe_crash()
+        self.world.record(call["name"])
+        number = self.world.count(call["name"])
+
+        if number > call["fails"]:
+            return f"{call['name']} worked on call {number}"
+        if call["fault"] == "hang":
+            return asyncio.Event().wait()
+        raise FAULTS[call["fault"]](f"{call['name']} failed on call {number}")
+
+    def call(self, call, is_alone=False):
+        return self.task.step(call["name"], self.function, call, is_alone)
+
+    def note(self, outcome):
+        # These two have IDs in their text.
+        self.seen.append(outcome.status if isinstance(outcome, Denied | TaskFailed) else repr(outcome))
+
+    async def step(self, call):
+        before = self.world.count(call["name"])
+        self.note(await self.call(call, is_alone=True))
+        if self.world.count(call["name"]) > before:
+            self.world.maybe_crash()
+
+    async def timeout(self, call):
+        running = asyncio.ensure_future(self.call(call))
+        await self.world.wait_for_timeout(running, call["name"])
+        running.cancel()
+        try:
+            self.note(await running)
+        except asyncio.CancelledError as cancelled:
+            # Python 3.10 wraps the step's own exception.
+            raise TimeoutError from (cancelled if sys.version_info >= (3, 11) else cancelled.__context__)
+
+    async def loop(self, call, tries, sleeps):
+        for number in range(tries - 1):
+            try:
+                return await self.step(call)
+            except Exception as error:
+                self.note(error)
+            if sleeps:
+                await self.sleep(f"{call['name']}-pause-{number}")
+        await self.step(call)
+
+    async def gather(self, calls, raises):
+        for outcome in await asyncio.gather(*map(self.call, calls), return_exceptions=True):
+            if isinstance(outcome, BaseException if raises else Suspended):
+                raise outcome
+            self.note(outcome)
+
+    async def tools(self, tools):
+        async def use(question, call):
+            try:
+                await self.approval(question)
+            except Denied as denied:
+                return denied
+            return await self.call(call)
+
+        for outcome in await asyncio.gather(*(use(*tool) for tool in tools)):
+            self.note(outcome)
+
+    async def approval(self, question):
+        await self.task.approval(question["name"], question["verdict"])
+
+    async def sleep(self, name):
+        await self.task.sleep(name, 0.02)
+
+    async def subtasks(self, name, titles):
+        for outcome in await self.task.subtasks(name, [NewTask(title, tags="part") for title in titles]):
+            self.note(outcome.result())
+
+    async def catch(self, body, which, handler, then):
+        try:
+            await self.block(body)
+        except {"all": Exception, "down": ConnectionError}[which] as error:
+            self.note(error)
+            await self.block(handler)
+            if then == "wrap":
+                raise RuntimeError("wrapped") from error
+            if then == "fatal":
+                raise Fatal("undone") from error
+            if then == "snooze" and self.world.count("end of try") < 3:
+                raise Snooze(0.001) from None
+            if then != "continue":
+                raise
+
+    async def cleanup(self, body, final):
+        try:
+            await self.block(body)
+        finally:
+            await self.block(final)

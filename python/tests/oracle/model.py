@@ -1,0 +1,107 @@
+"""Runs a handler straight through, in memory. A wait returns at once, so only an error or a snooze starts it again."""
+
+import asyncio
+import inspect
+from dataclasses import dataclass, field
+
+from agentcoord import Denied, Fatal, Snooze, TaskOutcome
+
+from .interpreter import Handler, World
+
+
+@dataclass(eq=False)
+class Failure:
+    step: str
+    error: BaseException
+    followers: list = field(default_factory=list)
+
+    @property
+    def is_cancellation(self):
+        return isinstance(self.error, asyncio.CancelledError)
+
+
+class Model(World):
+    def __init__(self, program):
+        super().__init__()
+        self.results, self.failures, self.seen = {}, [], []
+        self.denials, self.has_failed_subtask = set(), False
+        # How often each step had been called when it timed out, by try. That spares the real run a race with a timer.
+        self.timeouts = {}
+        self.status, self.result = asyncio.run(self.run(program))
+
+    async def run(self, program):
+        charges = []
+        while True:
+            self.seen = []
+            try:
+                return "completed", await Handler(self, self, program).run()
+            except (Fatal, Denied):
+                return "failed", None
+            except Snooze as snooze:
+                self.end_try(snooze)
+            except Exception as error:
+                step = self.end_try(error)
+                charges.append(None if step in self.results else step)
+                if sum(step not in self.results for step in charges) >= program["max_attempts"]:
+                    return "dead", None
+
+    def end_try(self, error):
+        """Forgets some failures, and returns the step that the attempt was spent on."""
+        escaped = None
+        while error and not (escaped := next((one for one in self.seen if one.error is error), None)):
+            error = error.__context__ if isinstance(error, Snooze) else error.__cause__
+            error = None if isinstance(error, Fatal) else error
+
+        forgotten = [one for one in self.failures if not one.followers]
+        if escaped and not self.denials.intersection(escaped.followers):
+            neighbors = [one for one in self.failures if one.followers[:1] == escaped.followers[:1]]
+            forgotten += [one for one in neighbors if one is escaped or one.is_cancellation]
+        self.failures = [one for one in self.failures if one not in forgotten]
+        return escaped.step if escaped else forgotten[-1].step if forgotten else None
+
+    def save(self, name, result, after):
+        if name not in self.results:
+            self.results[name] = result
+            for failure in after:
+                failure.followers.append(name)
+
+    async def step(self, name, function, *arguments):
+        after = list(self.seen)
+        await asyncio.sleep(0)
+        failure = next((one for one in self.failures if one.step == name and one not in self.seen), None)
+        try:
+            if failure and failure.is_cancellation:
+                await asyncio.Event().wait()
+            if failure:
+                raise failure.error
+            if name not in self.results:
+                result = function(*arguments)
+                self.save(name, await result if inspect.isawaitable(result) else result, after)
+            return self.results[name]
+        except BaseException as error:
+            if not failure:
+                self.failures.append(failure := Failure(name, error))
+            failure.error = error
+            self.seen.append(failure)
+            raise
+
+    async def approval(self, name, verdict):
+        self.save(name, None, self.seen)
+        if verdict == "reject":
+            self.denials.add(name)
+            raise Denied("no", status="rejected")
+
+    async def sleep(self, _name, _duration):
+        pass
+
+    async def subtasks(self, name, tasks):
+        self.save(name, None, self.seen)
+        statuses = ["completed" if task.title == "works" else "failed" for task in tasks]
+        self.has_failed_subtask |= "failed" in statuses
+        return [TaskOutcome("", "", status, None, None, "1") for status in statuses]
+
+    async def wait_for_timeout(self, running, name):
+        for _ in range(3):
+            await asyncio.sleep(0)
+        if not running.done():
+            self.timeouts[f"{self.count('end of try')}/{name}"] = self.count(name)

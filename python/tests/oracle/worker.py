@@ -1,0 +1,88 @@
+"""A real worker for generated handlers, which kills itself where they say so."""
+
+import asyncio
+import logging
+import os
+import signal
+import sys
+from pathlib import Path
+
+from agentcoord import CoordinationClient, Fatal, aio
+
+from .interpreter import Handler, World
+
+
+def read_events(task_id):
+    path = Path(f"{task_id}.events")
+    return path.read_text().splitlines() if path.exists() else []
+
+
+class RealWorld(World):
+    def __init__(self, task):
+        self.task = task
+        self.events = read_events(task.id)
+
+    def record(self, event):
+        super().record(event)
+        with open(f"{self.task.id}.events", "a") as file:
+            print(event, file=file)
+
+    def maybe_crash(self):
+        self.record("opportunity")
+        if self.count("opportunity") in self.task.payload["kills"]:
+            os.kill(os.getpid(), signal.SIGKILL)
+
+    async def wait_for_timeout(self, running, name):
+        calls = self.task.payload["timeouts"].get(f"{self.count('end of try')}/{name}")
+        # The limit only ends a run that has already gone wrong.
+        for _ in range(500):
+            await asyncio.wait([running], timeout=0.02)
+            if running.done() or (calls and self.count(name) >= calls):
+                return
+
+
+class Blocking:
+    """Gives a blocking task methods that can be awaited, but never yield."""
+
+    def __init__(self, task):
+        self.task = task
+
+    def __getattr__(self, name):
+        async def call(*arguments):
+            return getattr(self.task, name)(*arguments)
+
+        return call
+
+
+def handle_blocking(task):
+    if task.title == "fails":
+        raise Fatal("as planned")
+    if task.title == "works":
+        return 1
+    try:
+        Handler(Blocking(task), RealWorld(task), task.payload).run().send(None)
+    except StopIteration as returned:
+        return returned.value
+
+
+async def handle_async(task):
+    return await Handler(task, RealWorld(task), task.payload).run()
+
+
+# A worker that saw more tasks fail would back off.
+LIMIT = 4
+
+
+async def work_async():
+    async with aio.CoordinationClient.session("asyncio") as coord:
+        while True:
+            await coord.work(handle_async, "asyncio", limit=LIMIT)
+
+
+if __name__ == "__main__":
+    logging.disable()
+    if sys.argv[1] == "asyncio":
+        asyncio.run(work_async())
+    with CoordinationClient.session("blocking") as coord:
+        while True:
+            coord.work(handle_blocking, ["blocking", "part"], limit=LIMIT)

@@ -1,0 +1,183 @@
+"""A replay raises an exception that the handler can't tell from the original."""
+
+import json
+import subprocess
+import sys
+import threading
+import urllib.request
+from contextlib import suppress
+from decimal import Decimal
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler, HTTPServer
+
+import anthropic
+import httpx
+import openai
+import pydantic
+import pytest
+import requests
+from agentcoord import CoordinationClient, Denied, Snooze
+from agentcoord._failures.rebuilding import CannotRebuild, rebuild
+from journeys import finish
+
+KEY = "sk-test-5f1c9a7be2d04c68"
+
+
+class Provider(BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers.get("content-length", 0)))
+        if "hangs-up" in self.path:
+            return
+        self.send_response(429)
+        for header in [("content-type", "application/json"), ("retry-after", "7"), ("set-cookie", f"id={KEY[8:]}")]:
+            self.send_header(*header)
+        self.end_headers()
+        message = f"{KEY} is over its quota" if "echoes" in self.path else "über the quota"
+        self.wfile.write(json.dumps({"error": {"message": message, "code": "quota"}}).encode())
+
+
+@pytest.fixture
+def url(monkeypatch):
+    monkeypatch.setenv("NO_PROXY", "127.0.0.1")
+    with HTTPServer(("127.0.0.1", 0), Provider) as server:
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}"
+        server.shutdown()
+
+
+@pytest.fixture
+def coord(home):
+    with CoordinationClient.session("amber", backend="sqlite") as session:
+        yield session
+
+
+def ask_openai(url, key=KEY):
+    openai.OpenAI(base_url=url, api_key=key, max_retries=0).chat.completions.create(model="any", messages=[])
+
+
+def ask_anthropic(url):
+    client = anthropic.Anthropic(base_url=url, api_key=KEY, max_retries=0)
+    client.messages.create(model="any", max_tokens=1, messages=[])
+
+
+class Order(pydantic.BaseModel):
+    amount: int = pydantic.Field(gt=0)
+    items: list[str]
+    code: str
+
+    @pydantic.field_validator("code")
+    @classmethod
+    def refuse(cls, _code):
+        raise ValueError("unknown code")
+
+
+class Declined(Exception):
+    def __init__(self, *, amount):
+        super().__init__(f"{amount} was declined")
+        self.amount, self.status, self.lock = amount, HTTPStatus.PAYMENT_REQUIRED, threading.Lock()
+
+
+def throw(error):
+    raise error
+
+
+def read_response(error):
+    return error.response.status_code, error.response.headers["retry-after"], error.response.json(), error.response.text
+
+
+CASES = {
+    "openai": (ask_openai, lambda error: (read_response(error), error.code, error.body, error.status_code)),
+    "anthropic": (ask_anthropic, lambda error: (read_response(error), error.message, error.body)),
+    "connection": (lambda url: ask_openai(f"{url}/hangs-up"), lambda error: repr(error.__cause__)),
+    "httpx": (lambda url: httpx.post(url).raise_for_status(), read_response),
+    "requests": (lambda url: requests.post(url).raise_for_status(), read_response),
+    "requests connection": (lambda url: requests.post(f"{url}/hangs-up"), repr),
+    "urllib": (lambda url: urllib.request.urlopen(url, b""), lambda error: (error.code, error.headers["retry-after"])),
+    "pydantic": (lambda _: Order(amount=0, code="x"), lambda error: (error.json(), error.title)),
+    "pydantic json": (lambda _: Order.model_validate_json('{"items": 1}'), lambda error: error.errors()),
+    "file": (lambda _: open("missing").close(), lambda error: (error.errno, error.filename, error.args)),
+    "json": (lambda _: json.loads("{"), lambda error: (error.pos, error.doc)),
+    "unicode": (lambda _: b"\xff".decode(), lambda error: (error.object, error.start)),
+    "process": (lambda _: subprocess.check_output(["false"]), lambda error: (error.returncode, error.output)),
+    "custom": (lambda _: throw(Declined(amount=Decimal("1.10"))), lambda error: (error.amount, error.status.phrase)),
+    "snooze": (lambda _: throw(Snooze(3, "busy")), lambda error: error.delay),
+}
+if sys.version_info >= (3, 11):
+    from builtins import ExceptionGroup
+
+    CASES["group"] = (lambda _: throw(ExceptionGroup("both", [KeyError(1), OSError(2, "no")])), repr)
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_a_replayed_exception_is_like_the_original(coord, url, case):
+    function, inspect = CASES[case]
+    calls, seen = [], []
+
+    def handle(task):
+        try:
+            task.step("ask", lambda: (calls.append(case), function(url)))
+        except Exception as error:
+            seen.append((type(error), str(error), inspect(error)))
+        task.approval("go-on", "Go on")
+
+    task = finish(coord, handle, strict=True)
+    assert (task.status, task.error, calls) == ("completed", None, [case])
+    original, replayed = seen
+    assert replayed == original
+
+
+def test_no_api_key_reaches_storage(coord, home, url):
+    functions = [
+        lambda: ask_openai(f"{url}/echoes"),
+        lambda: ask_openai(url, f"{KEY}\n"),
+        lambda: ask_anthropic(f"{url}/echoes"),
+        lambda: httpx.post(url, params={"key": KEY}).raise_for_status(),
+        lambda: requests.post(url, params={"api_key": KEY}).raise_for_status(),
+        lambda: Order(api_key=KEY),
+    ]
+
+    def handle(task):
+        for number, function in enumerate(functions):
+            with suppress(Exception):
+                task.step(f"ask-{number}", function)
+        task.approval("go-on", "Go on")
+        task.step("escapes", functions[0])
+
+    assert "[redacted] is over its quota" in finish(coord, handle, strict=True).error
+    # Closing the database in this process would drop SQLite's locks.
+    stored = subprocess.check_output(["find", home.parent, "-type", "f", "-exec", "cat", "{}", "+"])
+    assert b"HTTPStatusError" in stored
+    assert KEY[8:].encode() not in stored
+
+
+@pytest.mark.parametrize("missing", ["class", "attribute"])
+@pytest.mark.parametrize(("strict", "verdict"), [(False, "approve"), (True, "approve"), (False, "reject")])
+def test_a_failure_that_cannot_be_rebuilt_is_repeated_or_refused(coord, missing, strict, verdict):
+    calls, classes = [], []
+
+    def charge():
+        calls.append("charge")
+        raise classes[-1](amount=1)
+
+    def handle(task):
+        classes.append(type("Local", (Declined,), {}) if missing == "class" else Declined)
+        try:
+            task.step("charge", charge)
+        except classes[-1] as error:
+            assert not error.lock.locked()
+        with suppress(Denied):
+            task.approval("go-on", "Go on")
+
+    task = finish(coord, handle, strict=strict, verdict=verdict)
+    if strict or verdict == "reject":
+        assert (task.status, len(calls)) == ("failed", 1) and "inside the step" in task.error
+    else:
+        assert (task.status, task.attempt, len(calls)) == ("completed", 1, 2) and "runs again" in task.warnings[0]
+
+
+@pytest.mark.parametrize("name", [["this", "Error"], ["subprocess", "Popen"]])
+def test_stored_data_cannot_import_or_call_anything(name):
+    saved = {"text": "", "args": ["true"], "slots": {}, "fields": {}, "cause": None}
+    with pytest.raises(CannotRebuild):
+        rebuild(json.dumps(["exception", name, saved]), pytest.fail)
+    assert "this" not in sys.modules

@@ -1,0 +1,80 @@
+"""Waits and crashes don't change what a handler does.
+
+`AGENTCOORD_TEST_SEED` replays one handler, or is the first of `AGENTCOORD_TEST_SEEDS`.
+"""
+
+import os
+import signal
+import subprocess
+import sys
+from collections import Counter
+from pathlib import Path
+
+from agentcoord import NewTask
+from oracle.generator import generate
+from oracle.model import Model
+from oracle.worker import read_events
+
+FIRST = int(os.environ.get("AGENTCOORD_TEST_SEED", 0))
+COUNT = int(os.environ.get("AGENTCOORD_TEST_SEEDS", 1 if "AGENTCOORD_TEST_SEED" in os.environ else 40))
+
+
+def start_worker(client):
+    environment = {**os.environ, "PYTHONPATH": str(Path(__file__).parent)}
+    return subprocess.Popen([sys.executable, "-m", "oracle.worker", client], env=environment)
+
+
+def run_for_real(coord, task_ids):
+    """Votes and replaces dead workers until every task has finished. Returns the number of kills."""
+    workers = {client: start_worker(client) for client in ("blocking", "asyncio")}
+    kills = 0
+    try:
+        for task_id in task_ids:
+            while not coord.wait_task(task_id, timeout=0.05).is_finished:
+                for request in coord.approvals.list(status="pending"):
+                    coord.approvals.vote(request.id, request.description, by="ada", note="as planned")
+                for client, worker in workers.items():
+                    if worker.poll() is not None:
+                        assert worker.returncode == -signal.SIGKILL
+                        workers[client] = start_worker(client)
+                        kills += 1
+    finally:
+        for worker in workers.values():
+            worker.kill()
+            worker.wait()
+    return kills
+
+
+def count_calls_per_try(events):
+    tries = "\n".join(events).split("end of try")
+    return [Counter(name for name in calls.split() if name.startswith("step")) for calls in tries]
+
+
+def test_generated_handlers_behave_as_if_they_ran_straight_through(coord):
+    programs = {seed: generate(seed) for seed in range(FIRST, FIRST + COUNT)}
+    models = {seed: Model(program) for seed, program in programs.items()}
+    task_ids = coord.create_tasks(
+        NewTask(
+            f"seed {seed}",
+            tags=program["client"],
+            payload={**program, "timeouts": models[seed].timeouts},
+            max_attempts=program["max_attempts"],
+            backoff=0.001,
+        )
+        for seed, program in programs.items()
+    )
+    kills = run_for_real(coord, task_ids)
+
+    wrong = []
+    for (seed, model), task in zip(models.items(), map(coord.tasks.get, task_ids), strict=True):
+        expected = (model.status, model.result, count_calls_per_try(model.events))
+        actual = (task.status, task.result, count_calls_per_try(read_events(task.id)))
+        # Every fault of a step passes. This check doesn't rely on the model's rules.
+        must_recover = task.max_attempts > 3 and not model.denials and not model.has_failed_subtask
+        if actual != expected or (must_recover and task.status != "completed" and task.error != "undone"):
+            wrong.append(seed)
+            print(f"seed {seed}: {programs[seed]}\nexpected {expected}\n but got {actual}\n{task.error}\n")
+
+    print(f"{len(wrong)} wrong, {kills} kills, {Counter(model.status for model in models.values())}")
+    assert not wrong
+    assert kills or COUNT < 10

@@ -1,0 +1,281 @@
+"""Retries, likely mistakes and large results. `test_workflows_oracle` covers the rules for failures."""
+
+import asyncio
+import itertools
+import random
+import threading
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import anyio
+import pytest
+from agentcoord import Denied, Fatal, InvalidInput, NewTask, aio
+from clients import PATIENCE
+from journeys import Service, finish, run_once
+
+
+@pytest.mark.parametrize("workspace", ["files"], indirect=True)
+def test_long_workflows_get_through_passing_errors(coord):
+    calls, successes = Counter(), Counter()
+
+    def call(name):
+        calls[name] += 1
+        if random.Random(f"{name}/{calls[name]}").random() < 0.05:
+            raise ConnectionError("overloaded")
+        successes[name] += 1
+
+    def handle(task):
+        for number in range(20):
+            task.step(f"call-{number}", call, f"{task.title}/{number}")
+            if number == 9:
+                task.approval("review", "Go on")
+
+    coord.create_tasks(map(str, range(100)))
+    with ThreadPoolExecutor() as pool:
+        worker = pool.submit(coord.work, handle, until_done=True)
+        with coord.events() as events:
+            while not worker.done():
+                for request in coord.approvals.list(status="pending"):
+                    coord.approvals.vote(request.id, "approve", by="ada")
+                with suppress(TimeoutError):
+                    events.next(0.1)
+
+    print(worker.result())
+    assert worker.result().completed >= 98
+    assert set(successes.values()) == {1}
+
+
+def test_occasional_errors_do_not_slow_a_service_with_reviews(coord, caplog):
+    def handle(task):
+        Service(draft=int(task.title) % 2).step(task, "draft")
+        task.approval("review", "Publish it")
+
+    coord.create_tasks(NewTask(str(number), max_attempts=1) for number in range(14))
+    assert coord.work(handle, limit=14).failed == 7
+    assert "backing off" not in caplog.text
+
+
+def test_a_retry_reopens_the_subtasks_that_ended_the_task(coord):
+    service = Service(b=1)
+
+    def handle(task):
+        if task.title != "job":
+            return service(task.title)
+        outcomes = task.subtasks("pages", [NewTask(page, max_attempts=1) for page in "ab"])
+        stored = [task.step(f"store-{outcome.title}", str, outcome.result()) for outcome in outcomes]
+        raise Fatal(", ".join(stored))
+
+    task = finish(coord, handle)
+    coord.redrive_task(task.id)
+    assert finish(coord, handle, task.id).error == "a 1, b 2"
+
+    # `store-a` depends on the subtasks, although they've been saved again since.
+    coord.redrive_task(task.id, from_step="pages")
+    assert finish(coord, handle, task.id).error == "a 2, b 3"
+
+
+@pytest.mark.parametrize(("escapes", "requests"), [(True, 2), (False, 1)])
+def test_a_retry_only_asks_again_if_the_denial_ended_the_task(coord, escapes, requests):
+    service = Service(think=0 if escapes else 3)
+
+    def handle(task):
+        try:
+            task.approval("refund", "Refund it")
+        except Denied:
+            service.step(task, "think")
+            if escapes:
+                raise
+
+    task = finish(coord, handle, verdict="reject")
+    coord.redrive_task(task.id)
+    assert finish(coord, handle, task.id).status == "completed"
+    assert len(coord.approvals.list()) == requests
+
+
+def test_the_advice_after_a_replayed_failure_works(coord, agentcoord):
+    service = Service(optional=1, search=1)
+
+    def handle(task):
+        found = None
+        with suppress(ConnectionError):
+            service.step(task, "optional")
+        with suppress(Denied):
+            task.approval("extras", "Add the extras")
+        with suppress(ConnectionError):
+            found = service.step(task, "search")
+        return service.step(task, "summary") + found
+
+    task = finish(coord, handle, verdict="reject")
+    assert "optional, search" in agentcoord("tasks", "show", task.id)
+    with pytest.raises(InvalidInput, match="extras, summary, optional, search"):
+        coord.redrive_task(task.id, from_step="serch")
+    assert coord.tasks.get(task.id) == task
+
+    agentcoord(*task.error.split("`")[-2].split()[1:])
+    assert finish(coord, handle, task.id).result == "summary 2search 2"
+    assert (service.calls.count("optional"), len(coord.approvals.list())) == (1, 1)
+
+
+@pytest.mark.parametrize("strict", [False, True])
+@pytest.mark.parametrize("mistake", ["description differs", "list of subtasks", "its lock on", "undid", "reaching"])
+def test_a_likely_mistake_is_reported_or_refused(coord, agentcoord, caplog, mistake, strict):
+    service, runs = Service(flight=1), itertools.count()
+
+    def handle(task):
+        if task.title != "job":
+            return
+        run = next(runs)
+        if mistake == "description differs":
+            task.approval("refund", f"Refund {run}")
+        elif mistake == "list of subtasks":
+            task.subtasks("parts", [NewTask("part", payload=run)])
+        elif mistake == "its lock on":
+            with coord.lock_file("notes.txt"):
+                task.approval("edit", "Edit it")
+        elif mistake == "undid":
+            try:
+                service.step(task, "flight")
+            except ConnectionError:
+                service.step(task, "undo")
+                raise
+        elif run == 0:
+            task.approval("review", "Review it")
+        service.step(task, "act")
+
+    task = finish(coord, handle, strict=strict)
+    if strict and mistake != "reaching":
+        assert task.status == "failed" and mistake in task.error
+        coord.redrive_task(task.id)
+        assert finish(coord, handle, task.id, strict=True).status == "failed"
+        assert "act" not in service.calls
+    else:
+        [warning] = task.warnings
+        assert task.status == "completed" and mistake in warning and caplog.text.count(warning) == 1
+        assert mistake in " ".join(agentcoord("tasks", "show", task.id).split())
+
+
+def test_a_strict_worker_accepts_permits_and_a_pool_that_outlives_an_error(coord):
+    service, is_running, has_finished = Service(first=1), threading.Event(), threading.Event()
+
+    def handle(task):
+        with coord.semaphore("tenant", 1):
+            task.approval("go", f"Reworded in attempt {task.attempt}", payload=1)
+        with ThreadPoolExecutor(2) as pool:
+            pool.submit(task.step, "slow", lambda: is_running.set() or has_finished.wait(PATIENCE))
+            is_running.wait(PATIENCE)
+            first = pool.submit(service.step, task, "first")
+            pool.submit(task.step, "next", has_finished.set)
+        return first.result()
+
+    task = finish(coord, handle, strict=True)
+    assert (task.result, task.warnings) == ("first 2", [])
+
+
+def test_a_task_group_replays_what_had_succeeded_before_it_failed(coord):
+    service, seen = Service(flight=1), []
+
+    async def handle(task):
+        booked, is_booked = [], asyncio.Event()
+
+        async def book_rooms():
+            for number in range(5):
+                booked.append(await service.step(task, f"room-{number}"))
+            await task.step("car", hang)
+
+        async def hang():
+            service("car")
+            is_booked.set()
+            await asyncio.Event().wait()
+
+        async def fly():
+            await is_booked.wait()
+            service("flight")
+
+        with suppress(Exception):
+            async with anyio.create_task_group() as group:
+                group.start_soon(task.step, "flight", fly)
+                group.start_soon(book_rooms)
+        seen.append(len(booked))
+        await task.approval("undo", "Cancel the rooms")
+
+    assert finish(coord, handle, strict=True).status == "completed"
+    assert (seen, len(service.calls)) == ([5, 5], 7)
+
+
+def test_a_denial_that_escapes_leaves_no_other_request(coord):
+    async def handle(task):
+        await asyncio.gather(task.approval("a", "Refund A"), task.approval("b", "Refund B"))
+
+    assert finish(coord, handle, verdict="reject").status == "failed"
+    assert not coord.approvals.list(status="pending")
+
+
+def test_a_shutdown_is_not_a_failure(coord):
+    service, has_started = Service(card=1), asyncio.Event()
+
+    async def invoice():
+        if not has_started.is_set():
+            has_started.set()
+            await asyncio.Event().wait()
+
+    async def handle(task):
+        try:
+            await service.step(task, "card")
+        except ConnectionError:
+            await task.step("invoice", invoice)
+        finally:
+            await task.step("log", str)
+
+    async def interrupt():
+        async with aio.CoordinationClient.session("worker") as worker:
+            await worker.work(handle, until=has_started, grace=0)
+
+    task_id = coord.create_task("job")
+    asyncio.run(interrupt())
+    assert (finish(coord, handle, task_id, strict=True).status, service.calls) == ("completed", ["card"])
+
+
+def test_a_failure_inside_another_step_is_retried_with_it(coord):
+    service = Service(inner=1)
+
+    def handle(task):
+        try:
+            return task.step("outer", service.step, task, "inner")
+        finally:
+            service.step(task, "log")
+
+    assert finish(coord, handle).result == "inner 2"
+
+
+def test_a_replay_does_not_repeat_progress(coord):
+    def handle(task):
+        task.progress("note 1")
+        task.step("draft", str)
+        task.progress("note 2")
+        task.approval("review", "Review it")
+        task.progress("note 3")
+
+    watch = coord.watch_task(task_id := coord.create_task("job"))
+    next(watch)
+    finish(coord, handle, task_id)
+    notes = [task.note for task in watch if task.status == "in_progress" and task.note.startswith("note")]
+    assert notes == ["note 1", "note 2", "note 3"]
+
+
+def test_only_steps_and_subtasks_may_return_eight_mebibytes(coord):
+    most = 8 * 2**20 - len('""')
+
+    def handle(task):
+        if task.title != "job":
+            return "x" * int(task.title)
+        image = task.step("image", lambda: "x" * most)
+        fits, too_large = task.subtasks("parts", [str(most), str(most + 1)])
+        assert len(image) == len(fits.result()) == most
+        raise Fatal(too_large.result()[:10])
+
+    assert "return a reference" in finish(coord, handle, coord.create_task("job", max_attempts=1)).error
+
+    plain = coord.create_task(str(2**20))
+    run_once(coord, handle)
+    assert coord.wait_task(plain).result().endswith("[truncated]")
