@@ -95,6 +95,8 @@ class Task:
 
 class Step:
     id: str
+    after_cancelled: str | None
+    is_log_crowded: bool
     def __init__(
         self, task: Task, kind: records.StepKind, name: str, enclosing: str | None, is_side_branch: bool
     ) -> None: ...

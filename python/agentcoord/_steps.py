@@ -12,7 +12,7 @@ from contextvars import ContextVar
 from . import _json, _native
 from . import _parse as parse
 from ._endings import is_interruption
-from ._failures.causes import find_causes, is_cancellation, mark
+from ._failures.causes import find_causes, is_cancellation, mark, mark_timeout
 from ._failures.rebuilding import CannotRebuild, rebuild
 from ._failures.saving import save
 from .errors import InvalidInput, Suspended
@@ -25,7 +25,10 @@ _enclosing: ContextVar[tuple[_native.Task, str] | None] = ContextVar("agentcoord
 def _open(task: _native.Task, kind: StepKind, name: str, is_side_branch: bool = False) -> closing[_native.Step]:
     owner, enclosing = _enclosing.get() or (None, None)
     name = parse.text("name", name)
-    return closing(_native.Step(task, kind, name, enclosing if owner is task else None, is_side_branch))
+    step = _native.Step(task, kind, name, enclosing if owner is task else None, is_side_branch)
+    if cancelled := step.after_cancelled:
+        mark_timeout(sys.exc_info()[1], cancelled)
+    return closing(step)
 
 
 @contextmanager
@@ -59,7 +62,7 @@ def open_wait(task: _native.Task, kind: StepKind, name: str) -> Generator[_nativ
 def record_failure(step: _native.Step, error: BaseException) -> None:
     """Records the exception of a step's function, unless the function was only interrupted."""
     if not (isinstance(error, Suspended | GeneratorExit) or is_cancellation(error) or is_interruption(error)):
-        step.record_exception(save(error), find_causes(error))
+        step.record_exception(save(error, is_brief=step.is_log_crowded), find_causes(error))
         mark(error, step.id)
 
 

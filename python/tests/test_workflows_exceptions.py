@@ -20,7 +20,7 @@ from agentcoord import CoordinationClient, Denied, Snooze
 from agentcoord._failures.rebuilding import CannotRebuild, rebuild
 from journeys import finish
 
-KEY = "sk-test-5f1c9a7be2d04c68"
+KEY = "testkey-5f1c9a7be2d04c68"
 
 
 class Provider(BaseHTTPRequestHandler):
@@ -134,6 +134,8 @@ def test_no_api_key_reaches_storage(coord, home, url):
         lambda: httpx.post(url, params={"key": KEY}).raise_for_status(),
         lambda: requests.post(url, params={"api_key": KEY}).raise_for_status(),
         lambda: Order(api_key=KEY),
+        lambda: json.loads(f'{{"api_key": "{KEY}",'),
+        lambda: subprocess.check_call(["false", f"Authorization: Bearer {KEY}"]),
     ]
 
     def handle(task):
@@ -173,6 +175,31 @@ def test_a_failure_that_cannot_be_rebuilt_is_repeated_or_refused(coord, missing,
         assert (task.status, len(calls)) == ("failed", 1) and "inside the step" in task.error
     else:
         assert (task.status, task.attempt, len(calls)) == ("completed", 1, 2) and "runs again" in task.warnings[0]
+
+
+def test_a_withheld_header_does_not_read_as_absent(coord, url):
+    def handle(task):
+        try:
+            task.step("ask", ask_openai, url)
+        except openai.RateLimitError as error:
+            error.response.headers.get("Set-Cookie")
+        task.approval("go-on", "Go on")
+
+    assert "uses `Set-Cookie`" in finish(coord, handle, strict=True).error
+
+
+def test_large_error_pages_do_not_fill_the_log(coord):
+    response = httpx.Response(404, content=b"x" * 60_000, request=httpx.Request("GET", "http://localhost/"))
+
+    def handle(task):
+        for number in range(150):
+            try:
+                task.step(f"page-{number}", response.raise_for_status)
+            except httpx.HTTPStatusError as error:
+                assert error.response.status_code == 404
+        task.approval("go-on", "Go on")
+
+    assert finish(coord, handle, strict=True).status == "completed"
 
 
 @pytest.mark.parametrize("name", [["this", "Error"], ["subprocess", "Popen"]])

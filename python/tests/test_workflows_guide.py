@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 from agentcoord import CoordinationClient, NewTask, Task
 from clients import PATIENCE
+from journeys import Service, finish
 
 ROOT = Path(__file__).parents[2]
 BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/workflows.md").read_text(), re.DOTALL)
@@ -68,7 +69,8 @@ def test_open_reviews_do_not_stop_the_example_service(coord, agentcoord):
 
 
 def test_a_trip_that_was_undone_stays_undone(coord):
-    calls = []
+    service = Service(cancel=1)
+    calls = service.calls
 
     def book_flight(_trip):
         calls.append("flight")
@@ -77,14 +79,14 @@ def test_a_trip_that_was_undone_stays_undone(coord):
     book_trip = load(
         "book_trip",
         book_hotel=lambda _: calls.append("hotel"),
-        cancel_hotel=lambda _: calls.append("cancel"),
+        cancel_hotel=lambda _: service("cancel"),
         book_flight=book_flight,
         SoldOut=LookupError,
     )
-    task_id = coord.create_task("trip")
+    task_id = coord.create_task("trip", backoff=0.001)
     for _ in range(2):
-        coord.work(book_trip, limit=1, strict=True)
-        assert (coord.tasks.get(task_id).error, calls) == ("there's no flight", ["hotel", "flight", "cancel"])
+        assert finish(coord, book_trip, task_id, strict=True).error == "there's no flight"
+        assert calls == ["hotel", "flight", "cancel", "cancel"]
         coord.redrive_task(task_id)
 
 

@@ -10,8 +10,9 @@ from contextlib import suppress
 
 import anyio
 import pytest
-from agentcoord import Denied, Fatal, InvalidInput, NewTask, aio
+from agentcoord import CoordinationClient, Denied, Fatal, InvalidInput, NewTask, Snooze, aio
 from clients import PATIENCE
+from conftest import start_redis
 from journeys import Service, finish, run_once
 
 
@@ -56,21 +57,22 @@ def test_occasional_errors_do_not_slow_a_service_with_reviews(coord, caplog):
     assert "backing off" not in caplog.text
 
 
-def test_a_retry_reopens_the_subtasks_that_ended_the_task(coord):
+@pytest.mark.parametrize("is_read_in_step", [False, True])
+def test_a_retry_reopens_the_subtasks_that_ended_the_task(coord, is_read_in_step):
     service = Service(b=1)
 
     def handle(task):
         if task.title != "job":
             return service(task.title)
         outcomes = task.subtasks("pages", [NewTask(page, max_attempts=1) for page in "ab"])
-        stored = [task.step(f"store-{outcome.title}", str, outcome.result()) for outcome in outcomes]
+        stored = [task.step(one.title, one.result if is_read_in_step else one.result().strip) for one in outcomes]
         raise Fatal(", ".join(stored))
 
     task = finish(coord, handle)
     coord.redrive_task(task.id)
     assert finish(coord, handle, task.id).error == "a 1, b 2"
 
-    # `store-a` depends on the subtasks, although they've been saved again since.
+    # Step `a` depends on the subtasks, although they've been saved again since.
     coord.redrive_task(task.id, from_step="pages")
     assert finish(coord, handle, task.id).error == "a 2, b 3"
 
@@ -91,6 +93,7 @@ def test_a_retry_only_asks_again_if_the_denial_ended_the_task(coord, escapes, re
     coord.redrive_task(task.id)
     assert finish(coord, handle, task.id).status == "completed"
     assert len(coord.approvals.list()) == requests
+    assert (bool(task.warnings), coord.tasks.get(task.id).warnings) == (escapes, [])
 
 
 def test_the_advice_after_a_replayed_failure_works(coord, agentcoord):
@@ -203,6 +206,44 @@ def test_a_task_group_replays_what_had_succeeded_before_it_failed(coord):
     assert (seen, len(service.calls)) == ([5, 5], 7)
 
 
+def test_a_replayed_denial_does_not_overtake_the_tool_beside_it(coord):
+    seen = []
+
+    async def handle(task):
+        booked = []
+
+        async def book(name):
+            await task.approval(f"allow-{name}", "Book it")
+            booked.extend([await task.step(f"{name}-{number}", str) for number in range(5)])
+
+        with suppress(Denied):
+            await asyncio.gather(book("hotel"), book("flight"))
+        seen.append(len(booked))
+        await task.approval("undo", "Cancel the bookings")
+
+    task_id = coord.create_task("job")
+    run_once(coord, handle)
+    coord.approvals.vote(coord.approvals.list()[0].id, "approve", by="ada")
+    finish(coord, handle, task_id, verdict="reject")
+    assert seen == [5, 5]
+
+
+def test_a_timeout_around_a_task_group_is_retried(coord):
+    async def ask(task):
+        async with anyio.create_task_group() as group:
+            for name in "ab":
+                group.start_soon(task.step, name, asyncio.sleep, PATIENCE if task.attempt == 1 else 0)
+
+    async def handle(task):
+        try:
+            await asyncio.wait_for(ask(task), 0.1 if task.attempt == 1 else None)
+        finally:
+            await task.step("log", str)
+
+    task = finish(coord, handle)
+    assert (task.status, task.attempt) == ("completed", 2) and "runs again" not in str(task.warnings)
+
+
 def test_a_denial_that_escapes_leaves_no_other_request(coord):
     async def handle(task):
         await asyncio.gather(task.approval("a", "Refund A"), task.approval("b", "Refund B"))
@@ -279,3 +320,24 @@ def test_only_steps_and_subtasks_may_return_eight_mebibytes(coord):
     plain = coord.create_task(str(2**20))
     run_once(coord, handle)
     assert coord.wait_task(plain).result().endswith("[truncated]")
+
+
+@pytest.mark.parametrize(("tasks", "steps"), [(1, 6), (6, 1)])
+def test_a_large_replay_is_not_taken_for_an_outage(home, tmp_path, monkeypatch, tasks, steps):
+    together = threading.Barrier(tasks, timeout=PATIENCE)
+
+    def handle(task):
+        together.wait()
+        for number in range(steps):
+            task.step(f"image-{number}", lambda: "x" * 8_000_000)
+        raise Snooze(0)
+
+    server, port = start_redis(tmp_path)
+    monkeypatch.setenv("AGENTCOORD_REDIS_URL", f"redis://127.0.0.1:{port}")
+    try:
+        with CoordinationClient.session("amber") as coord:
+            coord.create_tasks(["job"] * tasks)
+            assert coord.work(handle, concurrency=tasks, limit=2 * tasks).released == 2 * tasks
+    finally:
+        server.kill()
+    assert "output buffer limits" not in server.communicate()[0]

@@ -117,6 +117,16 @@ impl Step {
         }
     }
 
+    #[getter]
+    fn after_cancelled(&self, py: Python<'_>) -> PyResult<Option<String>> {
+        Ok(self.parts(py)?.1.after_cancelled().map(str::to_owned))
+    }
+
+    #[getter]
+    fn is_log_crowded(&self, py: Python<'_>) -> bool {
+        self.parts(py).is_ok_and(|(_, call)| call.is_log_crowded())
+    }
+
     fn record_cancellation(&self, py: Python<'_>) {
         if let Ok((_, call)) = self.parts(py) {
             call.record_cancellation();

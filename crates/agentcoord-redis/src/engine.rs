@@ -1,5 +1,7 @@
 //! The Redis backend. A step is one script call, and a read is one round trip.
 
+mod blobs;
+
 use std::sync::Arc;
 
 use agentcoord_core::engine::{Channel, Engine, EngineKind, WakeSink, Wakes};
@@ -30,6 +32,8 @@ pub struct RedisEngine {
     clock: Arc<dyn Clock>,
     /// Identifies the connection to the scripts, which rely on a connection's replies arriving in order.
     link: String,
+    /// Held while large blobs are on their way.
+    large_transfer: tokio::sync::Mutex<()>,
 }
 
 impl std::fmt::Debug for RedisEngine {
@@ -62,6 +66,7 @@ impl RedisEngine {
             keys,
             clock,
             link: Id::random().as_str()[..12].to_owned(),
+            large_transfer: tokio::sync::Mutex::default(),
         })
     }
 
@@ -132,6 +137,8 @@ impl RedisEngine {
     }
 
     async fn run_script(&self, script: &Script, call: &Call, known: Option<Csn>, link: &str) -> Result<Value, Fault> {
+        let largest = call.blobs.iter().map(|blob| blob.bytes.len()).max();
+        let _turn = self.take_turn_if_large(largest.unwrap_or(0)).await;
         let command = self.build_command(["FCALL", &script.function()], call, known, link);
 
         match self.connection.call(&command).await {
@@ -322,52 +329,6 @@ impl RedisEngine {
         let mut pipe = redis::pipe();
         pipe.cmd("HMGET").arg(self.keys.hot()).arg(fields);
         self.read_one(pipe, known).await
-    }
-
-    /// Like [`Engine::blobs`], but also returns the events after `known`.
-    ///
-    /// # Errors
-    /// Same as [`Engine::blobs`].
-    pub async fn blobs_with_log(&self, names: &[String], known: Option<Csn>) -> Result<WithLog<Vec<Option<Vec<u8>>>>> {
-        let names: Vec<String> = names.iter().map(|name| self.keys.blob(name)).collect();
-
-        let mut blobs = Vec::with_capacity(names.len());
-        let mut start = 0;
-        for end in self.find_page_breaks(&names).await? {
-            blobs.extend(self.read_strings(&names[start..end], None).await?.answer);
-            start = end;
-        }
-
-        // The events that come with the last page cover the earlier pages too.
-        let mut reply = self.read_strings(&names[start..], known).await?;
-        reply.answer.splice(..0, blobs);
-        Ok(reply)
-    }
-
-    /// Returns where to split a read of blobs. A reply of hundreds of megabytes takes so long that it looks like an outage.
-    async fn find_page_breaks(&self, names: &[String]) -> Result<Vec<usize>> {
-        /// A task has this many texts, and reading them shouldn't cost another round trip.
-        const UNMEASURED_BLOBS: usize = 3;
-        if names.len() <= UNMEASURED_BLOBS {
-            return Ok(Vec::new());
-        }
-
-        let mut pipe = Pipeline::with_capacity(names.len() + 1);
-        for name in names {
-            pipe.strlen(name);
-        }
-        let sizes = self.read::<Vec<usize>>(pipe, None).await.map_err(self.read_error())?;
-
-        let mut breaks = Vec::new();
-        let mut page_bytes = 0;
-        for (index, bytes) in sizes.answer.into_iter().enumerate() {
-            page_bytes += bytes;
-            if page_bytes > agentcoord_core::limits::STEP_BYTES {
-                breaks.push(index);
-                page_bytes = bytes;
-            }
-        }
-        Ok(breaks)
     }
 
     /// Like [`Engine::scan`], but also returns the events after `known`.

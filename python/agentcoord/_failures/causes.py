@@ -16,6 +16,13 @@ def mark(error: BaseException, call_id: str) -> None:
     vars(error)[MARK] = call_id
 
 
+def mark_timeout(error: BaseException | None, call_id: str) -> None:
+    """Marks the timeout that's being handled. A task group between it and the step raises a cancellation of its own."""
+    for candidate in (error, error and _find_earlier(error)):
+        if candidate is not None and is_cancellation(candidate):
+            vars(candidate).setdefault(MARK, call_id)
+
+
 def is_cancellation(error: BaseException) -> bool:
     # Importing asyncio just to ask would slow down blocking programs.
     return isinstance(error, getattr(sys.modules.get("asyncio"), "CancelledError", ()))

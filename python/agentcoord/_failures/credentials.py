@@ -16,8 +16,16 @@ _NAME = re.compile(
     r"|(api|access|auth|bot|private|refresh|security|session)[-_]?token)$",
     re.IGNORECASE,
 )
-# In a URL, `key` and `token` are enough.
-_IN_URL = re.compile(r"[?&][\w-]*(?:key|token|secret|password|sig|signature)=([^&\s]+)|://[^/:]*:([^/@]+)@", re.I)
+# A name like `key` or `token` is too common to go by, unless the value looks like a key too.
+_VAGUE_NAME = re.compile(r"(?<!idempotency.)(?<!page.)(?<!page)(key|token|sig|signature)$", re.IGNORECASE)
+_KEY_SHAPE = re.compile(r"(?=.*\d)[\w+%=:-]{20,}")
+_PARAMETER = re.compile(r"[?&]([\w-]+)=([^&\s]+)")
+# What can be recognized in any text. The groups are the parts to keep.
+_IN_TEXT = re.compile(
+    r"""(Bearer |api[-_]?key\\?["']?\s?[:=]\s?\\?["']?|/bot\d+:|(?<![\w-])(?=sk-|AIza))(?=[\w.-]*\d)[\w.-]{16,}"""
+    r"|(://[^/:\s]*:)[^/@\s]+(?=@)",
+    re.IGNORECASE,
+)
 
 # Anything shorter is likely to appear in other text by chance.
 _MIN_LENGTH = 12
@@ -28,9 +36,16 @@ def names_credential(name: object) -> bool:
     return type(name) is str and _NAME.search(name) is not None
 
 
+def _select(pairs: Iterable[tuple[str, str]]) -> Iterator[str]:
+    """Returns the values that may be credentials, out of some settings, headers or parameters."""
+    for name, value in pairs:
+        if names_credential(name) or (_VAGUE_NAME.search(name) and _KEY_SHAPE.fullmatch(value.strip())):
+            yield value
+
+
 def find_credentials(error: BaseException) -> list[str]:
     """Returns the credentials in the environment, and in an exception, its request and its causes, longest first."""
-    found = [value for name, value in os.environ.items() if names_credential(name) or name.endswith("_TOKEN")]
+    found = list(_select(os.environ.items()))
     seen: set[int] = set()
     pending: list[BaseException | None] = [error]
 
@@ -62,15 +77,19 @@ def _search(fields: dict[str, Any], depth: int = 0) -> Iterator[str]:
         elif type(value) is dict and depth < _MAX_DEPTH:
             yield from _search(value, depth + 1)
         elif name in ("request", "_request", "request_info") and type(value) is not Unsaved:
-            # It may not be an HTTP request.
-            with suppress(Exception):
-                yield from (str(text) for header, text in value.headers.items() if names_credential(str(header)))
-                yield from map("".join, _IN_URL.findall(str(value.url)))
+            yield from _search_request(value)
         elif name == "url" and type(value) is str:
-            yield from map("".join, _IN_URL.findall(value))
+            yield from _select(_PARAMETER.findall(value))
+
+
+def _search_request(request: Any) -> Iterator[str]:
+    # It may not be an HTTP request.
+    with suppress(Exception):
+        yield from _select((str(header), str(text)) for header, text in request.headers.items())
+        yield from _select(_PARAMETER.findall(str(request.url)))
 
 
 def redact(text: str, credentials: Iterable[str]) -> str:
     for credential in credentials:
         text = text.replace(credential, "[redacted]")
-    return text
+    return _IN_TEXT.sub(r"\1\2[redacted]", text)

@@ -83,25 +83,39 @@ class _Decoder:
         if kind == "response" and identify(cls) in RESPONSE_CLASSES:
             return self._decode_response(cls, content, place)
         if kind == "headers" and identify(cls) == HEADER_CLASS:
-            headers = cls()
-            for name, value in content:
-                headers[name] = value
-            return headers
+            return self._decode_headers(cls, content, place)
         if kind == "enum" and issubclass(cls, Enum):
             return cls(self._decode(content, place))
         return self._unsaved(place)
+
+    def _decode_headers(self, cls: Any, saved: list[list[Any]], place: str) -> object:
+        withheld = {name.lower() for name, value in saved if value is None}
+
+        def guard(method: str) -> Callable[..., object]:
+            def look_up(headers: object, name: str, *args: object, **kwargs: object) -> object:
+                if name.lower() in withheld:
+                    self.on_missing(f"the handler uses `{name}` in `{place}`, which isn't saved")
+                return getattr(cls, method)(headers, name, *args, **kwargs)
+
+            return look_up
+
+        headers = type(cls.__name__, (cls,), {name: guard(name) for name in ("get", "__getitem__", "__contains__")})()
+        for name, value in saved:
+            if value is not None:
+                headers[name] = value
+        return headers
 
     def _decode_response(self, cls: Any, saved: dict[str, Any], place: str) -> object:
         if identify(cls)[0] == "requests":
             response = cls()
             response.status_code = saved["status"]
-            response.headers.update(saved["headers"])
             vars(response).update(saved["fields"], _content_consumed=True)
             unsaved = ["request", "url", "elapsed", "cookies"]
         else:
-            response = cls(saved["status"], headers=[(name.encode(), text.encode()) for name, text in saved["headers"]])
+            response = cls(saved["status"])
             unsaved = ["request", "elapsed"]
 
+        response.headers = self._decode_headers(type(response.headers), saved["headers"], f"{place}.headers")
         response._content = self._decode(saved["body"], f"{place}.content")
         for name in unsaved:
             setattr(response, name, self._unsaved(f"{place}.{name}"))

@@ -34,17 +34,19 @@ _UNSAVED = ["unsaved"]
 _MAX_DEPTH = 24
 _MAX_VALUES = 20_000
 _MAX_ATTRIBUTE_BYTES = 128 * 1024
+_MAX_BRIEF_ATTRIBUTE_BYTES = 4 * 1024
 _MAX_BYTES = 1024 * 1024
 
 # The body is saved after it has been decoded, so its encoding doesn't apply any more.
-_UNSAFE_HEADER = re.compile(r"auth|cookie|key|secret|session|signature|token(?!s)|location|encoding", re.IGNORECASE)
+_UNSAFE_HEADER = re.compile(r"authorization|cookie|(?<!idempotency-)key|secret|session|token(?!s)|encoding", re.I)
 
 
-def save(error: BaseException) -> str:
+def save(error: BaseException, *, is_brief: bool) -> str:
     """Returns an exception as JSON text. If that's impossible, `rebuild` will say so."""
+    limit = _MAX_BRIEF_ATTRIBUTE_BYTES if is_brief else _MAX_ATTRIBUTE_BYTES
     # A class can do anything when it's inspected, which mustn't replace the step's own exception.
     with suppress(Exception):
-        text = json.dumps(_Encoder(find_credentials(error)).encode(error))
+        text = json.dumps(_Encoder(find_credentials(error), limit).encode(error))
         if len(text) <= _MAX_BYTES:
             return text
     return json.dumps(_UNSAVED)
@@ -55,7 +57,8 @@ def identify(kind: type) -> tuple[str, str]:
 
 
 class _Encoder:
-    def __init__(self, credentials: list[str]) -> None:
+    def __init__(self, credentials: list[str], limit: int) -> None:
+        self._limit = limit
         self._credentials = credentials
         self._path: list[int] = []
         self._count = 0
@@ -110,7 +113,10 @@ class _Encoder:
 
     def _encode_attribute(self, name: str, value: object) -> object:
         encoded = self._encode_field(name, value)
-        return encoded if len(json.dumps(encoded)) <= _MAX_ATTRIBUTE_BYTES else _UNSAVED
+        # A response limits its own body, and keeps the rest.
+        if identify(type(value)) in RESPONSE_CLASSES:
+            return encoded
+        return encoded if len(json.dumps(encoded)) <= self._limit else _UNSAVED
 
     def _encode_exception(self, error: Any) -> dict[str, object]:
         members = group_members(error)
@@ -122,16 +128,18 @@ class _Encoder:
             "cause": self.encode(error.__cause__),
         }
         if identify(type(error)) == VALIDATION_CLASS:
-            saved["validation"] = self.encode([error.title, error.errors()])
+            # If the model hides its input from errors, this replaces it with something that isn't saved.
+            hidden = {} if "input_value=" in str(error) else {"input": object()}
+            saved["validation"] = self.encode([error.title, [detail | hidden for detail in error.errors()]])
         return saved
 
-    def _encode_headers(self, headers: Any) -> list[list[str]]:
-        return [[name, self._redact(value)] for name, value in headers.items() if not _UNSAFE_HEADER.search(name)]
+    def _encode_headers(self, headers: Any) -> list[tuple[str, str | None]]:
+        return [(name, None if _UNSAFE_HEADER.search(name) else self._redact(text)) for name, text in headers.items()]
 
     def _encode_response(self, response: Any) -> dict[str, object]:
         # Asking for `content` could read from the network.
         body = vars(response).get("_content")
-        is_saved = type(body) is bytes and len(body) <= _MAX_ATTRIBUTE_BYTES // 2
+        is_saved = type(body) is bytes and len(body) <= self._limit // 2
         return {
             "status": int(response.status_code),
             "headers": self._encode_headers(response.headers),

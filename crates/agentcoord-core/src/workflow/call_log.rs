@@ -29,9 +29,22 @@ pub struct CallLogRecord {
     pub failed_steps: Vec<String>,
     /// The handler's likely mistakes, and how to fix them.
     pub warnings: Vec<String>,
+    /// What to know before retrying the task, given how its latest run ended, or empty if there's nothing.
+    pub advice: String,
 }
 
 impl CallLogRecord {
+    /// Returns the warnings, followed by any advice.
+    #[must_use]
+    pub fn warnings_and_advice(&self) -> Vec<String> {
+        self.warnings
+            .iter()
+            .chain([&self.advice])
+            .filter(|text| !text.is_empty())
+            .cloned()
+            .collect()
+    }
+
     /// Returns how many attempts count towards the task's limit and its backoff, including this one.
     #[must_use]
     pub fn counted_attempts(&self, attempt: u32) -> u32 {

@@ -75,7 +75,7 @@ impl Tasks {
             let id = IdPrefix::parse("id", &id)?;
             let store = client.store().await?;
             let detail = store.tasks().show(&id).await?;
-            let warnings = store.call_log(&detail.task.id).await?.warnings;
+            let warnings = store.call_log(&detail.task.id).await?.warnings_and_advice();
             Ok((detail, warnings))
         };
         Ok(Call::with_conversion(work, detail_record))

@@ -164,7 +164,10 @@ mod tests {
         for (steps, backs_off) in [(20, false), (2, true)] {
             let mut backoff = Backoff::new(PauseLimits::BATCH);
             for task in 0..8 {
-                backoff.record_headway(Headway { has_saved_step: true, failed_step: Some((task % steps).to_string()) });
+                backoff.record_headway(Headway {
+                    has_saved_step: true,
+                    failed_step: Some((task % steps).to_string()),
+                });
                 collect_pauses(&mut backoff, [task]);
             }
             assert_eq!(backoff.resume_at().is_some(), backs_off);

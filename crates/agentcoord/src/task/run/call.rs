@@ -45,6 +45,7 @@ pub struct Call {
     opened_at: u64,
     /// Whether other calls were open at that time.
     has_neighbors: bool,
+    after_cancelled: Option<String>,
     has_started: AtomicBool,
     has_result: AtomicBool,
 }
@@ -94,6 +95,7 @@ impl Call {
             caller,
             opened_at: state.tick(),
             has_neighbors,
+            after_cancelled: state.last_cancelled.take(),
             has_started: AtomicBool::new(false),
             has_result: AtomicBool::new(false),
         })
@@ -113,6 +115,18 @@ impl Call {
     #[must_use]
     pub fn id(&self) -> &str {
         &self.id
+    }
+
+    /// Returns the ID of the step that the handler cancelled just before it made this call, if any.
+    #[must_use]
+    pub fn after_cancelled(&self) -> Option<&str> {
+        self.after_cancelled.as_deref()
+    }
+
+    /// Returns whether this call's exception should be saved without its bulky parts.
+    #[must_use]
+    pub fn is_log_crowded(&self) -> bool {
+        self.run.history().is_crowded()
     }
 
     /// Ends the run, and makes the task fail without a retry.
@@ -167,6 +181,10 @@ impl Call {
         self.has_started.store(true, Ordering::Relaxed);
         state.stage = state.stage.max(Stage::Acting);
         state.history.set_ended_by(Vec::new());
+        state.history.set_advice(None);
+        if self.caller.enclosing.is_some() {
+            state.history.mark_unreached([self.name.clone()]);
+        }
 
         let role = match self.kind {
             StepKind::Step if self.caller.is_side_branch => Role::SideStep,
@@ -213,11 +231,15 @@ impl Call {
             count: 1,
             saved_before: 0,
             is_concurrent: state.is_concurrent,
+            is_side_branch: self.caller.is_side_branch,
             fault,
             calls: vec![self.id.clone()],
             seen_at: Some(now),
             is_new: true,
         };
+        if tried.is_cancellation() {
+            state.last_cancelled = Some(self.id.clone());
+        }
         if self.has_started.load(Ordering::Relaxed) {
             state.history.record_failure(tried, causes);
         } else if state.has_history {
@@ -236,10 +258,15 @@ impl Call {
             .insert(id.to_owned(), self.name.clone());
     }
 
-    /// Holds back a replayed failure until the calls that ended before it have done so again. Otherwise, it could cancel
-    /// one of them, and the handler wouldn't know that there's something to undo.
+    /// Holds back a replayed failure or denial until the calls that ended before it have done so again. Otherwise, it
+    /// could cancel one of them, and the handler wouldn't know that there's something to undo.
     pub(in crate::task) async fn let_earlier_calls_end(&self) {
-        let mut earlier = self.run.history().ended_before(&self.id);
+        let is_concurrent = self.run.state.lock().is_concurrent;
+        let mut earlier = match self.kind {
+            StepKind::Step => self.run.history().ended_before(&self.id),
+            _ if is_concurrent => self.run.history().saved_before(&self.name),
+            _ => return,
+        };
         loop {
             let changed = self.run.changed.notified();
             {
@@ -250,7 +277,7 @@ impl Call {
                 break;
             }
         }
-        self.run.state.lock().passed_names.extend(earlier);
+        self.run.history().mark_unreached(earlier);
         // The calls beside it started before it had failed.
         tokio::task::yield_now().await;
     }

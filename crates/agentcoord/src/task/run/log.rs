@@ -1,6 +1,6 @@
 //! The entries of a task's call log, as they're stored. [`super::history`] has the rules.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use agentcoord_core::time::millis;
@@ -20,6 +20,8 @@ pub(super) struct CallLog {
     pub(super) forgotten: BTreeMap<String, usize>,
     /// The steps whose failures can't be rebuilt, and why.
     pub(super) unusable: BTreeMap<String, String>,
+    /// The saved steps that a replay doesn't reach, such as those inside another step.
+    pub(super) unreached: BTreeSet<String>,
     /// A digest of each list of subtasks, by the call's name.
     pub(super) subtask_lists: BTreeMap<String, String>,
     /// The original place of each wait that a retry has reopened. Saving it again has moved it behind later steps.
@@ -71,6 +73,7 @@ pub(super) struct FailedTry {
     pub(super) saved_before: usize,
     /// Whether the handler had been making calls side by side.
     pub(super) is_concurrent: bool,
+    pub(super) is_side_branch: bool,
     pub(super) fault: Fault,
     /// The IDs of this run's calls that have had this outcome.
     #[serde(skip)]

@@ -74,6 +74,8 @@ struct State {
     is_concurrent: bool,
     /// The name of the wait for each denied approval and incomplete subtask, by its short ID.
     bad_outcomes: HashMap<String, String>,
+    /// The ID of the last step that was cancelled, until the next call is opened.
+    last_cancelled: Option<String>,
     history: History,
     has_history: bool,
     /// The steps that were cancelled before the history had been read.
@@ -93,7 +95,11 @@ impl State {
     fn find_rival(&self, kind: StepKind) -> Option<&String> {
         match (kind, self.open_waits.first()?) {
             (StepKind::Step, _) | (StepKind::Approval, (StepKind::Approval, _)) => None,
-            (_, (_, name)) => Some(name),
+            (_, (_, name)) => match self.halt.as_ref().map(Failure::policy) {
+                // It's only waiting for its turn, while the handler unwinds through a `finally`.
+                Some(RetryPolicy::Wait(wait)) if wait.step != *name => None,
+                _ => Some(name),
+            },
         }
     }
 
@@ -114,7 +120,8 @@ impl State {
         }
         self.find_rival(kind).map(|other| {
             format!(
-                "`{name}` waits at the same time as `{other}`; wait for one after the other, or give each a subtask"
+                "`{name}` waits at the same time as `{other}`; let one finish first, even if a call beside it has \
+                 failed, or give each a subtask"
             )
         })
     }
@@ -228,8 +235,10 @@ impl Run {
 
     /// Returns the waits whose denial or failed subtasks have caused a failure.
     pub(super) fn find_escaped_waits(&self, failure: &Failure) -> BTreeSet<String> {
-        // `?` can't look inside the error of `TaskOutcome::result`, but its text has the subtask's unique ID.
-        let is_named = |id: &str| failure.causes().is_empty() && failure.reason().contains(id);
+        // `?` can't look inside the error of `TaskOutcome::result`, but its text has the subtask's unique ID. That
+        // also works if a step has read the result.
+        let text = failure.reason().replace('`', "");
+        let is_named = |id: &str| failure.is_retry() && text.contains(&format!("task {id} "));
 
         let state = self.state.lock();
         let escaped = state

@@ -73,6 +73,7 @@ impl Task {
         self.run().history().record_verdict(call.name(), is_approved);
         if !is_approved {
             call.record_bad_outcome(&decision.key);
+            call.let_earlier_calls_end().await;
         }
 
         // This only records that the task has moved on. Each replay verifies the votes again.

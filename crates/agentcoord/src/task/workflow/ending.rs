@@ -90,6 +90,7 @@ impl Task {
 
     pub(in crate::task) async fn conclude_success(&self) {
         let Some(run) = self.run.get() else { return };
+        run.history().set_advice(None);
         if let Some(wait) = run.find_skipped_wait() {
             self.warn(&format!(
                 "the task completed without reaching `{wait}`, which it had been waiting for; decide whether to wait \
@@ -152,14 +153,22 @@ impl Task {
 
         run.history().forget_escaped(failure.causes());
         let unsettled = run.history().forget_unsettled();
-        if let Some(step) = steps.into_iter().next().or(unsettled).filter(|_| failure.is_retry()) {
-            run.history().charge(self.attempt(), &step);
-            run.headway().failed_step = Some(step);
+        let failed_step = steps.into_iter().next().or(unsettled);
+        if let Some(step) = failed_step.as_ref().filter(|_| failure.is_retry()) {
+            run.history().charge(self.attempt(), step);
+            run.headway().failed_step = Some(step.clone());
         }
 
-        let replayed = run.history().last_replayed();
-        match replayed {
-            Some(step) if waits.is_empty() && self.halt().is_none() => self.mention_replay(failure, &step),
+        let advice = match waits.first() {
+            Some(wait) => self.advise_about_denial(wait),
+            None => self
+                .advise_about_replay(failed_step.as_deref())
+                .filter(|_| self.halt().is_none()),
+        };
+        run.history().set_advice(advice.clone());
+        match advice {
+            // The program has chosen any other reason, and may rely on it.
+            Some(advice) if failure.is_retry() => Failure::retry(format!("{failure} ({advice})")),
             _ => failure,
         }
     }
@@ -170,23 +179,38 @@ impl Task {
         }
         let (step, undo) = self.run().history().find_undone(failure.causes())?;
         Some(format!(
-            "the error of step `{step}` escaped after step `{undo}` had run, and a retry wouldn't restore anything that \
-             `{undo}` undid. After undoing work, fail with a fatal error instead; to only clean up or notify, do that \
-             inside `{step}`. To run the task again, retry it with `--from-step` and the first step to repeat"
+            "the error of step `{step}` escaped after step `{undo}` had run. If that undid something, a retry doesn't \
+             restore it, so raise a fatal error instead, and use `--from-step` with the step that was undone. If it \
+             didn't, let the error escape before the next step, or use a worker that isn't strict"
         ))
     }
 
-    /// Says that a saved failure may be why the run went badly, since no retry will change that.
-    fn mention_replay(&self, failure: Failure, step: &str) -> Failure {
-        let advice = format!(
-            "an earlier failure of step `{step}` was replayed; to repeat that step and everything after it, run {}",
-            self.redo_command(step)
-        );
-        if failure.is_retry() {
-            return Failure::retry(format!("{failure} ({advice})"));
+    fn advise_about_denial(&self, wait: &str) -> Option<String> {
+        let next = self.run().history().saved_after_denial(wait)?;
+        Some(format!(
+            "a retry asks for `{wait}` again, but `{next}` has run since. If that undid something, use `--from-step` \
+             with the step that was undone"
+        ))
+    }
+
+    /// Says that a saved failure may be why the run went badly, since an ordinary retry won't change that.
+    fn advise_about_replay(&self, failed_step: Option<&str>) -> Option<String> {
+        let (step, later) = self.run().history().last_replayed()?;
+        if let Some(failed) = failed_step.filter(|failed| *failed != step) {
+            return Some(format!(
+                "an ordinary retry resumes at `{failed}`; the earlier failure of `{step}` stays saved unless you use \
+                 `--from-step`"
+            ));
         }
-        // The program has chosen this reason, and may rely on it.
-        self.warn(&advice);
-        failure
+
+        let repeated = match later.as_slice() {
+            [first, .., last] => format!("everything from `{first}` to `{last}`"),
+            _ => format!("`{}`", later.concat()),
+        };
+        Some(format!(
+            "an earlier failure of step `{step}` was replayed, and an ordinary retry keeps it. If the handler has undone \
+             a step since, use `--from-step` with that step. Otherwise, to forget the failure along with {repeated}, run {}",
+            self.redo_command(&step)
+        ))
     }
 }

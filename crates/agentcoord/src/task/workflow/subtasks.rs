@@ -80,6 +80,9 @@ impl Task {
                 _ => call.record_bad_outcome(&outcome.id),
             }
         }
+        if !outcomes.iter().all(TaskOutcome::is_completed) {
+            call.let_earlier_calls_end().await;
+        }
         Ok(outcomes)
     }
 

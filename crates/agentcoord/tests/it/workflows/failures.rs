@@ -21,7 +21,8 @@ on_both_backends!(
 );
 
 async fn fail_if(task: &Task, name: &str, is_down: bool) -> Result<(), WorkflowError> {
-    task.step(name, async || if is_down { Err("down") } else { Ok(()) }).await
+    task.step(name, async || if is_down { Err("down") } else { Ok(()) })
+        .await
 }
 
 async fn create_job(agent: &CoordinationClient) -> String {
@@ -85,7 +86,9 @@ async fn a_retry_reopens_the_subtasks_whose_failure_escaped(env: &TestEnv) {
         if task.title() == "part" {
             return Ok(fail_if(&task, "work", task.detail().failed_attempts.is_empty()).await?);
         }
-        let parts = task.subtasks("parts", [NewTask::titled("part").max_attempts(1)]).await?;
+        let parts = task
+            .subtasks("parts", [NewTask::titled("part").max_attempts(1)])
+            .await?;
         task.step("log", ask_model).await?;
         Ok(parts[0].result::<()>()?)
     };
@@ -99,7 +102,10 @@ async fn approvals_take_turns(env: &TestEnv) {
     let agent = env.session("worker").await.unwrap();
     let id = create_job(&agent).await;
     let handle = async |task: Arc<Task>| {
-        tokio::try_join!(task.approval("a", "Refund A").into_future(), task.approval("b", "Refund B").into_future())?;
+        tokio::try_join!(
+            task.approval("a", "Refund A").into_future(),
+            task.approval("b", "Refund B").into_future()
+        )?;
         Ok(())
     };
 
@@ -129,7 +135,9 @@ async fn a_dropped_step_only_runs_again_if_a_replay_does_not_drop_it() {
     }
 
     let task = claim(&agent).await;
-    wait::for_future("the step", task.step("slow", ask_model)).await.unwrap();
+    wait::for_future("the step", task.step("slow", ask_model))
+        .await
+        .unwrap();
     let log = agent.store().await.unwrap().call_log(&task.detail().task.id).await;
     assert!(log.unwrap().warnings[0].starts_with("step `slow` runs again"));
 }

@@ -40,7 +40,10 @@ async fn steps_match_by_name_and_each_try_keeps_its_outcome(env: &TestEnv) {
         .unwrap();
     task.step("added by a deploy", ask_model).await.unwrap();
     let replayed = task.step("draft", ask_model).await.unwrap_err();
-    assert_eq!(Failure::from(replayed), Failure::retry("step `draft` failed: overloaded"));
+    assert_eq!(
+        Failure::from(replayed),
+        Failure::retry("step `draft` failed: overloaded")
+    );
     assert_eq!(task.step("draft", ask_model).await.unwrap(), draft);
     assert_eq!(task.step("plan", ask_model).await.unwrap(), plan);
 }

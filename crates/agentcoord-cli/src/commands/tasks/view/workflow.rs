@@ -84,8 +84,8 @@ impl WorkflowView {
         let log = store.call_log(&task.id).await?;
         Ok(Self {
             saved_steps,
+            warnings: log.warnings_and_advice(),
             failed_steps: log.failed_steps,
-            warnings: log.warnings,
             refunded_attempts: Some(log.refunded_attempts).filter(|count| *count > 0),
             max_rows,
         })

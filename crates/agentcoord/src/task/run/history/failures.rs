@@ -48,7 +48,7 @@ impl History {
 
     /// Returns a step that has settled a failure, and so may have undone something.
     fn find_undo(&self, index: usize, tried: &FailedTry) -> Option<&String> {
-        let may_undo = |role| role == Role::Step || (role == Role::SideStep && !tried.is_concurrent);
+        let may_undo = |role| role == Role::Step || (role == Role::SideStep && !tried.is_side_branch);
         let undo = self
             .settlers(index)
             .find(|(_, name, role)| may_undo(*role) && **name != tried.step);
@@ -130,7 +130,10 @@ impl History {
             .iter()
             .take(tried.saved_before)
             .chain(errors.map(|(_, other)| &other.step));
-        names.filter(|name| **name != tried.step).cloned().collect()
+        names
+            .filter(|name| **name != tried.step && !self.log.unreached.contains(*name))
+            .cloned()
+            .collect()
     }
 
     pub(in crate::task) fn why_unusable(&self, step: &str) -> Option<String> {
@@ -201,11 +204,15 @@ impl History {
         found.into_iter().next_back().map(|(_, step, _)| step)
     }
 
-    /// Returns the last step whose failure this run has replayed, and the next run will too.
-    pub(in crate::task) fn last_replayed(&self) -> Option<String> {
-        let replayed = self
+    /// Returns the last step whose failure this run has replayed, and the next run will too, and the steps saved since.
+    pub(in crate::task) fn last_replayed(&self) -> Option<(String, Vec<String>)> {
+        let is_replayed = |tried: &FailedTry| !tried.is_new && !tried.calls.is_empty();
+        let (_, tried) = self
             .failures()
-            .rfind(|(_, tried)| !tried.is_new && !tried.calls.is_empty() && !self.is_saved(&tried.step));
-        replayed.map(|(_, tried)| tried.step.clone())
+            .rfind(|(_, tried)| is_replayed(tried) && !self.is_saved(&tried.step))?;
+        Some((
+            tried.step.clone(),
+            self.saved.iter().skip(tried.saved_before).cloned().collect(),
+        ))
     }
 }

@@ -7,10 +7,13 @@ use std::collections::HashSet;
 use agentcoord_core::workflow::{CallLogRecord, SavedStep};
 use agentcoord_core::{Error, Result, json, limits};
 
-use super::log::{CallLog, Entry};
+use super::log::{CallLog, Entry, Fault};
 
 /// How many failed steps the record names. Each version of it is copied into the event log.
 const MAX_LISTED_FAILURES: usize = 20;
+
+/// Each new failure rewrites the whole log, so it should stay far below its limit.
+const CROWDED_BYTES: usize = 256 * 1024;
 
 #[derive(Default)]
 pub(in crate::task) struct History {
@@ -81,6 +84,26 @@ impl History {
         self.saved.last()
     }
 
+    /// Returns the calls that were saved before this one, and that a replay reaches.
+    pub(super) fn saved_before(&self, name: &str) -> Vec<String> {
+        let earlier = self.saved.iter().take_while(|saved| *saved != name);
+        earlier
+            .filter(|saved| !self.log.unreached.contains(*saved))
+            .cloned()
+            .collect()
+    }
+
+    /// Returns the call that was saved next after an approval, if that was denied.
+    pub(in crate::task) fn saved_after_denial(&self, name: &str) -> Option<String> {
+        let next = self.saved.iter().skip_while(|saved| *saved != name).nth(1);
+        next.filter(|_| self.denied.contains(name)).cloned()
+    }
+
+    /// Records that replays shouldn't wait for these steps. That only saves time, so it isn't worth a write of its own.
+    pub(super) fn mark_unreached(&mut self, names: impl IntoIterator<Item = String>) {
+        self.log.unreached.extend(names);
+    }
+
     /// Records that a step has succeeded, or that a wait has begun.
     pub(in crate::task) fn record_saved(&mut self, name: &str) {
         if !self.is_saved(name) {
@@ -127,6 +150,22 @@ impl History {
         warnings.push(warning.to_owned());
         self.changes += 1;
         true
+    }
+
+    /// Sets what a person should know before retrying the task.
+    pub(in crate::task) fn set_advice(&mut self, advice: Option<String>) {
+        let advice = advice.unwrap_or_default();
+        self.changes += u64::from(self.record.advice != advice);
+        self.record.advice = advice;
+    }
+
+    /// Returns whether the log is so large that further exceptions should leave out their bulky parts.
+    pub(super) fn is_crowded(&self) -> bool {
+        let sizes = self.failures().map(|(_, tried)| match &tried.fault {
+            Fault::Exception(json) => json.len(),
+            Fault::Error { .. } | Fault::Cancelled { .. } => 0,
+        });
+        sizes.sum::<usize>() > CROWDED_BYTES
     }
 
     pub(in crate::task) fn set_ended_by(&mut self, calls: Vec<String>) {
