@@ -102,6 +102,29 @@ pub(crate) fn blob(field: &'static str, bytes: Option<&[u8]>) -> Result<()> {
     }
 }
 
+/// Checks the size of the result of a step or a subtask.
+pub(crate) fn result(json: Option<&str>) -> Result<()> {
+    match json.map(str::len) {
+        Some(bytes) if bytes > limits::STEP_BYTES => Err(oversized_result(format!("{bytes} bytes"))),
+        _ => Ok(()),
+    }
+}
+
+/// Returns the error for a result that's too large for a step or a subtask.
+#[doc(hidden)]
+#[must_use]
+pub fn oversized_result(given: String) -> Error {
+    let allowed = format!(
+        "at most {} MiB; store the data elsewhere, and return a reference to it, such as a path or a URL",
+        limits::STEP_BYTES >> 20
+    );
+    Error::Invalid {
+        field: "result",
+        given,
+        allowed,
+    }
+}
+
 /// Checks that a duration in milliseconds is greater than zero and at most ten years.
 pub(crate) fn duration(field: &'static str, ms: Option<u64>) -> Result<()> {
     match ms {

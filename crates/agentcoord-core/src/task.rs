@@ -196,7 +196,7 @@ impl CompleteTask {
     /// Checks the result against this task's own limit. [`Verb::validate`] allows as much as a subtask may return.
     pub fn check_size(&self, task: &TaskRecord) -> Result<()> {
         match task.facts().origin() {
-            Some(_) => crate::workflow::check_result(self.result.as_deref()),
+            Some(_) => check::result(self.result.as_deref()),
             None => check::blob("result", self.result.as_deref().map(str::as_bytes)),
         }
     }
@@ -208,7 +208,7 @@ impl Verb for CompleteTask {
 
     fn validate(&self) -> Result<()> {
         IdPrefix::parse("id", &self.key)?;
-        crate::workflow::check_result(self.result.as_deref())
+        check::result(self.result.as_deref())
     }
 
     fn blobs(&self) -> Vec<Blob> {

@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 pub use wait::{Awaited, Wait};
 
 use crate::approval::{ApprovalRef, RequestApproval};
+#[doc(hidden)]
+pub use crate::check::oversized_result;
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix, Token};
 use crate::op::{Blob, Verb};
@@ -30,29 +32,6 @@ pub fn check_name(name: &str) -> Result<()> {
         return Err(Error::invalid("step name", format!("{} bytes", name.len()), allowed));
     }
     check::name("step name", name)
-}
-
-/// Checks the size of the result of a step or a subtask.
-pub(crate) fn check_result(json: Option<&str>) -> Result<()> {
-    match json.map(str::len) {
-        Some(bytes) if bytes > limits::STEP_BYTES => Err(oversized_result(format!("{bytes} bytes"))),
-        _ => Ok(()),
-    }
-}
-
-/// Returns the error for a result that's too large for a step or a subtask.
-#[doc(hidden)]
-#[must_use]
-pub fn oversized_result(given: String) -> Error {
-    let allowed = format!(
-        "at most {} MiB; store the data elsewhere, and return a reference to it, such as a path or a URL",
-        limits::STEP_BYTES >> 20
-    );
-    Error::Invalid {
-        field: "result",
-        given,
-        allowed,
-    }
 }
 
 /// Saves the result of a step, or the start or the outcome of a wait.
@@ -119,7 +98,7 @@ impl Verb for SaveStep {
         if let Some(timeout) = self.timeout.filter(|timeout| *timeout > limits::DURATION) {
             return Err(Error::invalid("duration", format!("{timeout} ms"), "at most ten years"));
         }
-        check_result(self.value.as_deref())
+        check::result(self.value.as_deref())
     }
 
     fn blobs(&self) -> Vec<Blob> {

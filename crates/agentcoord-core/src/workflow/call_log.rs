@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{check_name, check_result};
+use super::check_name;
 use crate::error::Result;
 use crate::ids::{Id, Token};
 use crate::op::{Blob, Verb};
@@ -99,7 +99,7 @@ impl Verb for SaveCallLog {
             0,
             limits::TASK_WARNINGS as u64,
         )?;
-        check_result(self.entries.as_deref())
+        check::result(self.entries.as_deref())
     }
 
     fn blobs(&self) -> Vec<Blob> {
@@ -148,7 +148,7 @@ impl Verb for RedoStep {
     fn validate(&self) -> Result<()> {
         check_name(&self.name)?;
         check::names("keep", &self.keep, limits::SAVED_STEPS)?;
-        check_result(self.entries.as_deref())
+        check::result(self.entries.as_deref())
     }
 
     fn blobs(&self) -> Vec<Blob> {
