@@ -15,6 +15,10 @@ pub struct Effects {
     pub removed_by_git: Vec<PathBuf>,
     /// Commands that switch a checkout's branch or change files all over it, such as `git reset --hard`.
     pub tree_wide: Vec<RepoCommand>,
+    /// Git commands that throw away uncommitted changes.
+    pub discards: Vec<Discard>,
+    /// The existing files that its inline scripts mention, and so may change, or `None` if it has no such script.
+    pub script_files: Option<Vec<PathBuf>>,
     /// Commands that apply or drop stash entries.
     pub stash_uses: Vec<StashUse>,
     /// Commands that make commits, and so would become part of a rebase or merge that's in progress.
@@ -43,6 +47,30 @@ pub struct RepoCommand {
     pub dir: PathBuf,
     /// The command's name for messages, such as `git clean`.
     pub command: String,
+}
+
+/// A git command that throws away uncommitted changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Discard {
+    /// The directory that its pathspecs are relative to.
+    pub dir: PathBuf,
+    /// The command's name for messages, such as `git restore`.
+    pub command: String,
+    /// The files that it applies to. There's always at least one pathspec.
+    pub pathspecs: Vec<String>,
+    /// Which of their changes are lost.
+    pub loss: Loss,
+}
+
+/// The changes that a [`Discard`] throws away.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// Those that aren't in the index.
+    Unstaged,
+    /// All changes to tracked files.
+    Tracked,
+    /// The untracked files that `git ls-files --others` lists with these options.
+    Untracked(Vec<String>),
 }
 
 /// A command that applies or drops stash entries.

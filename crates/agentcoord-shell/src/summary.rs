@@ -23,6 +23,7 @@ pub(crate) fn summarize(effects: &mut Effects) {
         truncate_paths(&mut effects.files),
         truncate_paths(&mut effects.removed_dirs),
         truncate_commands(&mut effects.tree_wide),
+        truncate_commands(&mut effects.discards),
         truncate_commands(&mut effects.stash_uses),
         truncate_commands(&mut effects.commits),
         truncate_commands(&mut effects.rewrites),

@@ -17,6 +17,9 @@ pub struct Author {
     pub lead: (String, String),
     /// The key of its conversation, unless it's a subagent there.
     pub conversation: Option<String>,
+    /// The key of the conversation that it's a subagent in. Earlier releases don't record this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parent_conversation: Option<String>,
 }
 
 /// One change to a file.

@@ -44,6 +44,9 @@ pub(super) struct OpenCall {
     pub(super) at: u64,
     pub(super) paths: BTreeSet<RepoPath>,
     pub(super) is_edit: bool,
+    /// Whether it's an inline script that only mentions its paths, which therefore aren't locked.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_script: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) index_only: Vec<RepoPath>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -55,7 +58,7 @@ pub(super) struct OpenCall {
 
 impl OpenCall {
     /// Returns whether this is the call that an agent has made with this ID.
-    fn is(&self, agent: &str, id: &str) -> bool {
+    pub(super) fn is(&self, agent: &str, id: &str) -> bool {
         self.author.name == agent && self.id == id
     }
 }
@@ -72,7 +75,22 @@ pub(super) struct Contents {
 impl Contents {
     pub(super) fn apply(&mut self, entry: Entry) {
         match entry {
-            Entry::Step(path, step) => {
+            Entry::Step(path, mut step) => {
+                // Another tool may be the first to see what a running script has done.
+                if step.author.is_none()
+                    && let Some(script) = self
+                        .calls
+                        .iter()
+                        .rfind(|call| call.is_script && call.paths.contains(&path))
+                    && !script.overtaken.contains(&path)
+                    && self
+                        .histories
+                        .get(&path)
+                        .is_some_and(|history| history.state() != Some(&step.state))
+                {
+                    step.author = Some(script.author.clone());
+                }
+
                 // Other agents' tools that are still running mustn't get the credit for this change.
                 if let Some(author) = &step.author {
                     for call in self.calls.iter_mut().filter(|call| call.author != *author) {
@@ -178,7 +196,7 @@ impl Journal {
     pub(crate) fn list_expected_changes(&self, since: u64) -> Result<Vec<RepoPath>> {
         let calls = self.read()?.calls.into_iter();
         Ok(calls
-            .filter(|call| call.at > since)
+            .filter(|call| call.at > since && !call.is_script)
             .flat_map(|call| call.paths)
             .collect())
     }

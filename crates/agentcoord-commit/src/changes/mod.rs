@@ -5,8 +5,10 @@
 //! person made it, or a command that we couldn't predict. The steps since the file last matched `HEAD` are uncommitted,
 //! so nobody has to report a commit or an undo.
 
+mod discarding;
 mod history;
 mod journal;
+mod scripts;
 mod state;
 mod tool_call;
 

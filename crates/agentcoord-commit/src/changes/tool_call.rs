@@ -257,6 +257,7 @@ impl Journal {
             at: now_millis(),
             paths: call.paths.clone(),
             is_edit: call.is_edit,
+            is_script: false,
             index_only: locate(call.index_only),
             removed_by_git: locate(call.removed_by_git),
             overtaken: BTreeSet::new(),

@@ -1,5 +1,7 @@
 //! Finds the agent that an event belongs to: the conversation's main agent, or one of its subagents.
 
+use std::path::Path;
+
 use agentcoord::core::agent::{Register, RegisterAgent};
 use agentcoord::core::boxed;
 use agentcoord::core::lock::Lock;
@@ -19,6 +21,7 @@ use super::wakeable::{allows_waking, has_waiter_hook};
 use crate::event::{Event, Subagent};
 use crate::integrations::EventKind;
 use crate::state::conversation::{ConversationState, StateFile};
+use crate::state::presence::Presence;
 use crate::state::session::{SessionFile, session_file};
 
 const MAX_SUBAGENT_KIND_CHARS: usize = 40;
@@ -38,6 +41,8 @@ pub(crate) struct Agent {
     pub(crate) conversation: String,
     /// Whether the coding agent reports it as a subagent.
     pub(crate) is_subagent: bool,
+    /// The owner and the name of its main agent, if it's a subagent.
+    parent: Option<(Owner, String)>,
     /// Which advice it can follow.
     pub(crate) audience: Audience,
     /// Whether a waiter will start when it ends its turn.
@@ -55,6 +60,19 @@ impl Agent {
     /// Whether it works for `agentcoord team`, which briefs it, and looks after its task and its landings.
     pub(crate) fn is_in_team(&self) -> bool {
         self.audience == Audience::Team
+    }
+
+    /// Returns its main agent, if it's a subagent.
+    pub(crate) fn to_parent(&self, state_dir: &Path) -> Option<Self> {
+        let (owner, name) = self.parent.clone()?;
+        Some(Self {
+            file: session_file(state_dir, &owner.session),
+            owner,
+            name,
+            is_subagent: false,
+            parent: None,
+            ..self.clone()
+        })
     }
 
     pub(crate) fn board_address(&self) -> String {
@@ -144,6 +162,7 @@ pub(crate) async fn identify_agent(
         (owner, name) = identify_subagent(invocation, state, owner, &coding_agent).await?;
     }
 
+    let parent = event.subagent.is_some().then(|| (owner.clone(), name.clone()));
     if let Some(subagent) = &event.subagent {
         (owner, name) = identify_subagent(invocation, state, owner, subagent).await?;
     }
@@ -154,6 +173,7 @@ pub(crate) async fn identify_agent(
         owner,
         name,
         lead,
+        parent,
         conversation: conversation.key.clone(),
         is_subagent: event.subagent.is_some(),
         is_wakeable: allows_waking(event, invocation) && has_waiter_hook(event, invocation),
@@ -161,7 +181,7 @@ pub(crate) async fn identify_agent(
         connection: invocation.connection().await?.clone(),
     };
 
-    let has_moved = record_whereabouts(&agent, event, state);
+    let has_moved = record_whereabouts(&agent, event, state, &invocation.settings().state_dir);
     if has_moved && !agent.is_subagent {
         refresh_registration(invocation, conversation).await?;
     }
@@ -170,7 +190,7 @@ pub(crate) async fn identify_agent(
 
 /// Records where the agent is, how to reach it, and any MCP call that it's making. Returns whether it has changed
 /// checkouts.
-fn record_whereabouts(agent: &Agent, event: &Event, state: &StateFile) -> bool {
+fn record_whereabouts(agent: &Agent, event: &Event, state: &StateFile, state_dir: &Path) -> bool {
     let root = event.home_root.clone().unwrap_or_default();
     let previous_root = agent.file.update(|session| {
         session.subagent = agent.is_subagent.then(|| agent.name.clone());
@@ -186,6 +206,15 @@ fn record_whereabouts(agent: &Agent, event: &Event, state: &StateFile) -> bool {
     let is_first_event = previous_root.as_os_str().is_empty();
     if is_first_event {
         state.update(|state| agent.record_session(state));
+    }
+    if !agent.is_subagent && (is_first_event || event.kind == EventKind::SessionStart) {
+        Presence::record(
+            state_dir,
+            event.sender,
+            &agent.conversation,
+            &agent.name,
+            &agent.owner.session,
+        );
     }
     !is_first_event && previous_root != root
 }

@@ -74,6 +74,16 @@ impl Audience {
         }
     }
 
+    /// Says how another agent's changes can be discarded after all.
+    pub(crate) fn advise_on_discarding(self) -> &'static str {
+        match self {
+            Self::Shell | Self::Sandboxed => {
+                "If your user wants those changes gone, they can run the command themselves."
+            }
+            Self::Team => "If those changes have to go, end with `QUESTION:`.",
+        }
+    }
+
     /// Completes a suggestion with the alternative of leaving a shared checkout.
     pub(crate) fn offer_own_worktree(self, suggestion: &str) -> String {
         match self {

@@ -13,9 +13,11 @@ use crate::context::agent::{is_inside_agentcoord_command, refresh_registration};
 use crate::context::audience::Audience;
 use crate::context::error::Result;
 use crate::event::Event;
+use crate::guard::inheritance::inherit_locks;
 use crate::integrations::{EventKind, Reply};
 use crate::state::cleanup::sweep;
 use crate::state::conversation::StateFile;
+use crate::state::presence::Presence;
 use crate::state::session::session_file;
 
 impl EventHandler {
@@ -76,9 +78,15 @@ impl EventHandler {
                 return Ok(Reply::ContinueTurn(lines));
             }
 
+            let locks = subagent.held_locks(&subagent.store().await?).await?;
+            let parent = subagent.to_parent(&self.settings().state_dir);
             let session = subagent.owner.session;
             self.state.update(|state| state.subagents.remove(&session));
             deregister(&self.invocation, &session).await?;
+
+            if let Some(parent) = parent {
+                inherit_locks(&self.locker(&parent), &locks).await?;
+            }
         }
         Ok(Reply::Silence)
     }
@@ -87,6 +95,7 @@ impl EventHandler {
         if self.event.subagent.is_some() {
             self.on_subagent_stop().await?;
         } else {
+            Presence::record_end(&self.settings().state_dir, &self.conversation.key);
             deregister_conversation(&self.invocation, &self.state).await?;
         }
 

@@ -19,6 +19,7 @@ use crate::context::status::{describe_change, mark_agent_busy, send_heartbeat, s
 use crate::event::change::Change;
 use crate::guard::Rejection;
 use crate::guard::command_changes::{CommandChanges, record_locked_files};
+use crate::guard::discarding::Losses;
 use crate::guard::git_ownership::{check_git_ownership, record_git_ownership};
 use crate::guard::locking::LockOutcome;
 use crate::guard::refused_files::announce_freed_files;
@@ -54,8 +55,15 @@ impl EventHandler {
 
         // These checks come before any lock is taken, so that a refused command holds nothing.
         let mut warnings = Vec::new();
+        let losses = Losses::find(&agent, self.checkouts(), &self.changes.discards, &mut warnings).await?;
         let objections = [
-            check_tree_wide(&agent, self.checkouts()).await?,
+            match (
+                check_tree_wide(&agent, self.checkouts()).await?,
+                losses.to_objection(&agent),
+            ) {
+                (Some(locked), Some(_)) => Some(locked.with_advice(agent.audience.advise_on_discarding())),
+                (locked, erased) => locked.or(erased),
+            },
             check_git_ownership(&agent, &self.changes, &settings.state_dir),
         ];
         for objection in objections.into_iter().flatten() {
@@ -63,6 +71,11 @@ impl EventHandler {
                 return Ok(self.refuse(&agent, objection.into_rejection()));
             }
             warnings.push(objection.to_warning());
+        }
+        match losses.save(&agent) {
+            Ok(notes) => warnings.extend(notes),
+            Err(rejection) if is_warn_mode => warnings.push(rejection.message),
+            Err(rejection) => return Ok(self.refuse(&agent, rejection)),
         }
         if let Some(doubt) = self.changes.doubt {
             warnings.extend(warn_of_doubt(&agent, self.checkouts(), doubt).await?);
@@ -78,6 +91,7 @@ impl EventHandler {
             (LockOutcome::Locked, None) => {}
         }
         self.authorship(&agent).begin();
+        self.authorship(&agent).begin_scripts(self.checkouts()).await?;
 
         let home = self.event.home_root.as_ref();
         if self.changes.checkouts.keys().any(|root| Some(root) != home) {
@@ -156,6 +170,10 @@ impl EventHandler {
         let call = running.finish_tool_call().await?;
         let changed = self.authorship(&agent).finish();
         self.locker(&agent).lock_new_directories(&changed).await?;
+        let scripted = self.authorship(&agent).finish_scripts(self.checkouts()).await?;
+        self.locker(&agent)
+            .lock_after_change(&self.settings().root, &scripted)
+            .await?;
 
         let store = agent.store().await?;
         let locks = agent.held_locks(&store).await?;

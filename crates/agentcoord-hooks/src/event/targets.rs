@@ -10,7 +10,7 @@ use agentcoord::Workspace;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::redact;
 use agentcoord_git::checkout_roots;
-use agentcoord_shell::{Doubt, Effects, HistoryRewrite, RepoCommand, ShellEnv, StashUse};
+use agentcoord_shell::{Discard, Doubt, Effects, HistoryRewrite, RepoCommand, ShellEnv, StashUse};
 use agentcoord_system::files::real;
 use agentcoord_util::environment::Environment;
 use indexmap::IndexMap;
@@ -33,6 +33,9 @@ pub(crate) struct RepoChanges {
     pub(crate) index_only: Vec<PathBuf>,
     /// See [`Effects::removed_by_git`]. It may include paths in other repositories.
     pub(crate) removed_by_git: Vec<PathBuf>,
+    pub(crate) discards: Vec<Discard>,
+    /// See [`Effects::script_files`]. It's only set for the conversation's own repository.
+    pub(crate) script_files: Option<Vec<PathBuf>>,
     pub(crate) stash_uses: Vec<StashUse>,
     pub(crate) commits: Vec<RepoCommand>,
     pub(crate) rewrites: Vec<HistoryRewrite>,
@@ -137,6 +140,7 @@ impl Grouper {
         let own_repo = self.repo_changes(cwd);
         own_repo.runs_in_background = effects.runs_in_background || shell.runs_in_background;
         own_repo.doubt = effects.doubt;
+        own_repo.script_files = effects.script_files;
 
         let command = redact::command(&shell.command);
         for file in &effects.files {
@@ -154,6 +158,9 @@ impl Grouper {
             }
         }
 
+        for discard in effects.discards {
+            self.repo_changes(&discard.dir).discards.push(discard);
+        }
         for stash_use in effects.stash_uses {
             self.repo_changes(&stash_use.dir).stash_uses.push(stash_use);
         }

@@ -1,4 +1,5 @@
-//! Keeps each checkout's [`Journal`] of who changed which file, for `agentcoord commit`.
+//! Keeps each checkout's [`Journal`] of who changed which file, for `agentcoord commit` and for
+//! [`discarding`](super::discarding).
 //!
 //! If that fails, a change has no author, and `commit` says so. That's no reason to hold up a tool.
 
@@ -6,10 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use agentcoord::core::lock::LockPath;
-use agentcoord_commit::{Author, Ending, Journal, ToolCall};
+use agentcoord_commit::{Author, Ending, Journal, ToolCall, list_endangered_files};
 use agentcoord_git::{GitError, RepoPath, find_root};
 
+use crate::context::Checkouts;
 use crate::context::agent::Agent;
+use crate::context::error::Result;
 use crate::event::Event;
 use crate::event::change::Change;
 use crate::event::targets::RepoChanges;
@@ -65,6 +68,54 @@ impl Authorship<'_> {
         changed
     }
 
+    /// Records the state of the files that the command's inline scripts mention, unless another agent holds them.
+    pub(crate) async fn begin_scripts(&self, checkouts: Checkouts<'_>) -> Result<()> {
+        let mentioned = self
+            .changes
+            .script_files
+            .iter()
+            .flatten()
+            .filter_map(|file| Journal::locate(file));
+        let mut paths: Vec<RepoPath> = mentioned
+            .filter(|(root, _)| root == self.root)
+            .map(|(_, path)| path)
+            .collect();
+
+        // By the time that a background command ends, anyone may have changed them.
+        if !paths.is_empty() && !self.changes.runs_in_background {
+            let is_held = self.read_foreign_locks(checkouts).await?;
+            paths.retain(|path| !is_held(path));
+            log_failure(Journal::of(self.root).begin_script(&self.call_id(), &self.author(), &paths));
+        }
+        Ok(())
+    }
+
+    /// Records the agent as the author of those that have changed, and returns them.
+    pub(crate) async fn finish_scripts(&self, checkouts: Checkouts<'_>) -> Result<Vec<LockPath>> {
+        if self.changes.script_files.is_none() {
+            return Ok(Vec::new());
+        }
+        let is_held = self.read_foreign_locks(checkouts).await?;
+        let changed = log_failure(Journal::of(self.root).finish_script(&self.call_id(), &self.agent.name, is_held));
+        Ok(changed
+            .iter()
+            .flatten()
+            .filter_map(|path| LockPath::parse(&path.to_string()).ok())
+            .collect())
+    }
+
+    /// Returns a test of whether anyone but the agent or its ancestors holds a file in the workspace's checkout.
+    async fn read_foreign_locks(&self, checkouts: Checkouts<'_>) -> Result<impl Fn(&RepoPath) -> bool + use<>> {
+        let store = self.agent.store().await?;
+        let own_path = self.agent.owner_path(&store).await?;
+        let mut held = list_endangered_files(&store, &own_path, &checkouts.id(self.root)?).await?;
+        held.retain(|file| !own_path.starts_with(&file.lock.owner));
+
+        Ok(move |path: &RepoPath| {
+            LockPath::parse(&path.to_string()).is_ok_and(|path| held.iter().any(|file| file.path.overlaps(&path)))
+        })
+    }
+
     /// Records what has become of the files of tools that never reported back.
     pub(crate) fn abandon(&self) {
         for root in self.list_own_roots() {
@@ -102,6 +153,7 @@ impl Authorship<'_> {
             name: self.agent.name.clone(),
             lead: self.agent.lead.clone(),
             conversation: (!self.agent.is_subagent).then(|| self.agent.conversation.clone()),
+            parent_conversation: self.agent.is_subagent.then(|| self.agent.conversation.clone()),
         }
     }
 

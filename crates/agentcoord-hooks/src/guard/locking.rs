@@ -153,14 +153,23 @@ impl Locker<'_> {
             .filter_map(|file| LockPath::parse(&file.to_string()).ok())
             .take(limits::PATHS)
             .collect();
-        if files.is_empty() {
-            return Ok(());
-        }
+        self.lock_after_change(root, &files).await
+    }
 
-        // The command has already run, so it's too late to refuse it if another agent holds one of the files.
-        self.try_lock(root, &checkout, &files).await?;
-        self.foreign_changes()
-            .record_finished_changes(root, &files.into_iter().collect())
+    /// Locks files that have already been changed. It's too late to refuse that if another agent holds one of them.
+    pub(crate) async fn lock_after_change(&self, root: &Path, files: &[LockPath]) -> Result<()> {
+        let mut batches: Vec<&[LockPath]> = files.chunks(limits::PATHS).collect();
+
+        while let Some(batch) = batches.pop() {
+            match self.try_lock(root, &self.checkouts.id(root)?, batch).await? {
+                Attempt::Blocked { .. } if batch.len() > 1 => batches.extend(batch.chunks(1)),
+                Attempt::Blocked { .. } => {}
+                _ => self
+                    .foreign_changes()
+                    .record_finished_changes(root, &batch.iter().cloned().collect())?,
+            }
+        }
+        Ok(())
     }
 
     /// Releases the paths that were locked as files in the agent's own checkout, but are now directories with `changed`

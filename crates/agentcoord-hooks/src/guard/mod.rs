@@ -6,6 +6,7 @@
 //!
 //! - [`tree_wide`] refuses commands such as `git reset --hard` while others are editing the checkout, and warns about
 //!   commands whose effects are in doubt;
+//! - [`discarding`] refuses git commands that would erase a running agent's uncommitted changes, even without a lock;
 //! - [`git_ownership`] refuses commands that would take over another agent's stash entry, commit or rebase;
 //! - [`locking`] locks the files that the tool will change, or refuses it if another agent holds one;
 //! - [`overlaps`] notices when a file is also being changed in another checkout.
@@ -20,13 +21,16 @@
 //! - [`refused_files`] announces that a file it was refused is now free, and [`awaited_files`] whether that wakes it.
 //!
 //! [`running_commands`] tracks shell commands from one event to the other, and [`authorship`] records what tools change.
+//! When a subagent finishes, [`inheritance`] passes its locks on.
 
 pub(crate) mod authorship;
 pub(crate) mod awaited_files;
 pub(crate) mod command_changes;
 pub(crate) mod committed;
+pub(crate) mod discarding;
 pub(crate) mod foreign_changes;
 pub(crate) mod git_ownership;
+pub(crate) mod inheritance;
 pub(crate) mod locking;
 mod objection;
 mod open_changes;

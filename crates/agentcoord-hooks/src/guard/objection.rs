@@ -21,6 +21,12 @@ pub(crate) struct Objection {
 }
 
 impl Objection {
+    /// Adds another thing that the agent can do.
+    pub(crate) fn with_advice(mut self, advice: &str) -> Self {
+        self.advice = format!("{advice} {}", self.advice);
+        self
+    }
+
     /// Explains why the command was blocked.
     pub(crate) fn into_rejection(self) -> Rejection {
         Rejection {

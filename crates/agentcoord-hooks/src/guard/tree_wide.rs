@@ -2,12 +2,14 @@
 //!
 //! A command whose effects are in doubt could change any file too, but that only earns a warning.
 
-use agentcoord::core::ids::Id;
+use std::path::Path;
+
 use agentcoord::outcome::Refusal;
 use agentcoord_commit::EndangeredFile;
 use agentcoord_shell::Doubt;
 use agentcoord_util::text::summarize;
 
+use super::inheritance::is_inherited;
 use super::objection::Objection;
 use crate::context::Checkouts;
 use crate::context::agent::Agent;
@@ -22,7 +24,7 @@ pub(crate) async fn check_tree_wide(agent: &Agent, checkouts: Checkouts<'_>) -> 
             continue;
         };
 
-        let files = list_endangered_files(agent, &checkouts.id(root)?).await?;
+        let files = list_endangered_files(agent, checkouts, root).await?;
         let Some(first) = files.first() else { continue };
         let same_holder = files.iter().filter(|file| file.lock.name == first.lock.name);
         tracing::debug!(root = %root.display(), "a tree-wide command would affect other agents' files");
@@ -51,7 +53,7 @@ pub(crate) async fn check_tree_wide(agent: &Agent, checkouts: Checkouts<'_>) -> 
 
 /// Returns a warning for a command that may change more than we could check.
 pub(crate) async fn warn_of_doubt(agent: &Agent, checkouts: Checkouts<'_>, doubt: Doubt) -> Result<Option<String>> {
-    let files = list_endangered_files(agent, &checkouts.id(checkouts.own_root)?).await?;
+    let files = list_endangered_files(agent, checkouts, checkouts.own_root).await?;
 
     let problem = match doubt {
         // This is common, so it's only worth mentioning if there's something to lose.
@@ -70,8 +72,14 @@ pub(crate) async fn warn_of_doubt(agent: &Agent, checkouts: Checkouts<'_>, doubt
     )))
 }
 
-async fn list_endangered_files(agent: &Agent, checkout: &Id) -> Result<Vec<EndangeredFile>> {
+async fn list_endangered_files(agent: &Agent, checkouts: Checkouts<'_>, root: &Path) -> Result<Vec<EndangeredFile>> {
     let store = agent.store().await?;
     let own_path = agent.owner_path(&store).await?;
-    Ok(agentcoord_commit::list_endangered_files(&store, &own_path, checkout).await?)
+    let mut files = agentcoord_commit::list_endangered_files(&store, &own_path, &checkouts.id(root)?).await?;
+
+    // What one subagent has left behind doesn't block the next.
+    files.retain(|file| {
+        !(own_path.starts_with(&file.lock.owner) && is_inherited(checkouts.state_dir, &file.lock, &file.path))
+    });
+    Ok(files)
 }

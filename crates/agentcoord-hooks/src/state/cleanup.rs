@@ -13,7 +13,7 @@ use agentcoord_util::duration;
 
 use super::conversation::{self, ConversationState};
 use super::file_times::is_idle_for;
-use super::{editors, session};
+use super::{editors, presence, session};
 
 /// The directory with a file for each pair of checkouts that get trial merges.
 pub(crate) const MERGES_DIRECTORY_NAME: &str = "hook-merges";
@@ -27,12 +27,13 @@ const EDIT_RETENTION: Duration = Duration::from_secs(30 * 24 * 3_600);
 /// How many files a hook examines in each directory.
 const MAX_EXAMINED_FILES: usize = 100;
 
-const RETENTION_BY_DIRECTORY: [(&str, Duration); 4] = [
+const RETENTION_BY_DIRECTORY: [(&str, Duration); 5] = [
     (conversation::DIRECTORY_NAME, CONVERSATION_RETENTION),
     (editors::DIRECTORY_NAME, EDIT_RETENTION),
     (MERGES_DIRECTORY_NAME, EDIT_RETENTION),
     // These are only written when something changes, so an old one may still be in use.
     (session::DIRECTORY_NAME, EDIT_RETENTION),
+    (presence::DIRECTORY_NAME, EDIT_RETENTION),
 ];
 
 /// Deletes some of the expired files. Each call starts somewhere else, so that all of them are reached in the end.
@@ -53,7 +54,12 @@ pub(crate) fn sweep(state_dir: &Path) {
 /// Deletes all expired state files, and the state of conversations that have ended and been idle for `older_than`.
 /// Returns the number of conversations whose state was deleted.
 pub fn prune_hook_state(state_dir: &Path, older_than: Duration, live_sessions: &BTreeSet<Id>) -> usize {
-    for directory in [editors::DIRECTORY_NAME, MERGES_DIRECTORY_NAME, session::DIRECTORY_NAME] {
+    for directory in [
+        editors::DIRECTORY_NAME,
+        MERGES_DIRECTORY_NAME,
+        presence::DIRECTORY_NAME,
+        session::DIRECTORY_NAME,
+    ] {
         for file in state_file::list(&state_dir.join(directory)) {
             remove_if_idle(&file, EDIT_RETENTION);
         }

@@ -10,5 +10,6 @@ pub(crate) mod commands;
 pub(crate) mod conversation;
 pub(crate) mod editors;
 pub(crate) mod file_times;
+pub(crate) mod presence;
 pub(crate) mod session;
 pub(crate) mod subagent_links;

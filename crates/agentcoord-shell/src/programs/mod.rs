@@ -6,6 +6,7 @@ mod formatters;
 mod git;
 pub(crate) mod options;
 mod patching;
+mod scripts;
 pub(crate) mod shells;
 pub(crate) mod wrappers;
 mod writers;
@@ -29,6 +30,7 @@ pub(crate) fn add_effects(call: &Call, command: &Command, scope: &Scope<'_>, eff
         "find" => find::check_actions(words, scope),
         "fd" | "fdfind" => find::check_fd_commands(words, scope),
         program => {
+            scripts::add_mentioned_files(program, words, command, scope, effects);
             writers::add_effects(program, words, scope, effects);
             effects.files.extend(formatters::formatted_files(program, words, scope));
         }

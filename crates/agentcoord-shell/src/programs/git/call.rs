@@ -90,6 +90,15 @@ impl<'a> GitCall<'a> {
         path.is_some_and(|path| path.exists() || !self.repository.tracked_files(operand).is_empty())
     }
 
+    /// Returns how many operands of `git checkout` come before its pathspecs.
+    pub(super) fn count_revisions(&self) -> usize {
+        match (self.arguments.operands_before_dashes, self.first_operand()) {
+            (Some(count), _) => count,
+            (None, Some(first)) if !self.is_path(first) => 1,
+            (None, _) => 0,
+        }
+    }
+
     /// Resolves the operands if each one names a file or directory, rather than a pattern.
     pub(super) fn named_paths(&self) -> Option<Vec<PathBuf>> {
         let resolve = |pathspec: &&str| {

@@ -1,6 +1,7 @@
 //! What git commands change: files, whole checkouts, history and the stash.
 
 mod call;
+mod discards;
 mod queries;
 
 use std::path::{Path, PathBuf};
@@ -40,6 +41,7 @@ pub(super) fn add_effects(words: &[String], command: &Command, scope: &Scope<'_>
     effects.rewrites.extend(find_history_rewrite(&call));
     effects.stash_uses.extend(find_stash_use(&call));
     add_removals(&call, effects);
+    discards::add_discards(&call, effects);
 
     match predict_change(&call, || read_stdin(command, scope)) {
         CheckoutChange::Nothing => {}
@@ -227,11 +229,7 @@ fn change_matching_files(call: &GitCall<'_>, pathspecs: &[&str], action: Option<
 /// Tells `git checkout BRANCH` from `git checkout [REVISION] [--] FILE…`.
 fn predict_checkout(call: &GitCall<'_>) -> CheckoutChange {
     let arguments = &call.arguments;
-    let revision_count = match (arguments.operands_before_dashes, call.first_operand()) {
-        (Some(count), _) => count,
-        (None, Some(first)) if !call.is_path(first) => 1,
-        (None, _) => 0,
-    };
+    let revision_count = call.count_revisions();
     let pathspecs = &arguments.operands[revision_count..];
 
     // Even without a branch, these options discard changes all over the checkout.

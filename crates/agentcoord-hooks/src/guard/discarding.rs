@@ -1,0 +1,222 @@
+//! Keeps git commands from erasing other agents' uncommitted changes, whether or not those are locked.
+//!
+//! The [`Journal`] says who made them. If that agent is still running, the command is refused. Otherwise it may run, once
+//! the files have been saved.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use agentcoord::outcome::Refusal;
+use agentcoord::process::{self, Liveness};
+use agentcoord::{Error, Store};
+use agentcoord_commit::{Author, Journal};
+use agentcoord_git::{Git, GitError, RepoPath, find_root};
+use agentcoord_shell::{Discard, Loss};
+use agentcoord_system::files::real;
+use agentcoord_util::escape::mention;
+use agentcoord_util::text::summarize;
+
+use super::objection::{Objection, Rejection};
+use crate::context::Checkouts;
+use crate::context::agent::Agent;
+use crate::context::error::Result;
+use crate::state::presence::Presence;
+
+const MAX_LISTED_FILES: usize = 10;
+
+/// The agent that a change belongs to now.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Owner {
+    name: String,
+    is_running: bool,
+}
+
+/// Another agent's change that a command would erase.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct LostChange {
+    path: RepoPath,
+    owner: Owner,
+}
+
+/// The other agents' changes that a command line would erase, by the root of their checkout.
+#[derive(Default)]
+pub(crate) struct Losses(BTreeMap<PathBuf, BTreeSet<LostChange>>);
+
+impl Losses {
+    /// Finds them. If git can't say what a command applies to, that's added to `warnings`.
+    pub(crate) async fn find(
+        agent: &Agent,
+        checkouts: Checkouts<'_>,
+        discards: &[Discard],
+        warnings: &mut Vec<String>,
+    ) -> Result<Self> {
+        let mut losses = Self::default();
+        let mut owners: Vec<(Author, Option<Owner>)> = Vec::new();
+
+        for discard in discards {
+            let dir = real(&discard.dir).ok();
+            // In a team, the worktree and everything in it belong to the task.
+            let is_shared = |root: &&Path| !(agent.is_in_team() && *root == checkouts.own_root);
+            let Some(root) = dir.as_deref().and_then(find_root).filter(is_shared) else {
+                continue;
+            };
+            let changes = list_changes(root, discard).unwrap_or_else(|error| {
+                warnings.push(format!(
+                    "AgentCoord couldn't check whose changes `{}` discards: {error}",
+                    discard.command
+                ));
+                Vec::new()
+            });
+
+            for (path, author) in changes {
+                if !owners.iter().any(|(known, _)| *known == author) {
+                    owners.push((
+                        author.clone(),
+                        find_other_owner(agent, checkouts.state_dir, &author).await?,
+                    ));
+                }
+                if let Some((_, Some(owner))) = owners.iter().find(|(known, _)| *known == author) {
+                    let owner = owner.clone();
+                    losses
+                        .0
+                        .entry(root.to_owned())
+                        .or_default()
+                        .insert(LostChange { path, owner });
+                }
+            }
+        }
+        Ok(losses)
+    }
+
+    /// Returns an objection if any of them belongs to a running agent.
+    pub(crate) fn to_objection(&self, agent: &Agent) -> Option<Objection> {
+        let changes: Vec<_> = self
+            .0
+            .values()
+            .flatten()
+            .filter(|change| change.owner.is_running)
+            .collect();
+        let holder = &changes.first()?.owner.name;
+        let same_holder = changes.iter().filter(|change| change.owner.name == *holder);
+
+        Some(Objection {
+            problem: format!(
+                "This command would erase the uncommitted changes of agents that are still running: {}.",
+                describe(changes.iter().copied())
+            ),
+            advice: format!(
+                "Leave those files out, and undo any changes of your own in them by editing. {}",
+                agent.audience.advise_on_discarding()
+            ),
+            cause: Refusal {
+                paths: same_holder.map(|change| change.path.to_string()).collect(),
+                holder: holder.clone(),
+                lock: None,
+                command: None,
+            },
+        })
+    }
+
+    /// Saves the files, and says how to restore them. If that fails, the command shouldn't run.
+    pub(crate) fn save(&self, agent: &Agent) -> Result<Vec<String>, Rejection> {
+        let save = |(root, changes): (&PathBuf, &BTreeSet<LostChange>)| {
+            let files: Vec<RepoPath> = changes.iter().map(|change| change.path.clone()).collect();
+            let problem = format!(
+                "This command discards uncommitted changes from other sessions: {}.",
+                describe(changes)
+            );
+
+            match Journal::of(root).save_copy(&files, &format!("Changes that {} discarded", agent.name)) {
+                Ok(copy) => Ok(format!(
+                    "{problem} They've been saved. Tell your user that this restores them: git cherry-pick --no-commit {}",
+                    &copy.as_str()[..12]
+                )),
+                Err(error) => Err(Rejection {
+                    message: format!(
+                        "{problem} They couldn't be saved ({error}). {}",
+                        agent.audience.advise_on_discarding()
+                    ),
+                    cause: None,
+                }),
+            }
+        };
+        self.0.iter().map(save).collect()
+    }
+}
+
+fn describe<'a>(changes: impl IntoIterator<Item = &'a LostChange>) -> String {
+    let name = |change: &LostChange| format!("{} ({})", mention(&change.path), mention(&change.owner.name));
+    summarize(&changes.into_iter().map(name).collect::<Vec<_>>(), MAX_LISTED_FILES)
+}
+
+/// Lists the files in which a command would lose an agent's changes, with their authors.
+fn list_changes(root: &Path, discard: &Discard) -> Result<Vec<(RepoPath, Author)>, GitError> {
+    let git = Git::at(&discard.dir);
+    let list = |command: &str, options: &[String]| {
+        git.command(command.split(' '))
+            .args(options)
+            .arg("--")
+            .args(&discard.pathspecs)
+            .list_paths()
+    };
+    let unstaged = || list("ls-files -z --full-name --modified", &[]);
+    let staged = || list("diff -z --cached --name-only --no-renames --no-relative", &[]);
+
+    let (files, kept) = match &discard.loss {
+        Loss::Unstaged => (unstaged()?, staged()?),
+        Loss::Tracked => ([unstaged()?, staged()?].concat(), Vec::new()),
+        Loss::Untracked(options) => (
+            list("ls-files -z --full-name --others --exclude-standard", options)?,
+            Vec::new(),
+        ),
+    };
+    Journal::of(root).list_authors(&files, &kept)
+}
+
+/// Returns whom an author's changes belong to now, unless that's `agent`.
+async fn find_other_owner(agent: &Agent, state_dir: &Path, author: &Author) -> Result<Option<Owner>> {
+    let store = agent.store().await?;
+    let other = |name: &str, is_running| {
+        Some(Owner {
+            name: name.to_owned(),
+            is_running,
+        })
+    };
+
+    let is_subagent = author.conversation.is_none();
+    if is_subagent && author.name == agent.name {
+        return Ok(None);
+    }
+    if is_subagent && is_registered_and_alive(&store, &author.name).await? {
+        return Ok(other(&author.name, true));
+    }
+
+    let conversation = author.conversation.as_ref().or(author.parent_conversation.as_ref());
+    let Some(presence) = conversation.and_then(|key| Presence::find_latest(state_dir, key)) else {
+        // The hooks of an earlier release have only recorded a name.
+        let (lead, _) = &author.lead;
+        let is_running = is_registered_and_alive(&store, lead).await?;
+        return Ok(other(lead, is_running).filter(|_| author.lead != agent.lead || agent.is_subagent));
+    };
+
+    if presence.conversation == agent.conversation && !agent.is_subagent {
+        return Ok(None);
+    }
+    let is_running = match presence.process.as_ref().map(process::is_alive) {
+        _ if presence.has_ended => false,
+        Some(Liveness::Dead) => false,
+        // Its session expires if it's idle for long enough, but its person still expects to find the work there.
+        Some(Liveness::Alive) if presence.is_alone => true,
+        _ => store
+            .session(&presence.session)
+            .await?
+            .is_some_and(|session| session.ended_at.is_none()),
+    };
+    Ok(other(&presence.name, is_running))
+}
+
+async fn is_registered_and_alive(store: &Store, name: &str) -> Result<bool, Error> {
+    let agents = store.agents().list(false).await?;
+    let mut named = agents.iter().filter(|agent| agent.name == name);
+    Ok(named.any(|agent| agent.process.as_ref().map(process::is_alive) != Some(Liveness::Dead)))
+}

@@ -1,0 +1,84 @@
+//! Records where each conversation runs, and which one has taken its place. Its uncommitted work outlasts its locks, its
+//! session and its state file, so those can't say whether someone still cares about that work.
+
+use std::path::Path;
+
+use agentcoord::core::agent::ProcessIdentity;
+use agentcoord::core::ids::Id;
+use agentcoord::core::op::sha256;
+use agentcoord::state_file::CacheFile;
+use agentcoord_caller::{CodingAgent, nearest_coding_agent};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+pub(super) const DIRECTORY_NAME: &str = "hook-presence";
+
+/// How many successors are followed, in case the files form a cycle.
+const MAX_SUCCESSORS: usize = 1_000;
+
+/// A conversation's main agent.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Presence {
+    pub(crate) conversation: String,
+    pub(crate) name: String,
+    pub(crate) session: Id,
+    pub(crate) process: Option<ProcessIdentity>,
+    /// Whether the process only runs one conversation at a time, unlike Codex's daemon or an editor.
+    pub(crate) is_alone: bool,
+    pub(crate) has_ended: bool,
+    /// The conversation that replaced it in that process, as after `/clear`.
+    successor: Option<String>,
+}
+
+fn file<T: DeserializeOwned>(state_dir: &Path, key: &str) -> CacheFile<Option<T>> {
+    CacheFile::new(state_dir.join(DIRECTORY_NAME).join(&sha256(key.as_bytes())[..32]))
+}
+
+impl Presence {
+    /// Records that a conversation of the coding agent called `sender` has started or resumed.
+    pub(crate) fn record(state_dir: &Path, sender: &str, conversation: &str, name: &str, session: &Id) {
+        let coding_agent = nearest_coding_agent().filter(|agent| agent.name == sender);
+        let presence = Self {
+            conversation: conversation.to_owned(),
+            name: name.to_owned(),
+            session: session.clone(),
+            is_alone: coding_agent.as_ref().is_some_and(CodingAgent::has_single_conversation),
+            process: coding_agent.map(|agent| agent.process),
+            has_ended: false,
+            successor: None,
+        };
+        file(state_dir, conversation).update(|stored| *stored = Some(presence.clone()));
+
+        let Some(process) = presence.process.filter(|_| presence.is_alone) else {
+            return;
+        };
+        let latest = file(
+            state_dir,
+            &format!("process {} {} {}", process.boot_id, process.pid, process.started),
+        );
+        let earlier = latest.update(|latest| latest.replace(conversation.to_owned()));
+        if let Some(earlier) = earlier.filter(|earlier| earlier != conversation) {
+            Self::update(state_dir, &earlier, |earlier| {
+                // It may have been resumed somewhere else by now.
+                if earlier.process == Some(process) {
+                    earlier.successor = Some(conversation.to_owned());
+                }
+            });
+        }
+    }
+
+    pub(crate) fn record_end(state_dir: &Path, conversation: &str) {
+        Self::update(state_dir, conversation, |presence| presence.has_ended = true);
+    }
+
+    fn update(state_dir: &Path, conversation: &str, change: impl FnOnce(&mut Self)) {
+        file(state_dir, conversation).update(|stored| stored.as_mut().map(change));
+    }
+
+    /// Finds the conversation that this one's work belongs to now, which is itself unless it has been replaced.
+    pub(crate) fn find_latest(state_dir: &Path, conversation: &str) -> Option<Self> {
+        let read = |key: &str| file::<Self>(state_dir, key).read_existing().flatten();
+        let chain = std::iter::successors(read(conversation), |earlier| read(earlier.successor.as_ref()?));
+        chain.take(MAX_SUCCESSORS).last()
+    }
+}
