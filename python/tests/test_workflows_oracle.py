@@ -70,8 +70,9 @@ def test_generated_handlers_behave_as_if_they_ran_straight_through(coord):
         expected = (model.status, model.result, count_calls_per_try(model.events))
         actual = (task.status, task.result, count_calls_per_try(read_events(task.id)))
         # Every fault of a step passes. This check doesn't rely on the model's rules.
-        must_recover = task.max_attempts > 3 and not model.denials and not model.has_failed_subtask
-        if actual != expected or (must_recover and task.status != "completed" and task.error != "undone"):
+        is_hopeless = model.denials or model.has_failed_subtask or model.count("gave up")
+        must_recover = task.max_attempts > 3 and not is_hopeless
+        if actual != expected or (must_recover and task.status != "completed"):
             wrong.append(seed)
             print(f"seed {seed}: {programs[seed]}\nexpected {expected}\n but got {actual}\n{task.error}\n")
 

@@ -128,6 +128,7 @@ class Handler:
             if then == "wrap":
                 raise RuntimeError("wrapped") from error
             if then == "fatal":
+                self.world.record("gave up")
                 raise Fatal("undone") from error
             if then == "snooze" and self.world.count("end of try") < 3:
                 raise Snooze(0.001) from None

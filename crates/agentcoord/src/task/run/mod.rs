@@ -95,11 +95,9 @@ impl State {
     fn find_rival(&self, kind: StepKind) -> Option<&String> {
         match (kind, self.open_waits.first()?) {
             (StepKind::Step, _) | (StepKind::Approval, (StepKind::Approval, _)) => None,
-            (_, (_, name)) => match self.halt.as_ref().map(Failure::policy) {
-                // It's only waiting for its turn, while the handler unwinds through a `finally`.
-                Some(RetryPolicy::Wait(wait)) if wait.step != *name => None,
-                _ => Some(name),
-            },
+            // Approvals that were taking turns may still be open while the handler unwinds through a `finally`.
+            (_, (StepKind::Approval, _)) if self.halt.is_some() => None,
+            (_, (_, name)) => Some(name),
         }
     }
 
