@@ -95,8 +95,8 @@ def steer(agent: Any, server: Any) -> None:
     said, transcript = team.communicate()[0], follower.communicate()[0]
     check(team.returncode == 0 and follower.returncode == 0, f"{said}\n{transcript}")
     check(journey.agentcoord("tasks", "show", "T1")["task"]["attempt"] == 1, "the message has cost it a try")
-    # Copilot CLI only names its session at the end of a turn, so it gets a new one with the work so far.
-    check(("red is on" in scripts.requests[MESSAGE]) == (kind is not Copilot), "the session wasn't continued")
+    # Copilot CLI may not name its session before the end of a turn, and then gets a new one with the work so far.
+    check("red is on" in scripts.requests[MESSAGE] or kind is Copilot, "the session wasn't continued")
 
     seat = f"{PROGRAMS[kind]}-1"
     first_turn = [f"{seat} starts", "said I'll paint it red.", "edited a.rs", "ran echo red is on red is on"]

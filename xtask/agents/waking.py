@@ -78,7 +78,10 @@ def sleep_until(pattern: str, advice: str) -> Model:
     """Ends the turn, as the advice allows, and returns the pattern's group in the text that starts the next one."""
     find("(end your turn: you'll be woken)", advice)
     news = yield []
-    find("(task-notification)", news)
+    # It isn't done with its file yet.
+    while "which you hold" in news and not re.search(pattern, news):
+        news = yield []
+    find("(task-notification|Delivered by AgentCoord)", news)
     return find(pattern, news)
 
 
@@ -150,6 +153,62 @@ def cooperate(server: Any) -> None:
     office.close()
 
 
+def lead_two_workers(server: Any) -> None:
+    """They finish six tasks, two of which change the same file. Nobody commits, and the person does nothing."""
+    office = Office("lead", server)
+    files = ["a.rs", "a.rs", "b.txt", "c.txt", "d.txt", "e.txt"]
+    refusals: list[str] = []
+
+    def lead() -> Model:
+        yield CLAUDE.shell("agentcoord locks acquire @plan")
+        reminder = yield []
+        assert reminder.count("You still hold @plan") == 1 and "error" not in reminder, reminder
+
+        ids = []
+        for file in files:
+            ids.append(find(r"\b([0-9a-f]{8})\b", (yield tool("task_create", title=f"Extend {file}"))))
+        news = yield tool("task_wait", tasks=ids, wait_s=1)
+        find("(you'll be woken)", news)
+        while "That was the last one" not in news:
+            news = yield []
+
+    def end_turn(pattern: str) -> Model:
+        """Hands over any file that it's asked for, until the news matches."""
+        news = yield []
+        while True:
+            for command in set(re.findall(r"hand it over with `(.*?)`", news)):
+                news += yield CLAUDE.shell(command)
+            if re.search(pattern, news):
+                return
+            news = yield []
+
+    def worker() -> Model:
+        while True:
+            reply = yield tool("task_claim", wait_s=1)
+            if "you'll be woken when" in reply:
+                yield from end_turn("is ready")
+                continue
+
+            task, file = find(r"\b([0-9a-f]{8})\b", reply), find(r"Extend (\S+)", reply)
+            while "is locked by" in (said := (yield CLAUDE.shell(f"echo {task} >> {file}"))):
+                refusals.append(said)
+                yield from end_turn("now free")
+            # A real model takes long enough for the others to get this far.
+            office.wait_until(lambda: refusals and len(models.heard["task-lead"]) > len(files) + 3, "both are waiting")
+            yield tool("task_update", task=task, action="done")
+
+    server.scripts = models = Models({"task-one": worker(), "task-two": worker(), "task-lead": lead()})
+    for count, prompt in enumerate(["task-one", "task-two"], 1):
+        office.open(prompt)
+        office.wait_for_idle(count)
+    office.open("task-lead")
+
+    office.wait_until(lambda: "task-lead" in models.finished, "the lead has heard every result")
+    written = re.findall("[0-9a-f]{8}", office.run("cat a.rs *.txt"))
+    check(len(written) == len(set(written)) == len(files), f"they wrote {written}, and heard: {models.heard}")
+    office.close()
+
+
 def chatter(server: Any) -> None:
     """Two agents answer every message."""
     office = Office("chatter", server)
@@ -214,6 +273,7 @@ def main() -> None:
     server = model.serve(PORT)
     cases: dict[str, Callable[[], None]] = {
         "two interactive Claude Codes cooperate": lambda: cooperate(server),
+        "a lead and two workers finish six tasks": lambda: lead_two_workers(server),
         "two Claude Codes that always reply stop": lambda: chatter(server),
         "a subagent lands its worktree through MCP": lambda: land_from_worktree(server),
         "an unattended Claude Code": lambda: run_unattended(Claude(), server),

@@ -28,6 +28,8 @@ pub struct CodingAgent {
     pub name: &'static str,
     /// Its process.
     pub process: ProcessIdentity,
+    /// Whether it's Codex's daemon, which serves every terminal with the environment of the first.
+    pub is_daemon: bool,
 }
 
 impl CodingAgent {
@@ -53,6 +55,7 @@ pub(crate) fn ancestor_coding_agents() -> impl Iterator<Item = CodingAgent> {
         Some(CodingAgent {
             name,
             process: process::identify(pid)?,
+            is_daemon: name == "codex" && command.iter().any(|word| word == "--managed-daemon"),
         })
     })
 }

@@ -99,7 +99,9 @@ fn detect_location(environment: &Environment) -> Option<AgentLocation> {
     Some(AgentLocation {
         directory: checkout.to_owned(),
         tty: detect_tty(),
-        tmux: environment.variable("TMUX_PANE"),
+        tmux: environment
+            .variable("TMUX_PANE")
+            .filter(|_| !nearest_coding_agent().is_some_and(|agent| agent.is_daemon)),
         branch: None,
     })
 }

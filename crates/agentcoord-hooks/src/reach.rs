@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use agentcoord::TaskOutcome;
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::ids::Id;
 use agentcoord::process::{self, Liveness};
@@ -49,4 +50,56 @@ pub fn track_approval(state_dir: &Path, session: &Id, id: &str, status: Approval
         ApprovalStatus::Pending => state.approvals.insert(id.to_owned()),
         _ => state.approvals.remove(id),
     });
+}
+
+/// What an agent has just done with the queue.
+#[derive(Clone, Copy, Debug)]
+pub enum TaskActivity<'a> {
+    /// It has added the task with this short ID.
+    Added(&'a str),
+    /// It has claimed this one.
+    Claimed(&'a str),
+    /// Its wait for a task with any of these tags has timed out.
+    FoundNothing(&'a [String]),
+    /// It has waited for some tasks.
+    Waited {
+        /// What it has seen of them.
+        outcomes: &'a [TaskOutcome],
+        /// Whether it's still waiting for the unfinished ones.
+        has_timed_out: bool,
+    },
+}
+
+/// Lets an agent's hooks continue a wait that has timed out. Returns whether they can wake it.
+pub fn track_tasks(state_dir: &Path, session: &Id, activity: TaskActivity<'_>) -> bool {
+    let file = session_file(state_dir, session);
+    if !file.path().exists() {
+        return false;
+    }
+
+    file.update(|state| {
+        match activity {
+            TaskActivity::Added(key) => state.relate_task(key),
+            TaskActivity::Claimed(key) => {
+                state.relate_task(key);
+                state.awaited_claim = None;
+                state.offered_tasks.clear();
+            }
+            TaskActivity::FoundNothing(tags) => state.awaited_claim = Some(tags.to_vec()),
+            TaskActivity::Waited {
+                outcomes,
+                has_timed_out,
+            } => {
+                for outcome in outcomes {
+                    if outcome.is_finished() {
+                        state.awaited_tasks.remove(&outcome.id);
+                    } else if has_timed_out {
+                        state.relate_task(&outcome.id);
+                        state.awaited_tasks.insert(outcome.id.clone());
+                    }
+                }
+            }
+        }
+        state.will_be_woken()
+    })
 }

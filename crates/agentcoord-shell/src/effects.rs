@@ -17,6 +17,8 @@ pub struct Effects {
     pub tree_wide: Vec<RepoCommand>,
     /// Git commands that throw away uncommitted changes.
     pub discards: Vec<Discard>,
+    /// What its git commands stage, unstage and stash, which affects what later ones discard.
+    pub moved_changes: MovedChanges,
     /// The existing files that its inline scripts mention, and so may change, or `None` if it has no such script.
     pub script_files: Option<Vec<PathBuf>>,
     /// Commands that apply or drop stash entries.
@@ -62,6 +64,16 @@ pub struct Discard {
     pub loss: Loss,
 }
 
+/// The changes that a command line has moved so far, so that they're no longer where git would report them.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct MovedChanges {
+    /// What would be lost along with the files that it has added to the index.
+    pub(crate) added: Vec<Discard>,
+    /// What would be lost along with the stash entry that it has made.
+    pub(crate) stashed: Vec<Discard>,
+    pub(crate) has_unstaged: bool,
+}
+
 /// The changes that a [`Discard`] throws away.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Loss {
@@ -69,6 +81,8 @@ pub enum Loss {
     Unstaged,
     /// All changes to tracked files.
     Tracked,
+    /// The new files in the index.
+    Added,
     /// The untracked files that `git ls-files --others` lists with these options.
     Untracked(Vec<String>),
 }

@@ -24,7 +24,9 @@ mod programs;
 mod summary;
 mod syntax;
 
-pub use self::effects::{Discard, Doubt, Effects, HistoryRewrite, Loss, RepoCommand, StashEntries, StashUse};
+pub use self::effects::{
+    Discard, Doubt, Effects, HistoryRewrite, Loss, MovedChanges, RepoCommand, StashEntries, StashUse,
+};
 pub use self::expansion::ShellEnv;
 pub use self::heavy::find_heavy_command;
 pub use self::interpreter::effects;

@@ -18,6 +18,10 @@ const LIMITS: &str = "
 -hooks/src/state/commands.rs MAX_COMMAND_TIME_MS; // ms
 /// How often other agents can start or extend an agent's turn, per prompt.
 -hooks/src/state/session.rs MAX_WAKES;
+/// How many more times they can, at one for each completed task that it has claimed, added or waited for.
+-hooks/src/state/session.rs MAX_EARNED_WAKES;
+/// Copies kept of changes that an agent has discarded.
+-commit/src/changes/discarding.rs MAX_COPIES;
 /// How long a hook waits for the backend.
 -hooks/src/pipeline/handle.rs STORE_TIMEOUT; // ms
 /// How long a hook waits for a blocked edit to be logged.

@@ -152,7 +152,7 @@ fn handle_stdin_with_time_limit(integration: &'static Integration, call: HookCal
     let (kind, fallback) = kind_receiver.recv_timeout(HOOK_TIMEOUT).ok().unzip();
     let extra_time = match kind {
         Some(EventKind::PermissionRequest) => MAX_PROMPT_WAIT,
-        Some(EventKind::Stop) if call == HookCall::Wake => MAX_PROMPT_WAIT + HOOK_TIMEOUT,
+        Some(EventKind::SessionStart | EventKind::Stop) if call == HookCall::Wake => MAX_PROMPT_WAIT + HOOK_TIMEOUT,
         Some(EventKind::PreToolUse) if call == HookCall::BeforeShell => MAX_HOOK_WAIT + HOOK_TIMEOUT,
         _ => Duration::ZERO,
     };

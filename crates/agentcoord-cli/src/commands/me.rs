@@ -19,7 +19,7 @@ use crate::output::{Page, Render, Tone};
 /// The maximum number of locks, approvals and unread messages to report.
 const MAX_ITEMS: usize = 100;
 
-const WITH_HOOKS: &str = "hooks lock each file that you edit, so don't lock or release files yourself";
+const WITH_HOOKS: &str = "hooks lock each file that you edit, so don't lock or release files unless asked to";
 
 /// Some coding agents don't tell their shells and MCP servers which conversation the hooks know them by.
 const WITHOUT_HOOKS: &str = "unless a briefing said that it's automatic, lock files before you edit them in a shared \

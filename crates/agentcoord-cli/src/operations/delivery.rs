@@ -66,7 +66,9 @@ fn describe_recipient(agent: &Agent, reach: Option<Reach>, is_from_person: bool)
     if reach.is_some_and(|reach| !reach.hears_after_tools) {
         return Some(format!("{name} may not see this until it checks its messages"));
     }
-    if Activity::from_agent(agent)? != Activity::Idle {
+    // A session has no activity before its first prompt.
+    let unprompted = reach.filter(|reach| reach.has_waiter).map(|_| Activity::Idle);
+    if Activity::from_agent(agent).or(unprompted)? != Activity::Idle {
         return Some(format!(
             "{name} is working, and should see this after its next tool call"
         ));

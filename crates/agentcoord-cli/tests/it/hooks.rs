@@ -315,7 +315,8 @@ fn blocked_agent_is_notified_once_when_the_file_is_free() {
     one.fire("SessionEnd");
     assert_eq!(
         told(&two.fire("UserPromptSubmit")),
-        "Files you were blocked from editing are now free: src/a.rs"
+        "Files you were blocked from editing are now free: src/a.rs. Someone else's uncommitted changes are still in \
+         src/a.rs, so read first, and keep them."
     );
     assert_eq!(two.fire("UserPromptSubmit"), Value::Null);
 }

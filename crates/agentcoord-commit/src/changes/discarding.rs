@@ -12,15 +12,19 @@ const COPIES: &str = "refs/agentcoord/discarded/";
 const MAX_COPIES: usize = 100;
 
 impl Journal {
-    /// Lists each author of the uncommitted changes to `files`. In the `staged` ones, what's in the index doesn't count.
-    pub fn list_authors(&self, files: &[RepoPath], staged: &[RepoPath]) -> Result<Vec<(RepoPath, Author)>> {
-        let mut found = Vec::new();
-        for (path, history) in self.read_histories(&files.iter().collect(), |_| true)? {
+    /// Lists each author of the uncommitted changes to `files`, with `None` for those that no hook saw. In the `staged`
+    /// files, what's in the index doesn't count.
+    pub fn list_authors(&self, files: &[RepoPath], staged: &[RepoPath]) -> Result<Vec<(RepoPath, Option<Author>)>> {
+        let histories = self.read_histories(&files.iter().collect(), |_| true)?;
+        let unrecorded = files.iter().filter(|file| !histories.contains_key(file));
+        let mut found: Vec<_> = unrecorded.map(|file| (file.clone(), None)).collect();
+
+        for (path, history) in histories {
             let in_index = staged.contains(&path).then(|| self.read_staged(&path)).flatten();
-            let steps = history.uncommitted().iter().rev();
+            let steps = history.list_surviving().into_iter().rev();
             let steps =
                 steps.take_while(|step| !in_index.as_ref().is_some_and(|kept| kept.has_same_content(&step.state)));
-            found.extend(steps.filter_map(|step| Some((path.clone(), step.author.clone()?))));
+            found.extend(steps.map(|step| (path.clone(), step.author.clone())));
         }
         found.dedup();
         Ok(found)

@@ -117,6 +117,23 @@ impl History {
         &self.steps[self.settled..]
     }
 
+    /// Lists the uncommitted steps, after any whose result disappeared and came back unchanged, as it does from the stash.
+    pub(super) fn list_surviving(&self) -> Vec<&Step> {
+        let clean = self.steps[..self.settled].last().map(|step| &step.state);
+        let stretches = self.steps[..self.settled].split(|step| Some(&step.state) == clean);
+        let earlier: Vec<_> = stretches.skip(1).filter(|steps| !steps.is_empty()).collect();
+
+        let mut surviving = Vec::from_iter(self.uncommitted());
+        for steps in earlier.into_iter().rev() {
+            let back = surviving.first().map(|step| &step.state);
+            if back == Some(&FileState::Missing) || back != steps.last().map(|step| &step.state) {
+                break;
+            }
+            surviving.splice(..0, steps);
+        }
+        surviving
+    }
+
     /// Returns how the file was last taken out of git, if that has happened since it was committed.
     pub(crate) fn last_removal(&self) -> Option<Removal> {
         for step in self.uncommitted().iter().rev() {

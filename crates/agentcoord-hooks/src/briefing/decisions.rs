@@ -49,6 +49,12 @@ pub(super) fn announce_decision(agent: &Agent, approval: &Approval) -> Option<St
         return Some(format!("{line}. Don't go ahead."));
     }
 
+    if approval.requested_by != agent.board_address() {
+        return Some(format!(
+            "{line}. An earlier conversation asked for it, so tell your user instead of going ahead."
+        ));
+    }
+
     // Only waiting verifies the votes' signatures, and uses up the approval.
     let wait = agent
         .audience

@@ -8,3 +8,5 @@ pub(crate) mod landings;
 pub(crate) mod messages;
 pub(crate) mod news;
 pub(crate) mod reinstall;
+pub(crate) mod tasks;
+mod wanted_files;

@@ -83,6 +83,13 @@ impl Agent {
         Ok(self.connection.store().await?)
     }
 
+    /// Ends the sessions of processes that have died, which frees their locks.
+    pub(crate) async fn evict_dead_agents(&self) -> Result<()> {
+        let agents = self.store().await?.agents().list(false).await?;
+        self.connection.evict_ended(&agents).await;
+        Ok(())
+    }
+
     /// Stores the main agent's session in the conversation's state, so that pruning can tell when it has ended.
     pub(crate) fn record_session(&self, state: &mut ConversationState) {
         if !self.is_subagent {

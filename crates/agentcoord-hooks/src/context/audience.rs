@@ -52,8 +52,7 @@ impl Audience {
     /// Says what to do about a file that another agent has locked.
     pub(crate) fn advise_on_locked_file(self, wait_command: &str, will_be_woken: bool) -> String {
         if will_be_woken {
-            return "Work on something else, or end your turn: you'll be woken once it's committed or handed over."
-                .to_owned();
+            return "Work on something else, or end your turn: you'll be woken once it's free.".to_owned();
         }
         let meanwhile = "Work on something else, and try again later.";
 

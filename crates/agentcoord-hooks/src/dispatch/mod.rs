@@ -9,6 +9,7 @@ mod news;
 mod session;
 mod tool_use;
 mod turn;
+mod waiter;
 
 use agentcoord::core::boxed;
 

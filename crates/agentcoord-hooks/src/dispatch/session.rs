@@ -46,6 +46,9 @@ impl EventHandler {
         }
         lines.extend(write_brief(&agent, self.settings()).await?);
         lines.extend(announce_landings(&agent, &self.event, &self.invocation));
+        if agent.is_wakeable && self.event.begins_idleness() {
+            self.record_idleness(&agent, true);
+        }
         Ok(Reply::from_lines(&lines))
     }
 

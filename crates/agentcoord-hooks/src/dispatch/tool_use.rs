@@ -48,8 +48,9 @@ impl EventHandler {
             record_locked_files(&agent.store().await?, &settings.root, &self.state).await?;
         }
 
-        // Files that have been committed are no reason to refuse a command such as `git switch`.
+        // Files that have been committed, or whose holder has died, are no reason to refuse a command like `git switch`.
         if self.has_tree_wide_command() {
+            agent.evict_dead_agents().await?;
             self.committed_locks(&agent).release_all().await?;
         }
 
@@ -167,6 +168,7 @@ impl EventHandler {
         let running = self.running_commands(&agent);
 
         self.clear_answered_question(&agent).await?;
+        running.record_background_work();
         let call = running.finish_tool_call().await?;
         let changed = self.authorship(&agent).finish();
         self.locker(&agent).lock_new_directories(&changed).await?;
@@ -196,7 +198,7 @@ impl EventHandler {
             self.authorship(&agent).tidy_up(true);
         }
 
-        lines.extend(announce_freed_files(&agent, &self.state, &self.settings().state_dir).await?);
+        lines.extend(announce_freed_files(&agent, &self.state, self.checkouts()).await?);
         lines.extend(self.deliver_news(&agent, Urgency::Notice).await?);
         lines.extend(announce_landings(&agent, &self.event, &self.invocation));
         lines.extend(announce_reinstalls(&agent, self.checkouts()));

@@ -7,7 +7,7 @@ use agentcoord::settings::Settings;
 use super::event_handler::EventHandler;
 use crate::briefing::landings::{announce_failed_landings, announce_landings, list_queued_tasks};
 use crate::briefing::messages::Urgency;
-use crate::briefing::news::reset_wakes;
+use crate::briefing::news::{Waits, cancel_waits, reset_wakes};
 use crate::briefing::reinstall::announce_reinstalls;
 use crate::context::agent::Agent;
 use crate::context::audience::Audience;
@@ -21,10 +21,13 @@ use crate::state::conversation::{StateFile, Topic};
 impl EventHandler {
     pub(super) async fn on_user_prompt(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
-        self.record_idleness(&agent, false);
+        let was_idle = self.record_idleness(&agent, false);
+        let mut cancelled = None;
         dismiss_waiter(&agent);
         if !self.event.is_automatic_prompt {
             reset_wakes(&agent).await;
+            // If the last turn never ended, the person has interrupted it.
+            cancelled = cancel_waits(&agent, if was_idle { Waits::Files } else { Waits::All });
         }
         set_activity(&agent, &self.event, Activity::Working).await?;
 
@@ -34,8 +37,9 @@ impl EventHandler {
         let locks = agent.held_locks(&agent.store().await?).await?;
         let mut lines = self.foreign_changes(&agent).report(&locks)?;
 
+        lines.extend(cancelled);
         self.committed_locks(&agent).release_among(&locks).await?;
-        lines.extend(announce_freed_files(&agent, &self.state, &self.settings().state_dir).await?);
+        lines.extend(announce_freed_files(&agent, &self.state, self.checkouts()).await?);
         lines.extend(self.deliver_news(&agent, Urgency::Low).await?);
         lines.extend(announce_landings(&agent, &self.event, &self.invocation));
         lines.extend(announce_reinstalls(&agent, self.checkouts()));
@@ -45,12 +49,17 @@ impl EventHandler {
     /// Marks the agent as idle, unless there's something that it should deal with first.
     pub(super) async fn on_stop(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
+        let has_background_work = self.running_commands(&agent).may_outlast_turn();
         self.finish_turn(&agent);
         self.authorship(&agent).tidy_up(false);
         sweep(&self.settings().state_dir);
 
         let locks = agent.held_locks(&agent.store().await?).await?;
-        self.committed_locks(&agent).release_among(&locks).await?;
+        if has_background_work {
+            self.committed_locks(&agent).release_among(&locks).await?;
+        } else {
+            self.committed_locks(&agent).release_clean(&locks).await?;
+        }
 
         // Each failure is announced only once, so this can't keep a turn going forever.
         let failures = announce_failed_landings(&agent, &self.event, &self.invocation);
@@ -67,6 +76,9 @@ impl EventHandler {
             && !agent.is_in_team()
             && let Some(reminder) = remind_of_unfinished_work(&agent, &locks, self.settings(), &self.state).await?
         {
+            if self.event.continues_with_context() {
+                return Ok(Reply::from_line(reminder));
+            }
             return Ok(Reply::ContinueTurn(vec![reminder]));
         }
 
@@ -75,7 +87,7 @@ impl EventHandler {
         Ok(Reply::Silence)
     }
 
-    /// Marks the agent as idle. Nothing that we say would reach the model.
+    /// Marks the agent as idle. What we say reaches the model with its next prompt.
     pub(super) async fn on_interrupt(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
         self.finish_turn(&agent);
@@ -83,7 +95,7 @@ impl EventHandler {
 
         self.record_idleness(&agent, true);
         set_activity(&agent, &self.event, Activity::Idle).await?;
-        Ok(Reply::Silence)
+        Ok(Reply::from_lines(cancel_waits(&agent, Waits::All).as_slice()))
     }
 
     /// Marks an idle agent as working, so that its files are protected from a person's commit again. A turn can begin
@@ -96,7 +108,7 @@ impl EventHandler {
     }
 
     /// Returns whether the agent was idle before. A subagent never is, because it ends with its turn.
-    fn record_idleness(&self, agent: &Agent, is_idle: bool) -> bool {
+    pub(super) fn record_idleness(&self, agent: &Agent, is_idle: bool) -> bool {
         !agent.is_subagent
             && self
                 .state

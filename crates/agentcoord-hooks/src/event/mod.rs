@@ -41,7 +41,7 @@ pub struct Event {
     pub(crate) home_root: Option<PathBuf>,
     /// The start of what the user typed, unless it's a slash command.
     pub(crate) prompt: Option<Redacted>,
-    /// Whether the prompt came from a hook or a background task, rather than from a person.
+    /// Whether the prompt came from a hook, a background task or another session, rather than from a person.
     pub(crate) is_automatic_prompt: bool,
     pub(crate) change: Change,
     pub(crate) tool: Option<String>,
@@ -50,6 +50,10 @@ pub struct Event {
     pub(crate) permission_request: Option<ToolCall>,
     /// Whether the turn is only continuing because of an earlier response to a `Stop` event.
     pub(crate) is_stop_hook_active: bool,
+    /// Whether anything is running in the background as a turn ends. Only recent versions of Claude Code say.
+    pub(crate) has_background_tasks: Option<bool>,
+    /// Whether a session is only starting again because it was compacted, possibly in the middle of a turn.
+    pub(crate) is_compaction: bool,
 }
 
 /// A subagent, as its coding agent identifies it.
@@ -81,6 +85,16 @@ impl Event {
     /// Whether the coding agent lets a hook keep the model from ending its turn.
     pub(crate) fn can_continue_turn(&self) -> bool {
         self.integration.can_continue_turn()
+    }
+
+    /// Whether plain text keeps the turn going, without being shown to the user as a problem.
+    pub(crate) fn continues_with_context(&self) -> bool {
+        self.kind == EventKind::Stop && self.sender == "claude" && self.has_background_tasks.is_some()
+    }
+
+    /// Whether the agent is about to wait for a prompt.
+    pub(crate) fn begins_idleness(&self) -> bool {
+        self.kind == EventKind::Stop || (self.kind == EventKind::SessionStart && !self.is_compaction)
     }
 
     pub(crate) fn subagent_id(&self) -> Option<&str> {

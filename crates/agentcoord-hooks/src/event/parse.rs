@@ -109,6 +109,8 @@ impl Event {
             tool_call_id: find_text(json, &TOOL_CALL_ID_POINTERS),
             permission_request,
             is_stop_hook_active: json["stop_hook_active"] == true,
+            has_background_tasks: json["background_tasks"].as_array().map(|tasks| !tasks.is_empty()),
+            is_compaction: json["source"] == "compact",
         }))
     }
 }
@@ -157,8 +159,11 @@ fn find_prompt(json: &Value) -> Option<Redacted> {
 }
 
 fn is_automatic(prompt: &str) -> bool {
-    // Claude Code uses this tag for anything that has finished in the background.
-    prompt.starts_with("<task-notification>") || prompt.contains(NEWS_FOOTER)
+    // Claude Code uses these tags for anything that has finished in the background, and for another session's message.
+    ["<task-notification>", "<cross-session-message"]
+        .iter()
+        .any(|tag| prompt.starts_with(tag))
+        || prompt.contains(NEWS_FOOTER)
 }
 
 /// Returns the first non-empty string that one of the JSON pointers leads to.

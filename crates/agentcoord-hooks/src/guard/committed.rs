@@ -3,6 +3,8 @@
 //! A file is done when `HEAD` has another version of it than when it was locked, it has no uncommitted or stashed
 //! changes, and no tool of its holder is about to change it. It doesn't matter who made the commit.
 //!
+//! At the end of a turn, it's enough that the file has no changes, as after an edit that was undone.
+//!
 //! No event reports a person's commit, so anything that a lock is about to block checks this first. That's cheap, because
 //! git only runs if `HEAD` has moved.
 
@@ -26,7 +28,15 @@ pub struct CommittedLocks<'a> {
     state_dir: &'a Path,
 }
 
-/// A locked file in a checkout whose `HEAD` has moved since.
+/// Which files count as done.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Done {
+    Committed,
+    /// Also those that have no changes, unless their locks were kept on purpose.
+    Clean,
+}
+
+/// A locked file that may be done.
 struct Candidate<'a> {
     lock: &'a Lock,
     path: &'a LockPath,
@@ -115,13 +125,22 @@ impl<'a> CommittedLocks<'a> {
     }
 
     /// Releases the committed files among these locks. Returns whether there were any.
-    #[boxed]
     pub(crate) async fn release_among(&self, locks: &[Lock]) -> Result<bool, Error> {
+        self.release(locks, Done::Committed).await
+    }
+
+    /// Like [`Self::release_among`], but also releases the files that have no changes.
+    pub(crate) async fn release_clean(&self, locks: &[Lock]) -> Result<bool, Error> {
+        self.release(locks, Done::Clean).await
+    }
+
+    #[boxed]
+    async fn release(&self, locks: &[Lock], done: Done) -> Result<bool, Error> {
         let mut has_released = false;
 
-        for ((root, base), mut candidates) in self.find_candidates(locks) {
+        for ((root, base), mut candidates) in self.find_candidates(locks, done) {
             // If git can't tell, the locks stay until they expire.
-            if let Err(error) = retain_committed(&root, base.as_ref(), &mut candidates) {
+            if let Err(error) = retain_done(&root, base.as_ref(), done, &mut candidates) {
                 tracing::debug!(%error, "could not find out which locked files are committed");
                 continue;
             }
@@ -134,7 +153,11 @@ impl<'a> CommittedLocks<'a> {
     }
 
     /// Groups the candidates by their repository's root, and by the commit that was checked out when they were locked.
-    fn find_candidates<'l>(&self, locks: &'l [Lock]) -> BTreeMap<(PathBuf, Option<CommitId>), Vec<Candidate<'l>>> {
+    fn find_candidates<'l>(
+        &self,
+        locks: &'l [Lock],
+        done: Done,
+    ) -> BTreeMap<(PathBuf, Option<CommitId>), Vec<Candidate<'l>>> {
         let mut heads = Heads::default();
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
 
@@ -151,7 +174,7 @@ impl<'a> CommittedLocks<'a> {
                     continue;
                 };
 
-                if heads.for_file(&editor.root, path) != editor.base {
+                if done == Done::Clean || heads.for_file(&editor.root, path) != editor.base {
                     groups.entry((root, editor.base.clone())).or_default().push(Candidate {
                         lock,
                         path,
@@ -210,8 +233,13 @@ impl<'a> CommittedLocks<'a> {
     }
 }
 
-/// Keeps the candidates that have been committed since `base`, and have no other changes.
-fn retain_committed(root: &Path, base: Option<&CommitId>, candidates: &mut Vec<Candidate<'_>>) -> Result<(), GitError> {
+/// Keeps the candidates that are done. They were locked when `base` was checked out.
+fn retain_done(
+    root: &Path,
+    base: Option<&CommitId>,
+    done: Done,
+    candidates: &mut Vec<Candidate<'_>>,
+) -> Result<(), GitError> {
     let checkout = Checkout::discover(root)?;
     let git = &checkout.git;
 
@@ -228,7 +256,18 @@ fn retain_committed(root: &Path, base: Option<&CommitId>, candidates: &mut Vec<C
     };
 
     adopt_git_spelling(root, &committed, candidates);
-    candidates.retain(|candidate| committed.contains(&candidate.repo_path));
+    // Git says nothing about a name that it spells differently, which mustn't pass for a clean file.
+    let tracked = match done {
+        Done::Clean => git.list_files(
+            &head,
+            &candidates.iter().map(|one| one.repo_path.clone()).collect::<Vec<_>>(),
+        )?,
+        Done::Committed => Vec::new(),
+    };
+    candidates.retain(|candidate| {
+        let is_known = candidate.changed_at.is_none() || tracked.iter().any(|file| file.path == candidate.repo_path);
+        committed.contains(&candidate.repo_path) || (done == Done::Clean && is_known && !candidate.editor.is_kept)
+    });
 
     let Some(locked_at) = candidates.iter().map(|candidate| candidate.lock.since).min() else {
         return Ok(());

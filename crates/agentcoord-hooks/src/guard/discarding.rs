@@ -1,7 +1,7 @@
 //! Keeps git commands from erasing other agents' uncommitted changes, whether or not those are locked.
 //!
 //! The [`Journal`] says who made them. If that agent is still running, the command is refused. Otherwise it may run, once
-//! the files have been saved.
+//! the files have been saved. Changes without a known author are saved too, so a gap in the journal loses nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -24,6 +24,10 @@ use crate::state::presence::Presence;
 
 const MAX_LISTED_FILES: usize = 10;
 
+/// How many files without a known author are saved, and up to what size. The rest are probably a build's output.
+const MAX_UNOWNED_FILES: usize = 200;
+const MAX_UNOWNED_BYTES: u64 = 1 << 20;
+
 /// The agent that a change belongs to now.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Owner {
@@ -31,7 +35,16 @@ struct Owner {
     is_running: bool,
 }
 
-/// Another agent's change that a command would erase.
+impl Owner {
+    fn unknown() -> Self {
+        Self {
+            name: "author unknown".to_owned(),
+            is_running: false,
+        }
+    }
+}
+
+/// Someone else's change that a command would erase.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct LostChange {
     path: RepoPath,
@@ -51,7 +64,7 @@ impl Losses {
         warnings: &mut Vec<String>,
     ) -> Result<Self> {
         let mut losses = Self::default();
-        let mut owners: Vec<(Author, Option<Owner>)> = Vec::new();
+        let mut owners: Vec<(Option<Author>, Option<Owner>)> = vec![(None, Some(Owner::unknown()))];
 
         for discard in discards {
             let dir = real(&discard.dir).ok();
@@ -69,11 +82,10 @@ impl Losses {
             });
 
             for (path, author) in changes {
-                if !owners.iter().any(|(known, _)| *known == author) {
-                    owners.push((
-                        author.clone(),
-                        find_other_owner(agent, checkouts.state_dir, &author).await?,
-                    ));
+                if !owners.iter().any(|(known, _)| *known == author)
+                    && let Some(new) = &author
+                {
+                    owners.push((author.clone(), find_other_owner(agent, checkouts.state_dir, new).await?));
                 }
                 if let Some((_, Some(owner))) = owners.iter().find(|(known, _)| *known == author) {
                     let owner = owner.clone();
@@ -117,20 +129,23 @@ impl Losses {
         })
     }
 
-    /// Saves the files, and says how to restore them. If that fails, the command shouldn't run.
+    /// Saves the files, and says how to restore them. If that fails for an agent's work, the command shouldn't run.
     pub(crate) fn save(&self, agent: &Agent) -> Result<Vec<String>, Rejection> {
         let save = |(root, changes): (&PathBuf, &BTreeSet<LostChange>)| {
             let files: Vec<RepoPath> = changes.iter().map(|change| change.path.clone()).collect();
             let problem = format!(
-                "This command discards uncommitted changes from other sessions: {}.",
+                "This command discards uncommitted changes that may not be yours: {}.",
                 describe(changes)
             );
 
             match Journal::of(root).save_copy(&files, &format!("Changes that {} discarded", agent.name)) {
                 Ok(copy) => Ok(format!(
-                    "{problem} They've been saved. Tell your user that this restores them: git cherry-pick --no-commit {}",
+                    "{problem} They've been saved. If your user wants them back: git cherry-pick --no-commit {}",
                     &copy.as_str()[..12]
                 )),
+                Err(error) if changes.iter().all(|change| change.owner == Owner::unknown()) => {
+                    Ok(format!("{problem} They couldn't be saved ({error})."))
+                }
                 Err(error) => Err(Rejection {
                     message: format!(
                         "{problem} They couldn't be saved ({error}). {}",
@@ -146,11 +161,11 @@ impl Losses {
 
 fn describe<'a>(changes: impl IntoIterator<Item = &'a LostChange>) -> String {
     let name = |change: &LostChange| format!("{} ({})", mention(&change.path), mention(&change.owner.name));
-    summarize(&changes.into_iter().map(name).collect::<Vec<_>>(), MAX_LISTED_FILES)
+    summarize(changes.into_iter().map(name), MAX_LISTED_FILES)
 }
 
-/// Lists the files in which a command would lose an agent's changes, with their authors.
-fn list_changes(root: &Path, discard: &Discard) -> Result<Vec<(RepoPath, Author)>, GitError> {
+/// Lists the files in which a command would lose changes, with their authors.
+fn list_changes(root: &Path, discard: &Discard) -> Result<Vec<(RepoPath, Option<Author>)>, GitError> {
     let git = Git::at(&discard.dir);
     let list = |command: &str, options: &[String]| {
         git.command(command.split(' '))
@@ -160,17 +175,26 @@ fn list_changes(root: &Path, discard: &Discard) -> Result<Vec<(RepoPath, Author)
             .list_paths()
     };
     let unstaged = || list("ls-files -z --full-name --modified", &[]);
-    let staged = || list("diff -z --cached --name-only --no-renames --no-relative", &[]);
+    let staged = |options| list("diff -z --cached --name-only --no-renames --no-relative", options);
+    let only_added = ["--diff-filter=A".to_owned()];
 
     let (files, kept) = match &discard.loss {
-        Loss::Unstaged => (unstaged()?, staged()?),
-        Loss::Tracked => ([unstaged()?, staged()?].concat(), Vec::new()),
+        Loss::Unstaged => (unstaged()?, staged(&[])?),
+        Loss::Tracked => ([unstaged()?, staged(&[])?].concat(), Vec::new()),
+        Loss::Added => (staged(&only_added)?, Vec::new()),
         Loss::Untracked(options) => (
             list("ls-files -z --full-name --others --exclude-standard", options)?,
             Vec::new(),
         ),
     };
-    Journal::of(root).list_authors(&files, &kept)
+    let changes = Journal::of(root).list_authors(&files, &kept)?;
+
+    let (owned, unowned): (Vec<_>, Vec<_>) = changes.into_iter().partition(|(_, author)| author.is_some());
+    let unowned = unowned.into_iter().filter(|(path, _)| {
+        let found = path.under(root).symlink_metadata();
+        found.is_ok_and(|found| found.is_file() && found.len() <= MAX_UNOWNED_BYTES)
+    });
+    Ok(owned.into_iter().chain(unowned.take(MAX_UNOWNED_FILES)).collect())
 }
 
 /// Returns whom an author's changes belong to now, unless that's `agent`.

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::objection::Objection;
 use crate::context::agent::Agent;
 use crate::event::targets::RepoChanges;
+use crate::state::presence::Presence;
 
 /// How far back from `HEAD` we look for new or dropped commits.
 const MAX_EXAMINED_COMMITS: usize = 20;
@@ -60,7 +61,8 @@ pub(crate) fn check_git_ownership(agent: &Agent, changes: &RepoChanges, state_di
         return None;
     }
 
-    let ownership = ownership_file(state_dir).read();
+    let mut ownership = ownership_file(state_dir).read();
+    ownership.pass_to_successors(state_dir);
     let conversation = &agent.conversation;
     let check_rewrite = |rewrite| ownership.check_rewrite(rewrite, conversation);
     let check_stash_use = |stash_use| ownership.check_stash_use(stash_use, conversation);
@@ -123,6 +125,21 @@ fn ownership_file(state_dir: &Path) -> CacheFile<Ownership> {
 }
 
 impl Ownership {
+    /// Gives what a conversation has made to the one that has replaced it, as after `/clear`.
+    fn pass_to_successors(&mut self, state_dir: &Path) {
+        let committers = self.commits.iter_mut().map(|(_, author)| author);
+        for author in committers
+            .chain(self.stashes.values_mut())
+            .chain(self.operations.values_mut())
+        {
+            if let Some(Presence { name, conversation, .. }) = Presence::find_latest(state_dir, &author.conversation)
+                && conversation != author.conversation
+            {
+                *author = Author { name, conversation };
+            }
+        }
+    }
+
     fn check_rewrite(&self, rewrite: &HistoryRewrite, conversation: &str) -> Option<Objection> {
         // If git can't resolve the revision, the command will fail anyway.
         let git = Git::at(&rewrite.dir);

@@ -104,7 +104,9 @@ impl Locker<'_> {
                         self.release_new_locks(&grants).await?;
                         remember_refused_files(self.state, &checkout, &paths);
                         // The refusal must stand even if this fails.
-                        let will_be_woken = await_files(self.agent, root, &checkout, &paths).await.unwrap_or(false);
+                        let will_be_woken = await_files(self.agent, self.checkouts.state_dir, root, &checkout, &paths)
+                            .await
+                            .unwrap_or(false);
 
                         let wait_command = self.format_wait_command(root, &paths);
                         let advice = self.agent.audience.advise_on_locked_file(&wait_command, will_be_woken);

@@ -18,7 +18,7 @@
 //! - [`foreign_changes`] warns the agent when something else has changed a file that it holds;
 //! - [`trial_merge`] finds out whether overlapping [`open_changes`] really conflict;
 //! - [`committed`] releases the locks on files that have been committed, unless they're in a [`pending_commit`];
-//! - [`refused_files`] announces that a file it was refused is now free, and [`awaited_files`] whether that wakes it.
+//! - [`refused_files`] announces that a file it was refused is now free, and [`awaited_files`] tells its holder.
 //!
 //! [`running_commands`] tracks shell commands from one event to the other, and [`authorship`] records what tools change.
 //! When a subagent finishes, [`inheritance`] passes its locks on.

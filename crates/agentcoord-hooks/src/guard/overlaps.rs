@@ -54,6 +54,7 @@ impl Overlaps<'_> {
                     lock: grant.number,
                     base: heads.for_file(root, path),
                     is_committing: false,
+                    is_kept: false,
                     is_inherited: false,
                 };
                 self.register_editor(&editor, path);

@@ -35,7 +35,10 @@ impl<'a> PendingCommit<'a> {
     /// Keeps the files, which have just been committed, locked until they're committed again.
     pub fn keep_locks(self) {
         let mut heads = Heads::default();
-        self.update_editors(|editor, path| editor.base = heads.for_file(self.root, path));
+        self.update_editors(|editor, path| {
+            editor.base = heads.for_file(self.root, path);
+            editor.is_kept = true;
+        });
     }
 
     fn update_editors(&self, mut change: impl FnMut(&mut Editor, &LockPath)) {

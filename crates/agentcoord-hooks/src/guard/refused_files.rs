@@ -1,18 +1,18 @@
 //! Remembers the files that an agent was refused, and tells it when they're free.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use agentcoord::Store;
 use agentcoord::core::boxed;
-use agentcoord::core::ids::{Id, Token};
-use agentcoord::core::lock::LockPath;
+use agentcoord::core::ids::Id;
+use agentcoord::core::lock::{Lock, LockPath};
+use agentcoord_git::Git;
 use agentcoord_util::escape::mention;
 
-use super::committed::CommittedLocks;
+use super::committed::{CommittedLocks, locate};
 use crate::context::agent::Agent;
 use crate::context::error::Result;
-use crate::context::is_in_other_checkout;
+use crate::context::{Checkouts, is_in_other_checkout};
 use crate::state::conversation::{FileKey, StateFile};
 
 pub(super) fn remember_refused_files(state: &StateFile, checkout: &Id, paths: &[LockPath]) {
@@ -22,7 +22,11 @@ pub(super) fn remember_refused_files(state: &StateFile, checkout: &Id, paths: &[
 
 /// Names the refused files that have become free, and forgets them.
 #[boxed]
-pub(crate) async fn announce_freed_files(agent: &Agent, state: &StateFile, state_dir: &Path) -> Result<Option<String>> {
+pub(crate) async fn announce_freed_files<'a>(
+    agent: &'a Agent,
+    state: &'a StateFile,
+    checkouts: Checkouts<'a>,
+) -> Result<Option<String>> {
     let refused_files = state.read().refused_files;
     if refused_files.is_empty() {
         return Ok(None);
@@ -33,7 +37,7 @@ pub(crate) async fn announce_freed_files(agent: &Agent, state: &StateFile, state
         .filter_map(FileKey::split)
         .map(|(_, path)| LockPath::parse(path))
         .collect::<Result<_, _>>()?;
-    CommittedLocks::new(&agent.connection, state_dir)
+    CommittedLocks::new(&agent.connection, checkouts.state_dir)
         .release_overlapping(&refused_paths)
         .await?;
 
@@ -50,11 +54,16 @@ pub(crate) async fn announce_freed_files(agent: &Agent, state: &StateFile, state
             freed_files.push(file.clone());
         }
     }
-    Ok(announce_files(agent, state, &freed_files))
+    Ok(announce_files(agent, state, checkouts, &freed_files))
 }
 
 /// Says that these files are free, and stops waiting for them.
-pub(crate) fn announce_files(agent: &Agent, state: &StateFile, files: &[FileKey]) -> Option<String> {
+pub(crate) fn announce_files(
+    agent: &Agent,
+    state: &StateFile,
+    checkouts: Checkouts<'_>,
+    files: &[FileKey],
+) -> Option<String> {
     if files.is_empty() {
         return None;
     }
@@ -70,19 +79,36 @@ pub(crate) fn announce_files(agent: &Agent, state: &StateFile, files: &[FileKey]
         .map(|(_, path)| mention(path))
         .collect();
     let paths = Vec::from_iter(paths).join(", ");
-    Some(format!("Files you were blocked from editing are now free: {paths}"))
+    let news = format!("Files you were blocked from editing are now free: {paths}");
+
+    let changed: Vec<String> = files
+        .iter()
+        .filter_map(|file| name_if_changed(checkouts, file))
+        .collect();
+    if changed.is_empty() {
+        return Some(news);
+    }
+    Some(format!(
+        "{news}. Someone else's uncommitted changes are still in {}, so read first, and keep them.",
+        changed.join(", ")
+    ))
+}
+
+fn name_if_changed(checkouts: Checkouts<'_>, file: &FileKey) -> Option<String> {
+    let (checkout, name) = file.split()?;
+    let root = checkouts.roots_by_id().ok()?.remove(&checkout.parse::<Id>().ok()?)?;
+    let (root, path) = locate(&root, &LockPath::parse(name).ok()?)?;
+    let is_clean = Git::at(root)
+        .uncommitted_files(&[path])
+        .is_ok_and(|changed| changed.is_empty());
+    (!is_clean).then(|| mention(name))
 }
 
 /// Lists the locks on a file in this checkout, unless the owner at `own_path` or an ancestor holds them.
-pub(super) async fn list_blockers(
-    store: &Store,
-    own_path: &str,
-    checkout: &Id,
-    path: &LockPath,
-) -> Result<BTreeSet<Token>> {
+pub(super) async fn list_blockers(store: &Store, own_path: &str, checkout: &Id, path: &LockPath) -> Result<Vec<Lock>> {
     let overlapping = store.locks().around(path).await?;
     let locks = overlapping.into_iter().flat_map(|(_, state)| state.holders);
 
     let blockers = locks.filter(|lock| !own_path.starts_with(&lock.owner) && !is_in_other_checkout(lock, checkout));
-    Ok(blockers.map(|lock| lock.number).collect())
+    Ok(blockers.collect())
 }

@@ -6,13 +6,14 @@ use std::path::{Path, PathBuf};
 use agentcoord::activity::Activity;
 use agentcoord_commit::CommitCredits;
 use agentcoord_git::{CommitId, Git, LogEntry, find_root, read_head};
+use agentcoord_util::duration::now_millis;
 
 use crate::context::agent::Agent;
 use crate::context::error::Result;
 use crate::context::status::set_activity;
 use crate::event::Event;
 use crate::event::targets::RepoChanges;
-use crate::state::commands::FinishedCall;
+use crate::state::commands::{FinishedCall, MAX_COMMAND_TIME_MS};
 use crate::state::conversation::StateFile;
 use crate::state::file_times::file_clock_now;
 
@@ -77,6 +78,26 @@ impl RunningCommands<'_> {
             .update(|state| state.take_background_period(self.changes.runs_in_background, file_clock_now()));
 
         call.started_at.into_iter().chain(background).min()
+    }
+
+    /// Records that a command has left something running, unless the end of the turn will say whether it still is.
+    pub(crate) fn record_background_work(&self) {
+        let is_reported = self.event.sender == "claude"
+            && self
+                .event
+                .change
+                .as_shell()
+                .is_some_and(|shell| shell.runs_in_background);
+        if self.changes.runs_in_background && !is_reported {
+            self.agent.file.update(|session| session.detached_at = now_millis());
+        }
+    }
+
+    /// Whether a command may outlast the turn. Call this before [`Self::finish_turn`].
+    pub(crate) fn may_outlast_turn(&self) -> bool {
+        let is_watched = || self.state.read().is_watching_background();
+        self.event.has_background_tasks.unwrap_or_else(is_watched)
+            || now_millis().saturating_sub(self.agent.file.read().detached_at) < MAX_COMMAND_TIME_MS
     }
 
     /// Whether `HEAD` has moved during a command, or the command may have committed somewhere else.

@@ -17,6 +17,7 @@ pub(crate) use self::command_line::{INSTALL_DIRS, find_agentcoord_script};
 pub(crate) use self::config::{HookConfig, JsonHookConfig, McpConfig, OwnedFile};
 pub use self::event::{EventFields, EventKind, ToolKind};
 use self::response::ResponseFormat;
+pub(crate) use self::response::escape_for_model;
 pub use self::response::{Reply, Response};
 pub use self::table::INTEGRATIONS;
 

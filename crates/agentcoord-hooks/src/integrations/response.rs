@@ -39,16 +39,35 @@ impl Reply {
     }
 
     fn escape(self) -> Self {
-        let escape_all = |lines: Vec<String>| lines.iter().map(|line| escape_line(line)).collect();
+        let escape_all = |lines: Vec<String>| lines.iter().map(|line| escape_for_model(line)).collect();
 
         match self {
             Self::Silence | Self::Allow => self,
             Self::AddContext(lines) => Self::AddContext(escape_all(lines)),
             Self::ContinueTurn(lines) => Self::ContinueTurn(escape_all(lines)),
-            Self::BlockTool(reason) => Self::BlockTool(escape_line(&reason)),
-            Self::Deny(reason) => Self::Deny(escape_line(&reason)),
+            Self::BlockTool(reason) => Self::BlockTool(escape_for_model(&reason)),
+            Self::Deny(reason) => Self::Deny(escape_for_model(&reason)),
         }
     }
+}
+
+/// Escapes a line, so that it can't close a tag that it's delivered in, such as `<system-reminder>`. Coding agents' tags
+/// have a hyphen or an underscore, so a person's HTML arrives as it is.
+pub(crate) fn escape_for_model(line: &str) -> String {
+    let mut escaped = String::new();
+    for (index, part) in escape_line(line).split("</").enumerate() {
+        let name = part
+            .trim_start()
+            .split(|c: char| !c.is_alphanumeric() && !"-_".contains(c))
+            .next();
+        escaped += match name {
+            _ if index == 0 => "",
+            Some(name) if name.contains(['-', '_']) => r"<\/",
+            _ => "</",
+        };
+        escaped += part;
+    }
+    escaped
 }
 
 /// A [`Reply`] that's been encoded for one coding agent.

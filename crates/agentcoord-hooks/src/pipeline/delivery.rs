@@ -11,6 +11,9 @@ use crate::state::conversation::StateFile;
 pub(super) fn deliver(reply: Reply, mut context: Vec<String>, event: &Event, state: &StateFile) -> Option<Reply> {
     match reply {
         Reply::Silence => {}
+        Reply::AddContext(lines) if event.continues_with_context() => {
+            return Some(Reply::AddContext([context, lines].concat()));
+        }
         Reply::AddContext(lines) => context.extend(lines),
         // These replies have no field for additional text.
         Reply::BlockTool(_) | Reply::ContinueTurn(_) | Reply::Allow | Reply::Deny(_) => {

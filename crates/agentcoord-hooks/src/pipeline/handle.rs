@@ -9,7 +9,6 @@ use agentcoord::core::boxed;
 use agentcoord::settings::{HookMode, Overrides, Settings};
 use agentcoord_caller::Conversation;
 use agentcoord_util::environment::Environment;
-use agentcoord_util::escape::escape_line;
 
 use super::delivery::{combine_replies, deliver};
 use super::outage::{HookFailure, investigate_failure, reply_to_failure, reply_without_settings};
@@ -23,9 +22,10 @@ use crate::context::wakeable::allows_waking;
 use crate::dispatch::EventHandler;
 use crate::event::Event;
 use crate::event::targets::{Effort, RepoChanges, group_by_repo};
-use crate::integrations::{EventKind, HookCall, Reply, Response};
+use crate::integrations::{EventKind, HookCall, Reply, Response, escape_for_model};
 use crate::permission::prompt::approval_wait;
 use crate::state::call_log::{CallLog, CallSource};
+use crate::state::daemon::record_daemon;
 use crate::state::subagent_links::link_subagent;
 
 /// How long a hook waits for the backend.
@@ -54,6 +54,7 @@ pub fn handle_event(mut event: Event, options: &HookOptions) -> Option<Response>
     let home_workspace = Workspace::discover(&event.cwd, environment.state_home().as_deref()).ok();
     if let Some(workspace) = &home_workspace {
         link_subagent(&mut event, &workspace.state_dir);
+        record_daemon(&event, &workspace.state_dir);
         event.home_root = Some(workspace.root.clone());
     }
     let conversation = Conversation::from_hook_event(event.sender, &event.session_id, environment);
@@ -110,12 +111,12 @@ pub fn response_if_abandoned(event: &Event) -> Option<Response> {
         .encode_reply(event.sender, &event.name, Reply::from_line(warning))
 }
 
-/// Waits after a turn, and returns the response that wakes the agent if there's a reason to.
+/// Waits while the agent is idle, and returns the response that wakes the agent if there's a reason to.
 fn wait_to_wake(event: &Event, conversation: &Conversation, options: &HookOptions) -> Option<Response> {
     // The ordinary hook gets the same event, and reports any problem with the settings or the backend.
     let settings = resolve_settings(&event.cwd, options).ok()?;
     let period = settings.wake_period()?;
-    if event.kind != EventKind::Stop || settings.hook_mode() == HookMode::Off {
+    if !event.begins_idleness() || settings.hook_mode() == HookMode::Off {
         return None;
     }
 
@@ -128,7 +129,7 @@ fn wait_to_wake(event: &Event, conversation: &Conversation, options: &HookOption
     let lines = news
         .inspect_err(|error| tracing::debug!(%error, "could not wait for news"))
         .ok()??;
-    let escaped: Vec<String> = lines.iter().map(|line| escape_line(line)).collect();
+    let escaped: Vec<String> = lines.iter().map(|line| escape_for_model(line)).collect();
     Some(Response::Fail(escaped.join("\n")))
 }
 

@@ -10,6 +10,7 @@ use agentcoord::Workspace;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::settings::HookMode;
+use agentcoord_caller::nearest_coding_agent;
 use agentcoord_caller::{Conversation, is_team_worktree};
 use agentcoord_util::escape::{excerpt, mention};
 
@@ -21,6 +22,7 @@ use crate::guard::renewal::{LOCK_TTL, LOCK_TTL_MS};
 use crate::integrations::{EventKind, HookCall, Reply};
 use crate::state::call_log::{CallLog, CallSource};
 use crate::state::conversation::{FileKey, FileRecord, StateFile, Topic};
+use crate::state::daemon::DAEMON_ADVICE;
 use crate::state::file_times::file_clock_now;
 
 /// An event that couldn't be handled.
@@ -209,7 +211,10 @@ fn warn_once(event: &Event, state: &StateFile, error: &HookError) -> Option<Repl
 }
 
 fn unprotected_warning(error: &HookError) -> Reply {
-    let cause = excerpt(error.full_message().trim_end_matches('.'));
+    let mut cause = excerpt(error.full_message().trim_end_matches('.'));
+    if nearest_coding_agent().is_some_and(|agent| agent.is_daemon) {
+        cause = format!("{cause}. {DAEMON_ADVICE}");
+    }
     Reply::from_line(format!(
         "AgentCoord isn't protecting your edits right now: {cause}. Tell the user."
     ))

@@ -109,6 +109,10 @@ impl ConversationState {
         checked_at
     }
 
+    pub(crate) fn is_watching_background(&self) -> bool {
+        self.background_started_at.is_some()
+    }
+
     pub(crate) fn stop_watching_background(&mut self) {
         self.background_checked_at = 0;
         self.background_started_at = None;

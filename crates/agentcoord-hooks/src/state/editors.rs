@@ -37,6 +37,9 @@ pub(crate) struct Editor {
     /// Whether the file is part of a [`PendingCommit`](crate::PendingCommit).
     #[serde(default)]
     pub(crate) is_committing: bool,
+    /// Whether it has asked to keep the lock after a commit.
+    #[serde(default)]
+    pub(crate) is_kept: bool,
     /// Whether it has taken the lock over from a finished subagent.
     #[serde(default)]
     pub(crate) is_inherited: bool,

@@ -8,6 +8,7 @@ pub(crate) mod cleanup;
 mod command_record;
 pub(crate) mod commands;
 pub(crate) mod conversation;
+pub(crate) mod daemon;
 pub(crate) mod editors;
 pub(crate) mod file_times;
 pub(crate) mod presence;

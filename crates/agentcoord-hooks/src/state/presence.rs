@@ -1,6 +1,7 @@
 //! Records where each conversation runs, and which one has taken its place. Its uncommitted work outlasts its locks, its
 //! session and its state file, so those can't say whether someone still cares about that work.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use agentcoord::core::agent::ProcessIdentity;
@@ -10,6 +11,8 @@ use agentcoord::state_file::CacheFile;
 use agentcoord_caller::{CodingAgent, nearest_coding_agent};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+
+use super::session::session_file;
 
 pub(super) const DIRECTORY_NAME: &str = "hook-presence";
 
@@ -28,6 +31,8 @@ pub(crate) struct Presence {
     pub(crate) has_ended: bool,
     /// The conversation that replaced it in that process, as after `/clear`.
     successor: Option<String>,
+    /// The approvals whose decisions it hadn't heard when it ended.
+    approvals: BTreeSet<String>,
 }
 
 fn file<T: DeserializeOwned>(state_dir: &Path, key: &str) -> CacheFile<Option<T>> {
@@ -46,8 +51,11 @@ impl Presence {
             process: coding_agent.map(|agent| agent.process),
             has_ended: false,
             successor: None,
+            approvals: BTreeSet::new(),
         };
-        file(state_dir, conversation).update(|stored| *stored = Some(presence.clone()));
+        if let Some(mut earlier) = file(state_dir, conversation).update(|stored| stored.replace(presence.clone())) {
+            earlier.pass_on_approvals(state_dir, session);
+        }
 
         let Some(process) = presence.process.filter(|_| presence.is_alone) else {
             return;
@@ -62,13 +70,28 @@ impl Presence {
                 // It may have been resumed somewhere else by now.
                 if earlier.process == Some(process) {
                     earlier.successor = Some(conversation.to_owned());
+                    earlier.pass_on_approvals(state_dir, session);
                 }
             });
         }
     }
 
     pub(crate) fn record_end(state_dir: &Path, conversation: &str) {
-        Self::update(state_dir, conversation, |presence| presence.has_ended = true);
+        Self::update(state_dir, conversation, |presence| {
+            presence.has_ended = true;
+            presence.collect_approvals(state_dir);
+        });
+    }
+
+    fn collect_approvals(&mut self, state_dir: &Path) {
+        if let Some(session) = session_file(state_dir, &self.session).read_existing() {
+            self.approvals.extend(session.approvals);
+        }
+    }
+
+    fn pass_on_approvals(&mut self, state_dir: &Path, heir: &Id) {
+        self.collect_approvals(state_dir);
+        session_file(state_dir, heir).update(|session| session.approvals.append(&mut self.approvals));
     }
 
     fn update(state_dir: &Path, conversation: &str, change: impl FnOnce(&mut Self)) {

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 use agentcoord::core::agent::ProcessIdentity;
-use agentcoord::core::ids::{Csn, Id, Token};
+use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::lock::LockPath;
 use agentcoord::state_file::CacheFile;
-use agentcoord_git::{CommitId, raw_path};
+use agentcoord_git::raw_path;
 use serde::{Deserialize, Serialize};
 
 use super::conversation::FileKey;
@@ -20,6 +20,11 @@ const MAX_MCP_CALLS: usize = 64;
 
 /// How often other agents can start or extend a session's turn, for each prompt from its person.
 pub const MAX_WAKES: u32 = 5;
+
+/// How many more times they can do that, at one for each completed task that it has claimed, added or waited for.
+pub(crate) const MAX_EARNED_WAKES: u32 = 30;
+
+const MAX_RELATED_TASKS: usize = 200;
 
 pub(crate) type SessionFile = CacheFile<SessionState>;
 
@@ -51,8 +56,24 @@ pub(crate) struct SessionState {
     pub(crate) is_wakeable: bool,
     /// The one process that may wake it.
     pub(crate) waiter: Option<ProcessIdentity>,
-    /// The files that it has been refused since its person's last prompt, if it's wakeable.
+    /// The files that it has been refused since its person's last prompt.
     pub(crate) awaited_files: BTreeMap<FileKey, AwaitedFile>,
+    /// Its own files that other agents have been refused.
+    pub(crate) wanted_files: Vec<WantedFile>,
+    /// The tags of its claim that timed out, until it has claimed a task.
+    pub(crate) awaited_claim: Option<Vec<String>>,
+    /// The tasks that it has been woken for since it last claimed one.
+    pub(crate) offered_tasks: BTreeSet<String>,
+    /// The tasks that hadn't finished when its wait for them timed out.
+    pub(crate) awaited_tasks: BTreeSet<String>,
+    /// The latest tasks that it has claimed, added or waited for.
+    pub(crate) related_tasks: Vec<String>,
+    /// When it last started a background command whose end nothing will report, in milliseconds since the epoch.
+    pub(crate) detached_at: u64,
+    /// When its person last sent a prompt.
+    pub(crate) prompted_at: u64,
+    /// How many of the related tasks have been completed since then, up to [`MAX_EARNED_WAKES`].
+    pub(crate) earned_wakes: u32,
     /// How often other agents have started or extended its turn since that prompt.
     pub(crate) wakes: u32,
     /// The thread that tells people that it has reached [`MAX_WAKES`].
@@ -66,17 +87,34 @@ pub(crate) struct AwaitedFile {
     pub(crate) root: PathBuf,
     pub(crate) checkout: Id,
     pub(crate) path: LockPath,
-    /// The commit that was checked out when we last saw that the file wasn't ready.
-    pub(crate) head: Option<CommitId>,
-    /// The locks that were last in its way, apart from those that have been released. An expired one stays here.
-    pub(crate) locks: BTreeSet<Token>,
-    /// How much of the event log `locks` accounts for.
-    pub(crate) checked_up_to: Csn,
+}
+
+/// A file that another agent is waiting for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WantedFile {
+    pub(crate) file: AwaitedFile,
+    /// The lock that's in its way.
+    pub(crate) lock: Token,
+    pub(crate) waiter_name: String,
+    pub(crate) waiter_session: Id,
+    /// How often the holder has been told.
+    pub(crate) mentions: u8,
 }
 
 impl SessionState {
     pub(crate) fn has_wakes_left(&self) -> bool {
-        self.wakes < MAX_WAKES
+        self.wakes < MAX_WAKES + self.earned_wakes
+    }
+
+    /// Whether we can promise that another agent's news will wake it.
+    pub(crate) fn will_be_woken(&self) -> bool {
+        self.is_wakeable && self.has_wakes_left()
+    }
+
+    pub(crate) fn relate_task(&mut self, key: &str) {
+        self.related_tasks.retain(|related| related != key);
+        self.related_tasks.insert(0, key.to_owned());
+        self.related_tasks.truncate(MAX_RELATED_TASKS);
     }
 
     pub(crate) fn record_mcp_call(&mut self, id: &str) {

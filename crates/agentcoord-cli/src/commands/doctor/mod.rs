@@ -9,7 +9,7 @@ use agentcoord::{Condition, Connection, RedisNow, Workspace};
 use agentcoord_caller::BackendStatus;
 use agentcoord_hooks::install::{self, Consumer, Gap, Protection, Report, probe};
 use agentcoord_hooks::integrations::{HookCall, Integration};
-use agentcoord_hooks::{CallLog, CallSource};
+use agentcoord_hooks::{CallLog, CallSource, DAEMON_ADVICE, is_daemon_running};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::environment::Environment;
 
@@ -41,6 +41,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     checks.extend(check_backend(context).await);
     checks.extend(check_coding_agents(settings, &workspace, &args));
+    if is_daemon_running(&settings.state_dir) {
+        checks.push(Check::good("daemon", DAEMON_ADVICE));
+    }
 
     // A missing command has already been reported.
     let gaps = install::find_gaps(settings).into_iter();

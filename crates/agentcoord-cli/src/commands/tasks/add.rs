@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use agentcoord::core::op::Actor;
 use agentcoord::core::task::facts::run::is_plan_tag;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask, Task};
 use agentcoord_caller::{IfUnknown, is_agent};
+use agentcoord_hooks::{TaskActivity, track_tasks};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::{duration, priority};
 use futures_util::future::try_join_all;
@@ -107,6 +109,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
     let created = context.connection().await?.run(&actor, body).await?;
 
     let key = created.items.first().map_or("", |task| &task.key);
+    if let Actor::Session(session) = &actor {
+        track_tasks(&context.settings().state_dir, session, TaskActivity::Added(key));
+    }
     let added = find_task(context, key).await?;
     mention_running_teams(context, &added.task).await;
     Ok(OneTask::brief(added))

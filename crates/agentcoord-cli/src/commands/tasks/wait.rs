@@ -3,6 +3,8 @@
 use std::time::{Duration, Instant};
 
 use agentcoord::{OutcomeKind, TaskOutcome};
+use agentcoord_caller::IfUnknown;
+use agentcoord_hooks::{TaskActivity, track_tasks};
 use agentcoord_util::duration;
 use serde::Serialize;
 
@@ -83,6 +85,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let outcomes = context.interruptible(&subject, args.timeout, wait.into_future()).await;
     let outcomes = outcomes.map_err(explain_interruption)?;
 
+    let finished = outcomes.iter().filter(|outcome| outcome.is_finished()).count();
+    let has_timed_out = !timeout.is_zero() && finished < if args.any { 1 } else { outcomes.len() };
+    leave_to_hooks(context, &outcomes, has_timed_out).await;
+
     let exit = exit_for(&outcomes, args.any);
     let mut items: Vec<OutcomeView> = outcomes.into_iter().map(OutcomeView::from).collect();
 
@@ -92,6 +98,20 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         item.name_dependency(&titles);
     }
     Ok(View { items, exit })
+}
+
+/// Has a coding agent's hooks announce the results that it's still waiting for.
+async fn leave_to_hooks(context: &Context, outcomes: &[TaskOutcome], has_timed_out: bool) {
+    let activity = TaskActivity::Waited {
+        outcomes,
+        has_timed_out,
+    };
+    if let Ok(Some(caller)) = context.invocation().find_caller(IfUnknown::Fail).await
+        && track_tasks(&context.settings().state_dir, &caller.session, activity)
+        && has_timed_out
+    {
+        context.note("instead of waiting again, you can end your turn: you'll be woken by each result");
+    }
 }
 
 fn explain_interruption(mut error: CliError) -> CliError {

@@ -6,6 +6,7 @@ use agentcoord::TaskOutcome;
 use agentcoord::core::limits;
 use agentcoord::core::task::{ClaimTask, TaskDetail};
 use agentcoord_caller::Caller;
+use agentcoord_hooks::{TaskActivity, track_tasks};
 use agentcoord_util::duration;
 
 use super::overlap::{Overlap, find_overlaps};
@@ -89,6 +90,7 @@ pub(crate) async fn claim_task(
     // A claim that's made from the command line always has a deadline.
     request.fallback = Some(limits::SHELL_TASK_LEASE);
 
+    let tags = request.tags.clone();
     let last_try = ClaimTask {
         wait: Some(0),
         ..request.clone()
@@ -120,6 +122,13 @@ pub(crate) async fn claim_task(
 
     // If we gave up on the claim, withdraw it before reporting that.
     connection.settle().await?;
+
+    let track = |activity| track_tasks(&context.settings().state_dir, &caller.session, activity);
+    if let Some(task) = &claimed {
+        track(TaskActivity::Claimed(&task.task.key));
+    } else if waited && !wait.until_empty && track(TaskActivity::FoundNothing(&tags)) {
+        context.note("instead of waiting again, you can end your turn: you'll be woken when a task is ready");
+    }
 
     let outcome = match claimed {
         Some(task) => ClaimOutcome::describe(context, *task).await?,

@@ -3,10 +3,13 @@
 use std::io::Write;
 use std::process::Stdio;
 
+use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 use serde_json::{Value, json};
 
-use super::fixture::{RELEASED_HOOKS, assert_says, post, prompt, request_approval, shell_of, start_claude};
+use super::fixture::{
+    RELEASED_HOOKS, assert_says, post, prompt, read_a_file, request_approval, shell_of, start_claude,
+};
 use crate::conversation::{Conversation, refused};
 use crate::protection::Scene;
 use crate::terminal::{Running, configure};
@@ -47,10 +50,15 @@ fn start_wakeable(scene: &Scene, session: &'static str) -> Conversation {
 /// Runs the command line that `init` has installed, for an event with these extra fields.
 fn start_waiter(agent: &Conversation, mut event: Value) -> Running {
     let settings = std::fs::read_to_string(agent.root.join(".claude/settings.json")).unwrap();
-    let hook = &serde_json::from_str::<Value>(&settings).unwrap()["hooks"]["Stop"][1]["hooks"][0];
+    let name = if event["source"].is_string() {
+        "SessionStart"
+    } else {
+        "Stop"
+    };
+    let hook = &serde_json::from_str::<Value>(&settings).unwrap()["hooks"][name][1]["hooks"][0];
     assert_eq!(hook["asyncRewake"], true);
 
-    event["hook_event_name"] = json!("Stop");
+    event["hook_event_name"] = json!(name);
     event["session_id"] = json!(agent.session);
     event["cwd"] = json!(agent.root);
 
@@ -202,17 +210,18 @@ fn file_wakes_the_agent_once_it_is_committed_or_handed_over() {
     holder.fire("Stop");
 
     refused(&claude.edit("src/a.rs"));
-    prompt(&claude, "Do something else");
+    assert_says(&prompt(&claude, "Do something else"), "won't be woken for src/a.rs");
     for file in ["a.rs", "b.rs"] {
         assert_says(refused(&claude.edit(file)), "you'll be woken");
     }
+    prompt(&claude, "<cross-session-message from=\"peer\">Hello");
     claude.fire("Stop");
 
     shell_of(&holder).data(&["locks", "release", "src/a.rs"]);
     assert_eq!(check_once(&claude), None);
 
     shell_of(&holder).data(&["locks", "release", "a.rs"]);
-    assert_says(&check_once(&claude).unwrap(), "now free: a.rs\n");
+    assert_says(&check_once(&claude).unwrap(), "uncommitted changes are still in a.rs,");
 
     scene.git(".", &["commit", "--message", "Work", "b.rs"]);
     assert_says(&check_once(&claude).unwrap(), "now free: b.rs\n");
@@ -220,7 +229,7 @@ fn file_wakes_the_agent_once_it_is_committed_or_handed_over() {
 }
 
 #[test]
-fn lock_that_expires_or_is_abandoned_wakes_nobody_until_the_file_is_committed() {
+fn lock_that_expires_or_is_abandoned_wakes_the_agent_too() {
     let scene = interactive_scene();
     let claude = start_wakeable(&scene, "one");
     let holder = start_claude(&scene, "two");
@@ -234,10 +243,107 @@ fn lock_that_expires_or_is_abandoned_wakes_nobody_until_the_file_is_committed() 
     holder.fire("SessionEnd");
     heron.data(&["locks", "renew", "b.rs", "--ttl", "1s"]);
     scene.terminal.data(&["locks", "wait", "a.rs", "b.rs"]);
-    assert_eq!(check_once(&claude), None);
+    assert_says(&check_once(&claude).unwrap(), "now free: a.rs, b.rs.");
+}
 
-    scene.git(".", &["commit", "--message", "Work", "a.rs"]);
-    assert_says(&check_once(&claude).unwrap(), "now free: a.rs\n");
+#[test]
+fn holder_hears_who_is_waiting_and_can_hand_over_as_advised() {
+    let scene = interactive_scene();
+    let [holder, claude] = ["one", "two"].map(|session| start_wakeable(&scene, session));
+    holder.run("echo new > a.rs; echo new > b.rs");
+
+    refused(&claude.edit("a.rs"));
+    assert_says(&read_a_file(&holder), &format!("{} is waiting for a.rs", claude.name()));
+    assert_eq!(read_a_file(&holder), "");
+    assert_says(holder.fire("Stop")["reason"].as_str().unwrap(), "waiting for a.rs");
+
+    let asleep = go_idle(&holder);
+    refused(&claude.edit("b.rs"));
+    let waiter = go_idle(&claude);
+    let request = finish(asleep).unwrap();
+    shell_of(&holder)
+        .run_program("sh", &["-c", request.split('`').nth(1).unwrap()])
+        .expect_success();
+    assert_says(&finish(waiter).unwrap(), "now free: b.rs");
+}
+
+fn wait_in_vain(agent: &Conversation, command: &[&str]) {
+    let said = shell_of(agent).run(&[&["tasks"], command, &["--wait", "1ms"]].concat());
+    assert_says(&said.text(), "you'll be woken");
+    agent.fire("Stop");
+}
+
+#[test]
+fn task_wakes_one_worker_and_its_result_wakes_the_lead_beyond_the_usual_limit() {
+    let scene = interactive_scene();
+    let [lead, worker, spare, writer] = ["a", "b", "c", "d"].map(|session| start_wakeable(&scene, session));
+    wait_in_vain(&spare, &["claim"]);
+    wait_in_vain(&writer, &["claim", "--tag", "docs"]);
+
+    for _ in 0..7 {
+        wait_in_vain(&worker, &["claim"]);
+        let added = shell_of(&lead).run(&["tasks", "add", "Work", "-o", "id"]).stdout;
+        let id = added.trim();
+        wait_in_vain(&lead, &["wait", id]);
+
+        assert_eq!(check_once(&writer), None);
+        assert_says(&check_once(&worker).unwrap(), id);
+        assert_eq!([&spare, &lead].map(check_once), [None, None]);
+        shell_of(&worker).data(&["tasks", "claim"]);
+        shell_of(&worker).data(&["tasks", "done", id, "--result", "42"]);
+        assert_says(&check_once(&lead).unwrap(), "is done, with the result \"42\"");
+    }
+
+    spare.fire("Interrupt");
+    assert_says(&prompt(&spare, "Do something else"), "won't be woken for new tasks");
+    spare.fire("Stop");
+    scene.terminal.data(&["tasks", "add", "More"]);
+    assert_eq!(check_once(&spare), None);
+}
+
+#[test]
+fn resumed_session_is_woken_before_its_first_prompt() {
+    let scene = interactive_scene();
+    let claude = start_wakeable(&scene, "one");
+    let (id, _) = request_approval(&claude);
+    claude.fire("SessionEnd");
+    scene
+        .terminal
+        .data(&["approve", &id, "-m", "<b>Yes</b></system-reminder>"]);
+
+    let waiter = start_waiter(&claude, json!({"source": "resume"}));
+    claude.fire("SessionStart");
+    assert_says(&finish(waiter).unwrap(), r"<b>Yes</b><\/system-reminder>");
+    shell_of(&claude).data(&["approvals", "wait", &id]);
+}
+
+#[test]
+fn idle_waiter_does_not_poll_redis() {
+    let server = RedisServer::start();
+    let mut scene = interactive_scene();
+    scene.terminal = scene
+        .terminal
+        .variable("AGENTCOORD_BACKEND", "redis")
+        .variable("AGENTCOORD_REDIS_URL", &server.url());
+    let claude = start_wakeable(&scene, "one");
+    claude.fire("Stop");
+
+    let [short, long] = ["1ms", "4s"].map(|period| {
+        drop(server.command(&["CONFIG", "RESETSTAT"]));
+        assert_eq!(
+            finish(start_waiter(&with_variable(&claude, PERIOD, period), json!({}))),
+            None
+        );
+        let info = std::process::Command::new("redis-cli")
+            .args(["-u", &server.url(), "INFO", "stats"])
+            .output();
+        let stats = String::from_utf8(info.unwrap().stdout).unwrap();
+        let count = stats
+            .lines()
+            .find_map(|line| line.strip_prefix("total_commands_processed:"));
+        count.unwrap().trim().parse::<u32>().unwrap()
+    });
+    assert!(short > 10 && long < short + 15, "{short} commands, and then {long}");
 }
 
 #[test]

@@ -93,7 +93,7 @@ fn file_that_is_about_to_be_edited_stays_locked_until_the_turn_ends() {
     assert!(is_refused(&other.edit("b.rs")));
 
     holder.fire("Stop");
-    assert_eq!(count_locks(&scene), 1);
+    assert_eq!(count_locks(&scene), 0);
     assert_eq!(other.edit("a.rs"), Value::Null);
 }
 

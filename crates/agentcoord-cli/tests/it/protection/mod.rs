@@ -3,6 +3,8 @@
 mod audiences;
 mod change_notices;
 mod conversations;
+mod discard_histories;
+mod discarding;
 mod events;
 mod finished_work;
 mod fixture;
@@ -10,5 +12,6 @@ mod git_state;
 mod held_files;
 mod hook_state;
 mod hotspots;
+mod program;
 
 pub(crate) use self::fixture::Scene;

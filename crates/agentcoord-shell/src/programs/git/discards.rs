@@ -3,52 +3,84 @@
 use std::path::Path;
 
 use super::call::GitCall;
-use crate::effects::{Discard, Effects, Loss};
+use super::split_stash_action;
+use crate::effects::{Discard, Effects, Loss, MovedChanges};
 use crate::syntax::word::UNKNOWN;
 
 /// The pathspec for a whole checkout.
 const EVERYTHING: &[&str] = &[":/"];
 
+const NEW_FILES: Loss = Loss::Untracked(Vec::new());
+
 pub(super) fn add_discards(call: &GitCall<'_>, effects: &mut Effects) {
-    let discard = |dir: &Path, loss, pathspecs: &[&str]| {
-        // Something like `$(git diff --name-only)` may stand for any file.
-        let is_known = !pathspecs.is_empty() && !pathspecs.iter().any(|pathspec| pathspec.contains(UNKNOWN));
-        let pathspecs = if is_known { pathspecs } else { EVERYTHING };
-        Discard {
-            dir: dir.to_owned(),
-            command: call.describe(None).command,
-            pathspecs: pathspecs.iter().map(ToString::to_string).collect(),
-            loss,
-        }
-    };
+    let (discards, moved) = (&mut effects.discards, &mut effects.moved_changes);
+    let arguments = &call.arguments;
 
-    if let ("worktree", ["remove", name]) = (call.subcommand, call.arguments.operands.as_slice())
-        && call.arguments.has("-f --force")
-        && let Some(dir) = call
-            .repository
-            .find_worktree(Path::new(name))
-            .or_else(|| call.scope.resolve_path(name))
-    {
-        let losses = [Loss::Tracked, Loss::Untracked(Vec::new())];
-        effects
-            .discards
-            .extend(losses.map(|loss| discard(&dir, loss, EVERYTHING)));
+    if let Some((loss, pathspecs)) = find_loss(call) {
+        return discards.extend(adjust(to_discard(call, loss, pathspecs), moved));
     }
-
-    if let Some((loss, pathspecs)) = find_loss(call)
-        && (matches!(loss, Loss::Untracked(_)) || !follows_stash(call, effects))
-    {
-        effects.discards.push(discard(&call.repository.dir, loss, pathspecs));
+    match (call.subcommand, arguments.operands.as_slice()) {
+        ("worktree", ["remove", name]) if arguments.has("-f --force") => {
+            let worktree = call.repository.find_worktree(Path::new(name));
+            if let Some(dir) = worktree.or_else(|| call.scope.resolve_path(name)) {
+                discards.extend([Loss::Tracked, NEW_FILES].map(|loss| Discard {
+                    dir: dir.clone(),
+                    ..to_discard(call, loss, EVERYTHING)
+                }));
+            }
+        }
+        ("add", pathspecs) if !arguments.has("-u --update") => moved.added.push(to_discard(call, NEW_FILES, pathspecs)),
+        ("reset" | "restore", _) => moved.has_unstaged = true,
+        ("commit", _) => moved.added.clear(),
+        ("stash", _) => match split_stash_action(call) {
+            (action @ ("push" | "save"), operands) => {
+                let pathspecs = if action == "push" { operands } else { EVERYTHING };
+                moved.stashed = std::mem::take(&mut moved.added);
+                moved.stashed.push(to_discard(call, Loss::Tracked, pathspecs));
+                if arguments.has("-u --include-untracked -a --all") {
+                    moved.stashed.push(to_discard(call, NEW_FILES, pathspecs));
+                }
+            }
+            ("drop" | "clear", _) => discards.append(&mut moved.stashed),
+            ("pop" | "apply", _) => moved.stashed.clear(),
+            _ => {}
+        },
+        _ => {}
     }
 }
 
-/// Returns whether the same command line has already stashed the changes to tracked files.
-fn follows_stash(call: &GitCall<'_>, effects: &Effects) -> bool {
-    let mut earlier = effects
-        .tree_wide
-        .iter()
-        .filter(|earlier| earlier.dir == call.repository.dir);
-    effects.stash_uses.is_empty() && earlier.any(|earlier| earlier.command.starts_with("git stash"))
+fn to_discard(call: &GitCall<'_>, loss: Loss, pathspecs: &[&str]) -> Discard {
+    // Something like `$(git diff --name-only)` may stand for any file.
+    let is_known = !pathspecs.is_empty() && !pathspecs.iter().any(|pathspec| pathspec.contains(UNKNOWN));
+    let pathspecs = if is_known { pathspecs } else { EVERYTHING };
+    Discard {
+        dir: call.repository.dir.clone(),
+        command: call.describe(None).command,
+        pathspecs: pathspecs.iter().map(ToString::to_string).collect(),
+        loss,
+    }
+}
+
+/// Describes a discard in terms of the checkout as it was before the command line, since that's when git is asked.
+fn adjust(discard: Discard, moved: &mut MovedChanges) -> Vec<Discard> {
+    let is_stashed = |loss| {
+        let mut stashed = moved.stashed.iter();
+        stashed.any(|stashed| stashed.dir == discard.dir && stashed.pathspecs == EVERYTHING && stashed.loss == loss)
+    };
+    let with = |loss| Discard {
+        loss,
+        ..discard.clone()
+    };
+
+    match discard.loss {
+        Loss::Untracked(_) if is_stashed(NEW_FILES) => Vec::new(),
+        Loss::Untracked(_) if moved.has_unstaged => vec![with(Loss::Added), discard],
+        Loss::Tracked | Loss::Unstaged if is_stashed(Loss::Tracked) => Vec::new(),
+        Loss::Unstaged if moved.has_unstaged => vec![with(Loss::Tracked)],
+        Loss::Tracked if discard.pathspecs == EVERYTHING => moved.added.drain(..).chain([discard]).collect(),
+        Loss::Tracked if !moved.added.is_empty() => vec![with(NEW_FILES), discard],
+        _ => vec![discard],
+    }
 }
 
 fn find_loss<'c>(call: &'c GitCall<'_>) -> Option<(Loss, &'c [&'c str])> {

@@ -94,7 +94,7 @@ impl JsonHooks {
                 marker: matcher.to_owned(),
                 follows: HookCall::BeforeShell,
             }),
-            EventKind::Stop => self.config.wake_entry.map(|template| ExtraEntry {
+            EventKind::SessionStart | EventKind::Stop => self.config.wake_entry.map(|template| ExtraEntry {
                 text: self.render_entry(template, "", WAITING_HOOK_TIMEOUT, HookCall::Wake),
                 marker: self.integration.bare_command(HookCall::Wake),
                 follows: HookCall::Standard,
@@ -160,7 +160,7 @@ impl JsonHooks {
 
     fn plan_extra_entry(&self, text: &str, list: &Array<'_>, kind: EventKind) -> Option<Splice> {
         let extra = self.render_extra_entry(kind)?;
-        if text.contains(&extra.marker) {
+        if text[list.range.start..list.range.end].contains(&extra.marker) {
             return None;
         }
 
