@@ -120,7 +120,8 @@ impl ForeignChanges<'_> {
         for lock in locks {
             let Some(checkout) = &lock.checkout else { continue };
 
-            for path in &lock.paths {
+            // A directory is only held while the agent's own command changes it.
+            for path in lock.paths.iter().filter(|path| !path.is_subtree()) {
                 let file = FileKey::new(checkout, path);
                 let Some(record) = records.get(&file) else { continue };
                 let Some(root) = self.checkouts.find_current_or_deleted_root(&roots, checkout, path) else {

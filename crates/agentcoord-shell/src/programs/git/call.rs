@@ -14,7 +14,7 @@ const GLOBAL_SYNTAX: Syntax = Syntax::new("+C:c:", "git-dir= work-tree= namespac
 /// The subcommands that change something we care about, and their options.
 #[rustfmt::skip]
 const SUBCOMMANDS: &[(&[&str], Syntax)] = &[
-    (&["am", "bisect", "mv", "read-tree", "checkout-index", "update-index"], Syntax::FLAGS),
+    (&["add", "am", "bisect", "mv", "read-tree", "checkout-index", "update-index"], Syntax::FLAGS),
     (&["apply"], Syntax::new("p:C:", "directory= exclude= include= whitespace=")),
     (&["checkout"], Syntax::new("b:B:", "orphan= conflict= detach force pathspec-from-file=")),
     (&["cherry-pick", "revert"], Syntax::new("m:X:S::", "mainline= strategy=")),
@@ -88,6 +88,14 @@ impl<'a> GitCall<'a> {
     pub(super) fn is_path(&self, operand: &str) -> bool {
         let path = self.scope.resolve_target(operand);
         path.is_some_and(|path| path.exists() || !self.repository.tracked_files(operand).is_empty())
+    }
+
+    /// Splits the operands of `git stash` into its action and the rest. Without an action, it pushes.
+    pub(super) fn split_stash_action(&self) -> (&str, &[&str]) {
+        match self.arguments.operands.split_first() {
+            Some((action, rest)) if self.arguments.operands_before_dashes != Some(0) => (action, rest),
+            _ => ("push", &self.arguments.operands),
+        }
     }
 
     /// Returns how many operands of `git checkout` come before its pathspecs.

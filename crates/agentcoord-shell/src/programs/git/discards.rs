@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use super::call::GitCall;
-use super::split_stash_action;
 use crate::effects::{Discard, Effects, Loss, MovedChanges};
 use crate::syntax::word::UNKNOWN;
 
@@ -32,7 +31,7 @@ pub(super) fn add_discards(call: &GitCall<'_>, effects: &mut Effects) {
         ("add", pathspecs) if !arguments.has("-u --update") => moved.added.push(to_discard(call, NEW_FILES, pathspecs)),
         ("reset" | "restore", _) => moved.has_unstaged = true,
         ("commit", _) => moved.added.clear(),
-        ("stash", _) => match split_stash_action(call) {
+        ("stash", _) => match call.split_stash_action() {
             (action @ ("push" | "save"), operands) => {
                 let pathspecs = if action == "push" { operands } else { EVERYTHING };
                 moved.stashed = std::mem::take(&mut moved.added);

@@ -108,20 +108,12 @@ fn find_history_rewrite(call: &GitCall<'_>) -> Option<HistoryRewrite> {
     Some(HistoryRewrite { dir, command, base })
 }
 
-/// Splits the operands of `git stash` into its action and the rest. Without an action, it pushes.
-fn split_stash_action<'c>(call: &'c GitCall<'_>) -> (&'c str, &'c [&'c str]) {
-    match call.arguments.operands.split_first() {
-        Some((action, rest)) if call.arguments.operands_before_dashes != Some(0) => (action, rest),
-        _ => ("push", &call.arguments.operands),
-    }
-}
-
 fn find_stash_use(call: &GitCall<'_>) -> Option<StashUse> {
     if call.subcommand != "stash" {
         return None;
     }
 
-    let (action, operands) = split_stash_action(call);
+    let (action, operands) = call.split_stash_action();
     let entries = match action {
         "pop" | "apply" | "branch" | "drop" => StashEntries::One(find_stash_index(operands)),
         "clear" => StashEntries::All,
@@ -251,7 +243,7 @@ fn predict_clean(call: &GitCall<'_>) -> CheckoutChange {
 }
 
 fn predict_stash(call: &GitCall<'_>) -> CheckoutChange {
-    match split_stash_action(call) {
+    match call.split_stash_action() {
         ("push", pathspecs) if !pathspecs.is_empty() => change_matching_files(call, pathspecs, Some("push")),
         ("pop" | "apply", operands) => CheckoutChange::Files(call.repository.stashed_files(find_stash_index(operands))),
         ("list" | "show" | "drop" | "clear" | "create" | "store", _) => CheckoutChange::Nothing,
