@@ -60,7 +60,9 @@ pub enum TaskActivity<'a> {
     /// It has claimed this one.
     Claimed(&'a str),
     /// Its wait for a task with any of these tags has timed out.
-    FoundNothing(&'a [String]),
+    TimedOut(&'a [String]),
+    /// It has found no task without waiting. If it has waited before, it goes back to that.
+    FoundNothing,
     /// It has waited for some tasks.
     Waited {
         /// What it has seen of them.
@@ -82,10 +84,14 @@ pub fn track_tasks(state_dir: &Path, session: &Id, activity: TaskActivity<'_>) -
             TaskActivity::Added(key) => state.relate_task(key),
             TaskActivity::Claimed(key) => {
                 state.relate_task(key);
-                state.awaited_claim = None;
+                state.earlier_claim = state.awaited_claim.take().or(state.earlier_claim.take());
                 state.offered_tasks.clear();
             }
-            TaskActivity::FoundNothing(tags) => state.awaited_claim = Some(tags.to_vec()),
+            TaskActivity::TimedOut(tags) => state.awaited_claim = Some(tags.to_vec()),
+            TaskActivity::FoundNothing => {
+                state.awaited_claim = state.awaited_claim.take().or(state.earlier_claim.take());
+                return state.awaited_claim.is_some() && state.will_be_woken();
+            }
             TaskActivity::Waited {
                 outcomes,
                 has_timed_out,

@@ -122,6 +122,7 @@ pub(crate) fn cancel_waits(agent: &Agent, waits: Waits) -> Option<String> {
         let files = std::mem::take(&mut session.awaited_files).into_values();
         let mut cancelled: Vec<String> = files.map(|file| mention(&file.path)).collect();
         if waits == Waits::All {
+            session.earlier_claim = None;
             cancelled.extend(session.awaited_claim.take().map(|_| "new tasks".to_owned()));
             if !std::mem::take(&mut session.awaited_tasks).is_empty() {
                 cancelled.push("the results of tasks".to_owned());
@@ -141,9 +142,7 @@ pub(crate) fn cancel_waits(agent: &Agent, waits: Waits) -> Option<String> {
 /// Starts afresh after a prompt from the agent's person.
 pub(crate) async fn reset_wakes(agent: &Agent) {
     let limit_thread = agent.file.update(|session| {
-        session.wakes = 0;
-        session.earned_wakes = 0;
-        session.prompted_at = now_millis();
+        session.reset_wakes(now_millis());
         session.limit_thread.take()
     });
 

@@ -15,7 +15,6 @@ use agentcoord_util::escape::quote_excerpt;
 
 use crate::context::agent::Agent;
 use crate::context::error::Result;
-use crate::state::session::MAX_EARNED_WAKES;
 
 /// How long a worker has to claim the task that it was woken for, before another one is woken too.
 const OFFER_MS: u64 = 120_000;
@@ -90,9 +89,18 @@ pub(crate) async fn reserve_ready_task(agent: &Agent, state_dir: &Path) -> Resul
     }
     // Without a leader, a task that's due stays scheduled until the next write.
     let is_due = |task: &Task| task.facts().wait().is_none() && task.next_attempt_at.or(task.not_before) <= Some(now);
-    tasks.retain(|task| {
-        (task.status == TaskStatus::Pending || is_due(task)) && !session.offered_tasks.contains(&offer_key(task))
+    tasks.retain(|task| task.status == TaskStatus::Pending || is_due(task));
+    agent.file.update(|session| {
+        session
+            .offered_tasks
+            .retain(|key| tasks.iter().any(|task| offer_key(task) == *key));
     });
+    tasks.retain(|task| !session.offered_tasks.contains(&offer_key(task)));
+    if tasks.is_empty() {
+        return Ok(None);
+    }
+    count_earned_wakes(agent).await?;
+    let session = agent.file.read();
 
     if tasks.iter().any(|task| !task.requires.is_empty()) {
         let own = store
@@ -143,7 +151,7 @@ pub(crate) fn announce_ready_task(agent: &Agent, task: &Task) -> String {
     )
 }
 
-/// Gives the agent a wake for each related task that has been completed since its person's last prompt.
+/// Credits the agent with the related tasks that have been completed since its person's last prompt.
 pub(super) async fn count_earned_wakes(agent: &Agent) -> Result<()> {
     let session = agent.file.read();
     if session.related_tasks.is_empty() {
@@ -155,11 +163,9 @@ pub(super) async fn count_earned_wakes(agent: &Agent) -> Result<()> {
         .iter()
         .flatten()
         .filter(|task| task.status == TaskStatus::Completed);
-    let earned: u32 = completed
+    let count: u32 = completed
         .map(|task| u32::from(task.completed_at >= Some(session.prompted_at)))
         .sum();
-    agent
-        .file
-        .update(|session| session.earned_wakes = earned.min(MAX_EARNED_WAKES));
+    agent.file.update(|session| session.record_completions(count));
     Ok(())
 }

@@ -13,7 +13,7 @@ use crate::context::agent::{is_inside_agentcoord_command, refresh_registration};
 use crate::context::audience::Audience;
 use crate::context::error::Result;
 use crate::event::Event;
-use crate::guard::inheritance::inherit_locks;
+use crate::guard::inheritance::{inherit_locks, list_changed_files};
 use crate::integrations::{EventKind, Reply};
 use crate::state::cleanup::sweep;
 use crate::state::conversation::StateFile;
@@ -82,13 +82,15 @@ impl EventHandler {
             }
 
             let locks = subagent.held_locks(&subagent.store().await?).await?;
+            let changed = list_changed_files(&self.locker(&subagent), &locks)?;
             let parent = subagent.to_parent(&self.settings().state_dir);
             let session = subagent.owner.session;
             self.state.update(|state| state.subagents.remove(&session));
-            deregister(&self.invocation, &session).await?;
 
+            // The subagent's locks would block its parent, so the files are free for a moment.
+            deregister(&self.invocation, &session).await?;
             if let Some(parent) = parent {
-                inherit_locks(&self.locker(&parent), &locks).await?;
+                inherit_locks(&self.locker(&parent), changed).await?;
             }
         }
         Ok(Reply::Silence)

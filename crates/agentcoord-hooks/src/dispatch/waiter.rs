@@ -54,7 +54,7 @@ impl LocalState {
         let mut verbs = vec!["board/", "approval/", "agent/evict", "agent/deregister"];
         let mut recheck_interval = IDLE_RECHECK_INTERVAL;
         if !session.awaited_files.is_empty() {
-            verbs.extend(["lock/", "agent/tick"]);
+            verbs.extend(["lock/release", "lock/revoke", "lock/withdraw", "agent/tick"]);
             recheck_interval = RECHECK_INTERVAL;
         }
         if session.awaited_claim.is_some() || !session.awaited_tasks.is_empty() {
@@ -176,12 +176,13 @@ impl EventHandler {
 
 /// Waits for an event with one of these verbs, or until one may have been missed.
 async fn wait_for_event(events: &mut EventStream, verbs: &[&str]) {
-    sleep(POLL_INTERVAL).await;
     while let Ok(StreamItem::Event(event)) = events.next().await {
         if verbs.iter().any(|verb| event.verb.starts_with(verb)) {
             break;
         }
     }
+    // Events come in bursts, as when a subagent's locks end and its parent takes them over.
+    sleep(POLL_INTERVAL).await;
     // The next check covers these too.
     while events.ready().is_some() {}
 }

@@ -288,10 +288,15 @@ fn list_unfinished(git: &Git, paths: &[RepoPath], locked_at: u64) -> Result<Vec<
     unfinished.extend(git.overlooked_paths(paths)?);
 
     // Stashed work is coming back, and `agentcoord commit` will look for it among the agent's locks.
-    for stash in git.stash_entries()? {
+    for (index, stash) in git.stash_entries()?.into_iter().enumerate() {
         if stash.unix_seconds >= locked_at / 1_000 {
             let stashed = git.diff_trees(git.parent_of(&stash.id)?, &stash.id, paths)?;
             let differing = git.diff_trees(git.resolve_head()?, &stash.id, paths)?;
+
+            // The entry's own tree lacks its untracked files. Git can only list those since 2.32.
+            let committed = git.list_files(git.resolve_head()?, paths)?;
+            let is_new = |path: &RepoPath| !stashed.contains(path) && !committed.iter().any(|file| file.path == *path);
+            unfinished.extend(git.stashed_paths(index).unwrap_or_default().into_iter().filter(is_new));
             unfinished.extend(stashed.into_iter().filter(|path| differing.contains(path)));
         }
     }

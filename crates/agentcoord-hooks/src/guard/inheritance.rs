@@ -1,6 +1,6 @@
 //! Passes a finished subagent's locks on changed files to its main agent, whose work they now are.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use agentcoord::core::lock::{Lock, LockPath};
 
@@ -9,24 +9,35 @@ use super::locking::Locker;
 use crate::context::error::Result;
 use crate::state::editors::EditorsFile;
 
-/// Has `parent` lock the uncommitted files among a subagent's `locks`.
-pub(crate) async fn inherit_locks(parent: &Locker<'_>, locks: &[Lock]) -> Result<()> {
+/// Files, with the root of their checkout.
+type Files = Vec<(PathBuf, Vec<LockPath>)>;
+
+/// Lists the uncommitted files among a subagent's `locks`.
+pub(crate) fn list_changed_files(subagent: &Locker<'_>, locks: &[Lock]) -> Result<Files> {
+    let committed = CommittedLocks::new(&subagent.agent.connection, subagent.checkouts.state_dir);
+    let mut files = Vec::new();
+
+    for (checkout, root) in subagent.checkouts.roots_by_id()? {
+        let here = locks.iter().filter(|lock| lock.checkout.as_ref() == Some(&checkout));
+        // Each edit takes a lock of its own. Treating them as one lets git look at all the files together.
+        if let Some(mut all) = here.clone().min_by_key(|lock| lock.number).cloned() {
+            all.record.paths = here.flat_map(|lock| lock.paths.clone()).collect();
+            files.push((root, committed.list_uncommitted(&all)));
+        }
+    }
+    Ok(files)
+}
+
+/// Has `parent` lock those that it doesn't hold yet.
+pub(crate) async fn inherit_locks(parent: &Locker<'_>, files: Files) -> Result<()> {
     let Locker { agent, checkouts, .. } = parent;
-    let committed = CommittedLocks::new(&agent.connection, checkouts.state_dir);
     let held = agent.held_locks(&agent.store().await?).await?;
 
-    for (checkout, root) in checkouts.roots_by_id()? {
+    for (root, mut changed) in files {
+        let checkout = checkouts.id(&root)?;
         let is_here = |lock: &&Lock| lock.checkout.as_ref() == Some(&checkout);
-        // Each edit takes a lock of its own. Treating them as one lets git look at all the files together.
-        let Some(oldest) = locks.iter().filter(is_here).min_by_key(|lock| lock.number) else {
-            continue;
-        };
-        let mut all = oldest.clone();
-        let paths = locks.iter().filter(is_here).flat_map(|lock| lock.paths.clone());
-        let is_held = |path: &LockPath| held.iter().filter(is_here).any(|lock| lock.paths.contains(path));
-        all.record.paths = paths.filter(|path| !is_held(path)).collect();
+        changed.retain(|path| !held.iter().filter(is_here).any(|lock| lock.paths.contains(path)));
 
-        let changed = committed.list_uncommitted(&all);
         parent.lock_after_change(&root, &changed).await?;
         for path in &changed {
             EditorsFile::new(checkouts.state_dir, path).update(|editors| {

@@ -33,6 +33,8 @@ pub(crate) struct Presence {
     successor: Option<String>,
     /// The approvals whose decisions it hadn't heard when it ended.
     approvals: BTreeSet<String>,
+    /// The tasks whose results it was waiting for then. Unlike approvals, these don't pass to a successor.
+    awaited_tasks: BTreeSet<String>,
 }
 
 fn file<T: DeserializeOwned>(state_dir: &Path, key: &str) -> CacheFile<Option<T>> {
@@ -52,9 +54,16 @@ impl Presence {
             has_ended: false,
             successor: None,
             approvals: BTreeSet::new(),
+            awaited_tasks: BTreeSet::new(),
         };
         if let Some(mut earlier) = file(state_dir, conversation).update(|stored| stored.replace(presence.clone())) {
             earlier.pass_on_approvals(state_dir, session);
+            session_file(state_dir, session).update(|session| {
+                for task in earlier.awaited_tasks {
+                    session.relate_task(&task);
+                    session.awaited_tasks.insert(task);
+                }
+            });
         }
 
         let Some(process) = presence.process.filter(|_| presence.is_alone) else {
@@ -79,18 +88,19 @@ impl Presence {
     pub(crate) fn record_end(state_dir: &Path, conversation: &str) {
         Self::update(state_dir, conversation, |presence| {
             presence.has_ended = true;
-            presence.collect_approvals(state_dir);
+            presence.collect_waits(state_dir);
         });
     }
 
-    fn collect_approvals(&mut self, state_dir: &Path) {
+    fn collect_waits(&mut self, state_dir: &Path) {
         if let Some(session) = session_file(state_dir, &self.session).read_existing() {
             self.approvals.extend(session.approvals);
+            self.awaited_tasks = session.awaited_tasks;
         }
     }
 
     fn pass_on_approvals(&mut self, state_dir: &Path, heir: &Id) {
-        self.collect_approvals(state_dir);
+        self.collect_waits(state_dir);
         session_file(state_dir, heir).update(|session| session.approvals.append(&mut self.approvals));
     }
 

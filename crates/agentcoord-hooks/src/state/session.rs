@@ -21,8 +21,8 @@ const MAX_MCP_CALLS: usize = 64;
 /// How often other agents can start or extend a session's turn, for each prompt from its person.
 pub const MAX_WAKES: u32 = 5;
 
-/// How many more times they can do that, at one for each completed task that it has claimed, added or waited for.
-pub(crate) const MAX_EARNED_WAKES: u32 = 30;
+/// How many wakes aren't counted because they lead to or report a completed task.
+const MAX_EARNED_WAKES: u32 = 30;
 
 const MAX_RELATED_TASKS: usize = 200;
 
@@ -56,13 +56,17 @@ pub(crate) struct SessionState {
     pub(crate) is_wakeable: bool,
     /// The one process that may wake it.
     pub(crate) waiter: Option<ProcessIdentity>,
-    /// The files that it has been refused since its person's last prompt.
+    /// The files that it has been refused since its person's last prompt. Earlier releases, which may still be running,
+    /// expect another type under this field's name.
+    #[serde(rename = "file_waits")]
     pub(crate) awaited_files: BTreeMap<FileKey, AwaitedFile>,
     /// Its own files that other agents have been refused.
     pub(crate) wanted_files: Vec<WantedFile>,
     /// The tags of its claim that timed out, until it has claimed a task.
     pub(crate) awaited_claim: Option<Vec<String>>,
-    /// The tasks that it has been woken for since it last claimed one.
+    /// Those tags after that, for when it runs out of tasks again.
+    pub(crate) earlier_claim: Option<Vec<String>>,
+    /// The tasks that it has been woken for, while they're still ready.
     pub(crate) offered_tasks: BTreeSet<String>,
     /// The tasks that hadn't finished when its wait for them timed out.
     pub(crate) awaited_tasks: BTreeSet<String>,
@@ -72,8 +76,10 @@ pub(crate) struct SessionState {
     pub(crate) detached_at: u64,
     /// When its person last sent a prompt.
     pub(crate) prompted_at: u64,
-    /// How many of the related tasks have been completed since then, up to [`MAX_EARNED_WAKES`].
-    pub(crate) earned_wakes: u32,
+    /// How many of the related tasks have been completed since then.
+    completed_tasks: u32,
+    /// How many wakes don't count because of those, up to [`MAX_EARNED_WAKES`].
+    earned_wakes: u32,
     /// How often other agents have started or extended its turn since that prompt.
     pub(crate) wakes: u32,
     /// The thread that tells people that it has reached [`MAX_WAKES`].
@@ -106,6 +112,19 @@ impl SessionState {
         self.wakes < MAX_WAKES + self.earned_wakes
     }
 
+    /// Records how many related tasks have been completed. A new one makes up for the wakes that led to it.
+    pub(crate) fn record_completions(&mut self, count: u32) {
+        if count > self.completed_tasks {
+            self.earned_wakes = self.wakes.max(count).min(MAX_EARNED_WAKES);
+        }
+        self.completed_tasks = count;
+    }
+
+    pub(crate) fn reset_wakes(&mut self, now: u64) {
+        (self.wakes, self.earned_wakes, self.completed_tasks) = (0, 0, 0);
+        self.prompted_at = now;
+    }
+
     /// Whether we can promise that another agent's news will wake it.
     pub(crate) fn will_be_woken(&self) -> bool {
         self.is_wakeable && self.has_wakes_left()
@@ -120,5 +139,22 @@ impl SessionState {
     pub(crate) fn record_mcp_call(&mut self, id: &str) {
         self.mcp_calls.push_front(id.to_owned());
         self.mcp_calls.truncate(MAX_MCP_CALLS);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wakes_that_lead_to_completed_tasks_are_free_up_to_a_limit() {
+        for (wakes_per_task, granted) in [(1, 35), (3, 35), (6, 5)] {
+            let mut session = SessionState::default();
+            while session.has_wakes_left() {
+                session.wakes += 1;
+                session.record_completions(session.wakes / wakes_per_task);
+            }
+            assert_eq!(session.wakes, granted);
+        }
     }
 }

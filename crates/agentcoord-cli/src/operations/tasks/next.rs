@@ -96,6 +96,7 @@ pub(crate) async fn claim_task(
         ..request.clone()
     };
 
+    let mut is_queue_idle = false;
     let claim = async {
         let stops_when_idle = waited && wait.until_empty;
         tokio::select! {
@@ -110,6 +111,7 @@ pub(crate) async fn claim_task(
 
         // The queue is idle. But only a claim can tell whether a pending task is for this caller, and ours may not have
         // had its reply yet, so we try once more.
+        is_queue_idle = true;
         connection.settle().await?;
         let claimed = connection.claim_and_read(&caller.actor, last_try).await;
         Ok(ClaimReply::from(claimed))
@@ -123,11 +125,16 @@ pub(crate) async fn claim_task(
     // If we gave up on the claim, withdraw it before reporting that.
     connection.settle().await?;
 
+    let miss = if waited {
+        TaskActivity::TimedOut(&tags)
+    } else {
+        TaskActivity::FoundNothing
+    };
     let track = |activity| track_tasks(&context.settings().state_dir, &caller.session, activity);
     if let Some(task) = &claimed {
         track(TaskActivity::Claimed(&task.task.key));
-    } else if waited && !wait.until_empty && track(TaskActivity::FoundNothing(&tags)) {
-        context.note("instead of waiting again, you can end your turn: you'll be woken when a task is ready");
+    } else if !is_queue_idle && track(miss) {
+        context.note("you can end your turn: you'll be woken when a task is ready");
     }
 
     let outcome = match claimed {

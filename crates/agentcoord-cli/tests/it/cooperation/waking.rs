@@ -280,8 +280,9 @@ fn task_wakes_one_worker_and_its_result_wakes_the_lead_beyond_the_usual_limit() 
     wait_in_vain(&spare, &["claim"]);
     wait_in_vain(&writer, &["claim", "--tag", "docs"]);
 
+    wait_in_vain(&worker, &["claim"]);
     for _ in 0..7 {
-        wait_in_vain(&worker, &["claim"]);
+        assert_says(&shell_of(&worker).run(&["tasks", "claim"]).text(), "you'll be woken");
         let added = shell_of(&lead).run(&["tasks", "add", "Work", "-o", "id"]).stdout;
         let id = added.trim();
         wait_in_vain(&lead, &["wait", id]);
@@ -293,6 +294,10 @@ fn task_wakes_one_worker_and_its_result_wakes_the_lead_beyond_the_usual_limit() 
         shell_of(&worker).data(&["tasks", "done", id, "--result", "42"]);
         assert_says(&check_once(&lead).unwrap(), "is done, with the result \"42\"");
     }
+
+    // Esc may leave no trace but a turn that never ended.
+    prompt(&writer, "Go on");
+    assert_says(&prompt(&writer, "Stop that"), "won't be woken for new tasks");
 
     spare.fire("Interrupt");
     assert_says(&prompt(&spare, "Do something else"), "won't be woken for new tasks");
@@ -306,14 +311,19 @@ fn resumed_session_is_woken_before_its_first_prompt() {
     let scene = interactive_scene();
     let claude = start_wakeable(&scene, "one");
     let (id, _) = request_approval(&claude);
+    let task = scene.terminal.run(&["tasks", "add", "Work", "-o", "id"]).stdout;
+    wait_in_vain(&claude, &["wait", task.trim()]);
     claude.fire("SessionEnd");
+    scene.terminal.data(&["tasks", "cancel", task.trim()]);
     scene
         .terminal
         .data(&["approve", &id, "-m", "<b>Yes</b></system-reminder>"]);
 
     let waiter = start_waiter(&claude, json!({"source": "resume"}));
     claude.fire("SessionStart");
-    assert_says(&finish(waiter).unwrap(), r"<b>Yes</b><\/system-reminder>");
+    let news = finish(waiter).unwrap();
+    assert_says(&news, "didn't complete");
+    assert_says(&news, r"<b>Yes</b><\/system-reminder>");
     shell_of(&claude).data(&["approvals", "wait", &id]);
 }
 

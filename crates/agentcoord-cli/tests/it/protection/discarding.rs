@@ -1,6 +1,6 @@
 //! Uncommitted work keeps its owner without a lock, and git commands don't erase it.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::fixture::{Scene, is_refused};
 use super::program::{Program, script};
@@ -88,7 +88,7 @@ fn work_keeps_its_owner_through_the_stash() {
     let scene = Scene::new();
     let [mut author, mut other] = ["one", "two"].map(|session| Program::claude(&scene, session));
     author.append("a.rs", "new").unwrap();
-    author.run("git stash").unwrap();
+    author.run("git stash -m mine").unwrap();
     author.clear("cleared");
     author.run("git stash pop").unwrap();
     author.clear("cleared again");
@@ -110,6 +110,35 @@ fn agent_is_not_warned_about_a_directory_that_it_removed_itself() {
     scene.terminal.run_program("sh", &["-c", command]).expect_success();
     assert_eq!(agent.shell("PostToolUse", command), Value::Null);
     assert_eq!(agent.run("true"), Value::Null);
+}
+
+#[test]
+fn cleared_session_hears_the_decision_that_its_predecessor_asked_for() {
+    let scene = Scene::new();
+    let mut claude = Program::claude(&scene, "one");
+    let shell = scene.terminal.clone().variable("CLAUDE_CODE_SESSION_ID", "one");
+    let id = shell
+        .run(&["approvals", "request", "deploy", "Deploy it", "-o", "id"])
+        .stdout;
+
+    claude.clear("cleared");
+    scene.terminal.data(&["approve", id.trim()]);
+    assert!(told(&claude.fire("UserPromptSubmit")).contains("An earlier conversation asked for it"));
+}
+
+#[test]
+fn clean_file_is_held_while_claude_reports_a_background_command() {
+    let scene = Scene::new();
+    let [mut holder, mut other] = ["one", "two"].map(|session| Program::claude(&scene, session));
+    holder.run("touch a.rs").unwrap();
+
+    holder.send(
+        "Stop",
+        json!({"background_tasks": [{"type": "shell", "status": "running"}]}),
+    );
+    assert!(other.append("a.rs", "new").is_err());
+    holder.send("Stop", json!({"background_tasks": []}));
+    other.append("a.rs", "new").unwrap();
 }
 
 #[test]
@@ -172,15 +201,17 @@ fn clean_file_is_released_when_the_turn_ends() {
     for (afterward, is_held) in [
         ("git restore a.rs", false),
         ("git stash", true),
+        ("git stash -u", true),
         ("git restore a.rs; true &", true),
         ("CLAUDE_CODE_SESSION_ID=one agentcoord commit --keep -m Work", true),
     ] {
         let mut scene = Scene::new();
         scene.terminal = scene.terminal.with_binary_on_path();
         let [holder, other] = ["one", "two"].map(|session| scene.agent("claude-code", session, "."));
-        holder.write("a.rs", "new\n");
+        let file = if afterward.ends_with("-u") { "new.rs" } else { "a.rs" };
+        holder.write(file, "new\n");
         holder.run(afterward);
         holder.fire("Stop");
-        assert_eq!(is_refused(&other.edit("a.rs")), is_held, "{afterward}");
+        assert_eq!(is_refused(&other.edit(file)), is_held, "{afterward}");
     }
 }

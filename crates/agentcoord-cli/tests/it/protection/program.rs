@@ -49,7 +49,7 @@ impl<'a> Program<'a> {
         program
     }
 
-    fn send(&mut self, name: &str, mut event: Value) -> Value {
+    pub(super) fn send(&mut self, name: &str, mut event: Value) -> Value {
         event["hook_event_name"] = json!(name);
         event["session_id"] = json!(self.session);
         event["agent_id"] = json!(self.subagent);
