@@ -18,7 +18,7 @@ const LIMITS: &str = "
 -hooks/src/state/commands.rs MAX_COMMAND_TIME_MS; // ms
 /// How often other agents can start or extend an agent's turn, per prompt.
 -hooks/src/state/session.rs MAX_WAKES;
-/// How many more times they can, at one for each completed task that it has claimed, added or waited for.
+/// How many more times they can, if that leads to or reports a completed task.
 -hooks/src/state/session.rs MAX_EARNED_WAKES;
 /// Copies kept of changes that an agent has discarded.
 -commit/src/changes/discarding.rs MAX_COPIES;

@@ -379,7 +379,7 @@ fn result_that_is_too_long_is_truncated_and_marked() {
     for script in [
         r"head -c 2000000 /dev/zero | tr '\0' 1",
         "head -c 200000 /dev/zero",
-        r"head -c 2000000 /dev/zero | tr '\0' ' '; echo end",
+        r"head -c 9000000 /dev/zero | tr '\0' ' '; echo end",
     ] {
         let id = add(&terminal, "too much");
         assert_eq!(work(&terminal, &["--until-empty", "--result"], script).finish().exit, 0);
