@@ -70,7 +70,7 @@ impl Job {
         self.is_abandoned.load(Ordering::Relaxed)
     }
 
-    /// Says that the handler is about to be cancelled, which is no failure of its steps.
+    /// Records that the handler is about to be cancelled, so that its running steps don't count as failed.
     fn interrupt(&self, py: Python<'_>) {
         if let Ok(claim) = self.claim.get(py) {
             claim.interrupt();

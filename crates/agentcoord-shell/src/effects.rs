@@ -64,7 +64,7 @@ pub struct Discard {
     pub loss: Loss,
 }
 
-/// The changes that a command line has moved so far, so that they're no longer where git would report them.
+/// What the earlier commands in a line stage, unstage or stash. Git can't report that, since they haven't run yet.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct MovedChanges {
     /// What would be lost along with the files that it has added to the index.

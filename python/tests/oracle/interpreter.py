@@ -36,7 +36,7 @@ class Handler:
             await self.block(self.program["body"])
         except Exception as error:
             self.world.record("end of try")
-            # A saved snooze that a denial has followed would go on forever.
+            # A saved snooze followed by a denial would repeat forever.
             if self.world.count("end of try") > 30:
                 raise Fatal("endless") from error
             raise

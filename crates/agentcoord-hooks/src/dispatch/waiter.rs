@@ -181,7 +181,7 @@ async fn wait_for_event(events: &mut EventStream, verbs: &[&str]) {
             break;
         }
     }
-    // Events come in bursts, as when a subagent's locks end and its parent takes them over.
+    // Events come in bursts, as when a subagent's locks are released and its parent takes them over.
     sleep(POLL_INTERVAL).await;
     // The next check covers these too.
     while events.ready().is_some() {}

@@ -160,7 +160,7 @@ impl State {
 
         for tried in std::mem::take(&mut self.early_cancellations) {
             let step = tried.step.clone();
-            // The handler would go on as if the step hadn't succeeded.
+            // The handler would continue as if the step hadn't succeeded.
             if !self.cancel_unstarted(tried) && self.stage < Stage::Interrupted {
                 let reason = format!("step `{step}` was cancelled while its saved result was being read");
                 self.halt.get_or_insert(Failure::retry(reason));

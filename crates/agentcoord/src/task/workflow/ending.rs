@@ -22,7 +22,7 @@ impl Task {
             .is_some_and(|halt| matches!(halt.policy(), RetryPolicy::Wait(_) | RetryPolicy::PutBack))
     }
 
-    /// Says that the worker is about to cancel the handler, which is no failure of its steps.
+    /// Records that the worker is about to cancel the handler, so that its running steps don't count as failed.
     #[doc(hidden)]
     pub fn interrupt(&self) {
         self.run().advance(Stage::Interrupted);
@@ -77,7 +77,7 @@ impl Task {
         self.conclude(Err(self.halt().unwrap_or(failure))).await
     }
 
-    /// Updates the call log just before the claim ends, and returns the outcome to record.
+    /// Updates the call log just before the claim is released, and returns the outcome to record.
     pub(in crate::task) async fn conclude(&self, outcome: Outcome) -> Outcome {
         match outcome {
             Ok(result) => {

@@ -203,7 +203,7 @@ impl History {
         self.record.counted_attempts(attempt)
     }
 
-    /// Returns the names of the saved calls, and then those of the steps that have only failed.
+    /// Lists the saved calls by name, followed by the steps that have failed and never succeeded.
     pub(in crate::task) fn names(&self) -> Vec<&str> {
         let failed = self.failures().map(|(_, tried)| &tried.step);
         let all = self.saved.iter().chain(failed).chain(self.log.forgotten.keys());
