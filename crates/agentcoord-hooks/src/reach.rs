@@ -84,12 +84,17 @@ pub fn track_tasks(state_dir: &Path, session: &Id, activity: TaskActivity<'_>) -
             TaskActivity::Added(key) => state.relate_task(key),
             TaskActivity::Claimed(key) => {
                 state.relate_task(key);
-                state.earlier_claim = state.awaited_claim.take().or(state.earlier_claim.take());
+                // It isn't woken for more tasks until it runs out again.
+                if let Some(tags) = state.awaited_claim.take() {
+                    state.earlier_claim = Some(tags);
+                }
                 state.offered_tasks.clear();
             }
             TaskActivity::TimedOut(tags) => state.awaited_claim = Some(tags.to_vec()),
             TaskActivity::FoundNothing => {
-                state.awaited_claim = state.awaited_claim.take().or(state.earlier_claim.take());
+                if let Some(tags) = state.earlier_claim.take() {
+                    state.awaited_claim.get_or_insert(tags);
+                }
                 return state.awaited_claim.is_some() && state.will_be_woken();
             }
             TaskActivity::Waited {

@@ -64,7 +64,8 @@ impl Losses {
         warnings: &mut Vec<String>,
     ) -> Result<Self> {
         let mut losses = Self::default();
-        let mut owners: Vec<(Option<Author>, Option<Owner>)> = vec![(None, Some(Owner::unknown()))];
+        // Finding an owner may query the backend, so it's done once per author.
+        let mut owners: Vec<(Author, Option<Owner>)> = Vec::new();
 
         for discard in discards {
             let dir = real(&discard.dir).ok();
@@ -82,13 +83,19 @@ impl Losses {
             });
 
             for (path, author) in changes {
-                if !owners.iter().any(|(known, _)| *known == author)
-                    && let Some(new) = &author
-                {
-                    owners.push((author.clone(), find_other_owner(agent, checkouts.state_dir, new).await?));
-                }
-                if let Some((_, Some(owner))) = owners.iter().find(|(known, _)| *known == author) {
-                    let owner = owner.clone();
+                let owner = match author {
+                    None => Some(Owner::unknown()),
+                    Some(author) => {
+                        if let Some((_, owner)) = owners.iter().find(|(known, _)| *known == author) {
+                            owner.clone()
+                        } else {
+                            let owner = find_other_owner(agent, checkouts.state_dir, &author).await?;
+                            owners.push((author, owner.clone()));
+                            owner
+                        }
+                    }
+                };
+                if let Some(owner) = owner {
                     losses
                         .0
                         .entry(root.to_owned())
