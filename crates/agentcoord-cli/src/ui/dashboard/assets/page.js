@@ -7,6 +7,10 @@ const MIN_POLL_INTERVAL_MS = 1000;
 const SUCCESS_MESSAGE_MS = 8000;
 // A click this soon after rows have moved was probably meant for whatever was there before.
 const MISCLICK_WINDOW_MS = 500;
+// Two taps this close together, in time and on the screen, were meant for the same control.
+const DOUBLE_TAP_MS = 1500;
+const DOUBLE_TAP_PIXELS = 24;
+const MISCLICK_MESSAGE = 'The page changed just as you clicked. Please try again.';
 const MAX_QUOTED_CHARS = 200;
 
 // The sign-in page has no #page.
@@ -18,6 +22,7 @@ let currentEtag = document.body.dataset.shown;
 let currentPath = location.pathname;
 let currentPoll = new AbortController();
 let rowsMovedAt = 0;
+let lastTap = null;
 
 // Changes a node to match the target. Unchanged parts are left alone, so they keep their text, scroll and open state.
 function morph(node, target) {
@@ -178,12 +183,30 @@ async function signIn() {
   if (response?.ok) location.replace(location.pathname);
 }
 
+// Keeps a second tap from pressing a button that the first one has brought to that spot.
+function guardAgainstDoubleTap(event) {
+  // The keyboard makes clicks too, which have no position.
+  if (!event.detail) return;
+
+  const tap = { button: event.target.closest('button'), at: event.timeStamp, x: event.clientX, y: event.clientY };
+  const isRepeat = lastTap && tap.at - lastTap.at < DOUBLE_TAP_MS
+    && Math.hypot(tap.x - lastTap.x, tap.y - lastTap.y) < DOUBLE_TAP_PIXELS;
+
+  if (isRepeat && tap.button?.type === 'submit' && tap.button !== lastTap.button) {
+    event.preventDefault();
+    event.stopPropagation();
+    messageBar.textContent = MISCLICK_MESSAGE;
+  } else {
+    lastTap = tap;
+  }
+}
+
 function submitAction(event) {
   event.preventDefault();
   messageBar.replaceChildren();
 
   if (Date.now() - rowsMovedAt < MISCLICK_WINDOW_MS) {
-    messageBar.textContent = 'The page changed just as you clicked. Please try again.';
+    messageBar.textContent = MISCLICK_MESSAGE;
     return;
   }
 
@@ -267,6 +290,7 @@ function updateSearch(event) {
   const search = event.target.value.trim();
   const url = new URL(location.href);
   url.searchParams.delete('open');
+  url.searchParams.delete('before');
   url.searchParams.delete('find');
   if (search) url.searchParams.set('find', search);
 
@@ -310,6 +334,7 @@ async function restoreHistoryEntry() {
 }
 
 document.addEventListener('submit', submitAction);
+document.addEventListener('click', guardAgainstDoubleTap, { capture: true });
 document.addEventListener('click', followLink);
 document.addEventListener('click', startLineRequest);
 document.addEventListener('input', updateSearch);
