@@ -12,6 +12,7 @@ from . import _parse as parse
 from ._calls import logger
 from ._failures.causes import find_causes, group_members
 from ._failures.credentials import find_credentials, redact
+from ._failures.location import locate
 from ._native import Ending, Task
 from .errors import Denied, Fatal, InvalidInput, Snooze
 
@@ -55,7 +56,7 @@ def after_fail(reason: str | BaseException, retry: bool) -> Ending:
     text = parse.reason(reason)
     if isinstance(reason, str):
         return Ending.fail(text, retry)
-    return Ending.fail(redact(text, find_credentials(reason)), retry).caused_by(find_causes(reason))
+    return Ending.fail(redact(text, find_credentials(reason)), retry, locate(reason)).caused_by(find_causes(reason))
 
 
 def after_snooze(delay: float, reason: str) -> Ending:
@@ -109,7 +110,8 @@ def _from_exception(error: BaseException) -> Ending:
         except (InvalidInput, OverflowError) as invalid:
             return Ending.fail(str(invalid), retry=False)
     if _is_fatal(error):
-        return Ending.fail(redact(str(error), credentials), retry=False)
+        return Ending.fail(redact(str(error), credentials), retry=False, location=locate(error))
 
     # Unlike str(), this names the type, and copes with an exception that can't be printed.
-    return Ending.fail(redact("".join(traceback.format_exception_only(error)), credentials), retry=True)
+    reason = "".join(traceback.format_exception_only(error))
+    return Ending.fail(redact(reason, credentials), retry=True, location=locate(error))

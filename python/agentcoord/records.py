@@ -161,6 +161,12 @@ class TaskDetail(TaskInfo):
     failed_attempts: list[FailedAttempt]
     warnings: list[str] = field(default_factory=list, kw_only=True)
     """The likely mistakes of its handler, and how to fix them."""
+    error_step: str | None = field(default=None, kw_only=True)
+    """The step or wait that `error` came from."""
+    error_location: str | None = field(default=None, kw_only=True)
+    """The file and line that raised `error`."""
+    running_step: str | None = field(default=None, kw_only=True)
+    """The step that its handler was in at its worker's last heartbeat."""
 
 
 @dataclass(frozen=True)

@@ -14,6 +14,15 @@ function key_table.list(kind, folder, limit)
     return keys
 end
 
+-- Deletes a key record. Returns whether there was one.
+function key_table.delete_if_stored(key)
+    local is_stored = get('key', key) ~= nil
+    if is_stored then
+        delete('key', key)
+    end
+    return is_stored
+end
+
 -- Typed records. The block keeps its helpers from using up the library's locals.
 do
     local ESCAPES = {

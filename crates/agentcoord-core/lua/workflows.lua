@@ -38,13 +38,13 @@ function workflow.get_step(key)
         return nil
     end
 
-    local seq, at, ends, total, blob = string.match(record.digest, '^(%d+)/(%d+)/(%d+)/(%d+)/([^/]*)')
+    local seq, at, ends, total, blob, took = string.match(record.digest, '^(%d+)/(%d+)/(%d+)/(%d+)/([^/]*)/?(%d*)')
     if not seq then
         fail_corrupt(key)
     end
     return {
         targets = record.key, seq = tonumber(seq), at = tonumber(at), ends = tonumber(ends), total = tonumber(total),
-        blob = blob,
+        blob = blob, took = tonumber(took),
     }
 end
 
@@ -55,7 +55,7 @@ function workflow.targets(key)
 end
 
 function workflow.encode_step(step)
-    local digest = string.format('%d/%d/%d/%d/', step.seq, step.at, step.ends, step.total) .. step.blob
+    local digest = string.format('%d/%d/%d/%d/%s/%d', step.seq, step.at, step.ends, step.total, step.blob, step.took or 0)
     return {key = step.targets, digest = digest, expires = limits.NEVER}
 end
 
@@ -78,15 +78,6 @@ function workflow.put_step(id, key, step)
     step.seq = next_seq()
     step.at = wall
     put('key', key, workflow.encode_step(step))
-end
-
--- Deletes a key record. Returns whether there was one.
-function workflow.delete_if_stored(key)
-    local is_stored = get('key', key) ~= nil
-    if is_stored then
-        delete('key', key)
-    end
-    return is_stored
 end
 
 -- The call log
@@ -194,7 +185,7 @@ end
 function workflow.check_wait(key, record, parking)
     local check_at = workflow.find_next_check(parking)
     if not check_at then
-        workflow.delete_if_stored(workflow.wait_key(key))
+        key_table.delete_if_stored(workflow.wait_key(key))
         record.retry_at = nil
         record.note = nil
         return task.enqueue(key, record)
@@ -256,7 +247,7 @@ function workflow.cancel_subtasks(list_key, subtasks, reason)
         end
         reads = reads + 1
     end
-    workflow.delete_if_stored(list_key)
+    key_table.delete_if_stored(list_key)
 end
 
 -- Cancels what a task has started, except in the steps named in `keep`. `fate` says what happened to the task.
@@ -283,7 +274,7 @@ function workflow.start_over(typed_id, keep)
         task.wrong_state(key, record, 'waiting, failed, cancelled or dead')
     end
 
-    workflow.delete_if_stored(workflow.wait_key(key))
+    key_table.delete_if_stored(workflow.wait_key(key))
     workflow.cancel_outstanding(key, record.id, 'restarted', keep)
     -- These go all at once, however many there are, or an ordinary retry could continue from half of them.
     for _, step_key in ipairs(workflow.list_except(keep, record.id)) do
@@ -300,7 +291,7 @@ end
 function workflow.abandon(key)
     local record = edit('task', key)
     -- The note says what it was waiting for. A task that was completed by hand may have been given another.
-    if workflow.delete_if_stored(workflow.wait_key(key)) and task.is_retriable(record) then
+    if key_table.delete_if_stored(workflow.wait_key(key)) and task.is_retriable(record) then
         record.note = nil
         put('task', key, record)
     end
@@ -318,7 +309,7 @@ function workflow.record_retry(key)
     local id = record.id
     workflow.reopen_calls(id)
     if workflow.list_steps(1, id)[1] then
-        workflow.delete_if_stored(key_kinds.Cancellation.prefix .. key .. '/cancelled')
+        key_table.delete_if_stored(key_kinds.Cancellation.prefix .. key .. '/cancelled')
         workflow.put_step(id, workflow.step_key(id, 'retry', ''), {targets = '', ends = 0, total = 0, blob = ''})
     end
 end

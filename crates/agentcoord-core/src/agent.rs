@@ -2,11 +2,14 @@
 
 mod handlers;
 mod record;
+mod workers;
 
 use async_trait::async_trait;
 pub use handlers::{FullPulseRecord, HandlerPulse, HandlerReport, HungTask, SendHeartbeat};
 pub use record::{AgentRecord, PulseRecord, SessionRecord};
 use serde::{Deserialize, Serialize};
+pub(crate) use workers::WorkerRecord;
+pub use workers::{ANY_TAG, LiveWorker, UnservedTasks, Vacancy};
 
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};

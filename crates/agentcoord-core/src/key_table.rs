@@ -76,6 +76,10 @@ key_kinds! {
 
     /// `calls/TASK_ID` is the record of a task's call log.
     CallLog = "calls/" as crate::workflow::CallLogRecord,
+    /// `worker/SESSION` has the tags that a live session claims tasks by.
+    Worker = "worker/" as crate::agent::WorkerRecord,
+    /// `vacancy/open/CAPABILITIES/TAG` says that a worker has been lost.
+    Vacancy = "vacancy/" as crate::agent::Vacancy,
     /// `sample/NAME` has a member of each type.
     #[cfg(test)]
     Sample = "sample/" as typed::Sample,

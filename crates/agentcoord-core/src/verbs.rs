@@ -52,7 +52,7 @@ macro_rules! with_all_verbs {
             approval/vote: CastVote,
             approval/cancel: CancelApproval,
             approval/consume: ConsumeApproval,
-            workflow/save: SaveStep,
+            workflow/save: SaveTimedStep,
             workflow/ask: AskApproval (adds_content),
             workflow/spawn: SpawnSubtasks (adds_content),
             workflow/park: ParkTask,

@@ -4,7 +4,7 @@ mod call_log;
 mod record;
 mod wait;
 
-pub use call_log::{CallLogRecord, RedoStep, SaveCallLog};
+pub use call_log::{CallLogRecord, FailureSite, RedoStep, SaveCallLog};
 pub(crate) use record::{RETRY_KIND, StepRecord, step_key, steps_of, steps_of_kind};
 pub use record::{SavedStep, StepKind};
 use serde::{Deserialize, Serialize};
@@ -106,6 +106,46 @@ impl Verb for SaveStep {
             Some(blob) => Blob::from_text_fields("task", &self.id, [(blob.as_str(), &self.value)]),
             None => Vec::new(),
         }
+    }
+}
+
+/// A [`SaveStep`] that says how long the step's function ran. The backend times waits itself.
+///
+/// # Behavior
+/// - `only_the_claimer_saves_a_step`.
+/// - `saved_steps_outlive_their_claim`, and a saved result is never replaced.
+/// - `saving_a_step_resets_the_crash_count`.
+/// - `steps_and_waits_record_how_long_they_took`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SaveTimedStep {
+    /// The step.
+    #[serde(flatten)]
+    pub save: SaveStep,
+    /// In milliseconds.
+    #[serde(default)]
+    pub took: u64,
+}
+
+impl SaveTimedStep {
+    /// Creates the request.
+    #[must_use]
+    pub fn new(save: SaveStep, took: u64) -> Self {
+        Self { save, took }
+    }
+}
+
+impl Verb for SaveTimedStep {
+    const NAME: &'static str = SaveStep::NAME;
+    type Reply = StepSaved;
+
+    fn validate(&self) -> Result<()> {
+        check::range("took", self.took, 0, limits::DURATION)?;
+        self.save.validate()
+    }
+
+    fn blobs(&self) -> Vec<Blob> {
+        self.save.blobs()
     }
 }
 

@@ -24,14 +24,21 @@ impl Ending {
     }
 
     #[staticmethod]
-    fn fail(py: Python<'_>, reason: &Bound<'_, PyString>, retry: bool) -> PyResult<Py<Self>> {
+    #[pyo3(signature = (reason, retry, location=None))]
+    fn fail(
+        py: Python<'_>,
+        reason: &Bound<'_, PyString>,
+        retry: bool,
+        location: Option<&Bound<'_, PyString>>,
+    ) -> PyResult<Py<Self>> {
         let reason = reason.to_string_lossy();
         let failure = if retry {
             Failure::retry(reason)
         } else {
             Failure::fatal(reason)
         };
-        to_object(py, Self(Err(failure)))
+        let location = location.map(|location| location.to_string_lossy().into_owned());
+        to_object(py, Self(Err(failure.with_location(location))))
     }
 
     #[staticmethod]

@@ -26,7 +26,7 @@ const MAX_NAMES: usize = 10_000;
 /// Starts following the events after number `since`, or from now on.
 #[pyfunction]
 pub(crate) fn follow_events(py: Python<'_>, session: &Session, since: Option<i64>) -> PyResult<Call> {
-    let client = session.client(py)?;
+    let client = session.waiting_client(py)?;
     let sessions = session.usable(py)?.sessions.clone();
     Ok(Call::new(async move {
         let since = since.map(|number| not_negative("since", number)).transpose()?;

@@ -141,6 +141,12 @@ impl Session {
         Ok(self.usable(py)?.sessions.current())
     }
 
+    /// Returns a client for a read that waits, during which the calling handler doesn't count as hung.
+    pub(crate) fn waiting_client(&self, py: Python<'_>) -> PyResult<CoordinationClient> {
+        let client = self.writer(py)?.first_session();
+        if client.is_lost() { self.client(py) } else { Ok(client) }
+    }
+
     pub(crate) fn writer(&self, py: Python<'_>) -> PyResult<Writer> {
         Writer::new(py, self.usable(py)?)
     }
@@ -314,7 +320,7 @@ impl Session {
         timeout: f64,
         any: bool,
     ) -> PyResult<Call> {
-        let client = self.client(py)?;
+        let client = self.waiting_client(py)?;
         let sessions = self.usable(py)?.sessions.clone();
         let work = async move {
             let mut wait = client.wait_tasks(&ids).timeout(time_limit("timeout", timeout)?);

@@ -109,6 +109,15 @@ impl RedisEngine {
         Ok(Memory::from_info(&info.unwrap_or_default(), budget))
     }
 
+    /// Returns whether the server refuses new content for lack of memory. This works even if it hides its memory use.
+    pub async fn is_full(&self) -> bool {
+        // A full server refuses any script that has a header without the `allow-oom` flag.
+        let mut pipe = redis::pipe();
+        pipe.cmd("EVAL").arg("#!lua\nreturn 1").arg(0);
+        let reply = self.connection.read(&pipe).await.map_err(self.read_error());
+        reply.is_err_and(|error| crate::error::is_out_of_memory(&error))
+    }
+
     /// Builds a step's command, which starts with `FCALL` and a function, or `EVAL` and a script. `known` is the last
     /// event that the caller's machine has. If `link` isn't empty, the reply includes the events after it.
     fn build_command(&self, start: [&str; 2], call: &Call, known: Option<Csn>, link: &str) -> Cmd {

@@ -121,7 +121,11 @@ impl CoordinationClient {
             ready: VecDeque::new(),
             last_delivered: None,
         };
-        Updates::new(mailbox, |mut mailbox| async move { (mailbox.next().await, mailbox) })
+        Updates::new(
+            self,
+            mailbox,
+            |mut mailbox| async move { (mailbox.next().await, mailbox) },
+        )
     }
 
     /// Returns a stream of a thread's messages, starting after message number `after`. Pass 0 to start from the
@@ -141,7 +145,11 @@ impl CoordinationClient {
             ready: VecDeque::new(),
         };
 
-        Ok(Updates::new(feed, |mut feed| async move { (feed.next().await, feed) }))
+        Ok(Updates::new(
+            self,
+            feed,
+            |mut feed| async move { (feed.next().await, feed) },
+        ))
     }
 
     fn principal(&self) -> String {

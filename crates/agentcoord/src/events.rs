@@ -99,7 +99,7 @@ impl CoordinationClient {
             let item = events.next_until_closed(&mut closing).await;
             (item, (events, closing))
         };
-        Ok(Updates::new((events, self.close_signal()), next))
+        Ok(Updates::new(self, (events, self.close_signal()), next))
     }
 }
 

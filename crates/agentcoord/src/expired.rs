@@ -24,8 +24,8 @@ pub async fn list_expired(store: &Store) -> Result<Vec<ExpiredProcess>> {
         let mut suspect = session.suspect;
         let identity = suspect.agent.process.as_ref();
         let liveness = identity.map_or(Liveness::Unknown, process::is_alive);
-        // An agent that has been restarted is back, unless it has left a frozen process behind.
-        if session.is_replaced && liveness != Liveness::Alive {
+        // An agent that has been restarted is back, but a reused name doesn't prove that its old process has exited.
+        if session.is_replaced && liveness == Liveness::Dead {
             continue;
         }
 

@@ -21,7 +21,9 @@ use tokio::time::Instant;
 use crate::connection::{Cancellation, RECHECK_INTERVAL, TicketWatcher};
 use crate::lock_paths::lock_paths;
 use crate::path_like::{PathLike, paths_to_strings};
-use crate::session::{BuilderFuture, CallSite, CoordinationClient, HeldLockEntry, Standing, timeout_millis};
+use crate::session::{
+    BuilderFuture, CallSite, CoordinationClient, HeldLockEntry, Mark, MarkGuard, Standing, timeout_millis,
+};
 
 impl CoordinationClient {
     /// Locks a file. Await the builder to acquire the lock. If it's already held, this fails immediately, unless you
@@ -141,7 +143,8 @@ pub struct LockBuilder {
     wait: Duration,
     mode: LockMode,
     caller: CallSite,
-    pub(crate) is_permit: bool,
+    /// The gate of the semaphore that this request is part of.
+    pub(crate) semaphore: Option<LockPath>,
 }
 
 impl LockBuilder {
@@ -162,7 +165,7 @@ impl LockBuilder {
             wait: Duration::ZERO,
             mode: LockMode::Exclusive,
             caller: CallSite::Rust(Location::caller()),
-            is_permit: false,
+            semaphore: None,
         }
     }
 
@@ -223,7 +226,7 @@ impl LockBuilder {
     pub async fn until_free(self) -> Result<()> {
         let request = self.build_request()?;
         let connection = self.client.connection();
-        let _call = self.client.begin_call();
+        let _call = self.client.mark(Mark::Call(request.paths.clone()));
         let reply = connection.wait_free(self.client.actor(), request.clone().into());
 
         match self.warn_about_own_locks(&request.paths, reply).await? {
@@ -271,7 +274,11 @@ impl LockBuilder {
 
         // Start the clock before sending the request, so that our deadline is never later than the backend's.
         let sent_at = Instant::now();
-        let _call = self.client.begin_call();
+        let resources = self
+            .semaphore
+            .clone()
+            .map_or_else(|| request.paths.clone(), |gate| vec![gate]);
+        let _call = self.client.mark(Mark::Call(resources.clone()));
         let reply = connection.acquire(self.client.actor(), request.clone());
         let grant = match self.warn_about_own_locks(&request.paths, reply).await? {
             Acquire::Granted(grant) => grant,
@@ -281,7 +288,7 @@ impl LockBuilder {
         let handler = self
             .client
             .calling_handler()
-            .filter(|_| !self.is_permit)
+            .filter(|_| self.semaphore.is_none())
             .map(|handler| handler.token);
         let taken = self.client.held_locks().add(
             grant.paths.clone(),
@@ -290,7 +297,14 @@ impl LockBuilder {
             self.caller,
             handler,
         );
+        // Holding a semaphore's gate is only a way of waiting for a permit.
+        let is_gate = self.semaphore.as_ref() == request.paths.first();
         Ok(FileLock {
+            _hold: if is_gate {
+                None
+            } else {
+                self.client.mark(Mark::Hold(resources))
+            },
             client: self.client,
             lane: request.lane,
             grant,
@@ -380,6 +394,7 @@ pub struct FileLock {
     deadline: Option<Instant>,
     is_released: bool,
     _taken: HeldLockEntry,
+    _hold: Option<MarkGuard>,
 }
 
 impl fmt::Debug for FileLock {

@@ -210,7 +210,7 @@ impl PermitBuilder {
 
     fn request(&self, path: String, lane: &str) -> LockBuilder {
         let mut request = self.semaphore.client.lock_file(path).lane(lane);
-        request.is_permit = true;
+        request.semaphore = LockPath::parse(&format!("@{}", self.semaphore.name)).ok();
         match &self.intent {
             Some(intent) => request.intent(intent),
             None => request,

@@ -8,9 +8,13 @@ use agentcoord_core::{Error, Result};
 use futures_util::stream::{self, BoxStream, Stream, StreamExt};
 use tokio::task::JoinSet;
 
+use crate::session::{CoordinationClient, Handler, MarkGuard};
+
 /// An endless [`Stream`]. You can keep polling it after an error, and it will pick up where it left off.
 pub struct Updates<T> {
     items: BoxStream<'static, Result<T>>,
+    /// The handler that opened the stream. It counts as waiting while it's in [`Updates::next`].
+    handler: Option<Handler>,
 }
 
 impl<T> fmt::Debug for Updates<T> {
@@ -21,7 +25,7 @@ impl<T> fmt::Debug for Updates<T> {
 
 impl<T: Send + 'static> Updates<T> {
     /// Creates a stream from a source and a function that fetches the source's next item.
-    pub(crate) fn new<S, F>(source: S, next: impl Fn(S) -> F + Send + 'static) -> Self
+    pub(crate) fn new<S, F>(client: &CoordinationClient, source: S, next: impl Fn(S) -> F + Send + 'static) -> Self
     where
         S: Send + 'static,
         F: Future<Output = (Result<T>, S)> + Send + 'static,
@@ -35,7 +39,12 @@ impl<T: Send + 'static> Updates<T> {
         };
         Self {
             items: stream::unfold(source, next).fuse().boxed(),
+            handler: client.calling_handler(),
         }
+    }
+
+    pub(crate) fn begin_call(&self) -> Option<MarkGuard> {
+        self.handler.clone().map(Handler::begin_call)
     }
 
     /// Waits for the next item and returns it.
@@ -47,6 +56,7 @@ impl<T: Send + 'static> Updates<T> {
     /// # Cancel safety
     /// This method is cancel safe. No items are lost if you drop the future.
     pub async fn next(&mut self) -> Result<T> {
+        let _call = self.begin_call();
         self.items
             .next()
             .await

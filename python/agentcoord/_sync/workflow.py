@@ -87,9 +87,7 @@ class WorkflowMethods:
             raise Denied(summary, status=outcome.status, by=outcome.by, note=outcome.note, outcome=outcome)
         return outcome
 
-    def subtasks(
-        self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None
-    ) -> list[TaskOutcome]:
+    def subtasks(self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None) -> list[TaskOutcome]:
         """Creates subtasks once, and waits until each has finished or can never run, in the way that `sleep` describes.
 
         Returns their outcomes in the same order, including any failures. After `timeout`, the remaining subtasks carry

@@ -4,5 +4,6 @@
 
 return run_step(function(request)
     local actor = require_actor()
+    workers.retire(actor.id, actor.session)
     return {settled = agent.end_session(actor.id, request.reason or 'deregistered')}
 end)

@@ -1,5 +1,5 @@
 -- agent/heartbeat: records a heartbeat, and progress if the caller made any.
--- request {progress, handlers, is_complete}
+-- request {progress, handlers, is_complete, tags}
 -- returns {ttl}
 
 local function record_handlers(session, request)
@@ -13,6 +13,7 @@ local function record_handlers(session, request)
             progress = math.max(0, now - report.quiet_for),
             busy_until = report.busy_for and now + report.busy_for,
             is_waiting = report.is_waiting,
+            step = report.step,
         }
         -- A worker doesn't know what its commands have reported themselves.
         for position, known in ipairs(earlier) do
@@ -20,6 +21,9 @@ local function record_handlers(session, request)
                 table.remove(earlier, position)
                 handler.progress = math.max(handler.progress, known.progress)
                 handler.busy_until = handler.busy_until or known.busy_until
+                if not request.is_complete then
+                    handler.step = known.step
+                end
                 break
             end
         end
@@ -53,6 +57,7 @@ return run_step(function(request)
     local actor = require_actor_without_heartbeat()
     record_actor_heartbeat(actor, request.progress)
     record_handlers(actor.id, request)
+    workers.enlist(actor.id, actor.session, request.tags or {})
     postpone_check(actor.id, actor.session)
     return {ttl = actor.session.ttl}
 end)

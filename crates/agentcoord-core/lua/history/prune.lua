@@ -235,7 +235,7 @@ end
 local function close_pass(pass, is_complete)
     local must_repeat = pass.must_repeat or (has_freed and pass.kept > 0)
     if is_complete then
-        workflow.delete_if_stored(pass.key)
+        key_table.delete_if_stored(pass.key)
         return must_repeat
     end
 

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::workers::ANY_TAG;
 use super::{Beat, Heartbeat};
 use crate::error::Result;
 use crate::ids::Token;
@@ -10,13 +11,14 @@ use crate::table::{Entry, Record, Table, record};
 use crate::time::{LeaseMs, WallMs};
 use crate::{check, limits};
 
-/// Keeps a session alive, and reports on its handlers. It only adds an event when it moves a deadline.
+/// Keeps a session alive, and reports on its handlers. It only adds an event when it moves a deadline or adds a tag.
 ///
 /// Without any handlers, this is equivalent to a plain [`Heartbeat`].
 ///
 /// # Behavior
 /// - `session_ends_without_heartbeat`; `heartbeat_is_not_progress`.
 /// - `each_handler_has_its_own_progress`; `handler_is_only_excused_by_its_own_wait_or_job`.
+/// - `only_a_lost_worker_leaves_its_tasks_unserved`; `a_successor_closes_a_vacancy`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -27,6 +29,8 @@ pub struct SendHeartbeat {
     pub handlers: Vec<HandlerReport>,
     /// Whether to forget the session's other handlers.
     pub is_complete: bool,
+    /// Tags that the session claims tasks by from now on, such as [`ANY_TAG`]. The first 64 are kept.
+    pub tags: Vec<String>,
 }
 
 impl SendHeartbeat {
@@ -43,6 +47,7 @@ impl SendHeartbeat {
             progress: false,
             handlers,
             is_complete: true,
+            tags: Vec::new(),
         }
     }
 
@@ -56,6 +61,7 @@ impl SendHeartbeat {
                 ..HandlerReport::new(token, 0)
             }],
             is_complete: false,
+            tags: Vec::new(),
         }
     }
 }
@@ -68,6 +74,10 @@ impl Verb for SendHeartbeat {
         for handler in &self.handlers {
             check::range("busy_for", handler.busy_for.unwrap_or(0), 0, limits::DURATION)?;
         }
+        for tag in self.tags.iter().filter(|tag| *tag != ANY_TAG) {
+            check::name("tag", tag)?;
+        }
+        check::range("tags", self.tags.len() as u64, 0, limits::WORK_PER_STEP as u64)?;
         check::range("handlers", self.handlers.len() as u64, 0, limits::WORK_PER_STEP as u64)
     }
 }
@@ -84,6 +94,8 @@ pub struct HandlerReport {
     pub busy_for: Option<u64>,
     /// Whether it's waiting, such as for a lock or an approval.
     pub is_waiting: bool,
+    /// The step that it has been in for longest.
+    pub step: Option<String>,
 }
 
 impl HandlerReport {
@@ -95,6 +107,7 @@ impl HandlerReport {
             quiet_for,
             busy_for: None,
             is_waiting: false,
+            step: None,
         }
     }
 }
@@ -108,6 +121,8 @@ pub struct HandlerPulse {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) busy_until: Option<LeaseMs>,
     pub(crate) is_waiting: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) step: Option<String>,
 }
 
 record! {
@@ -134,4 +149,6 @@ pub struct HungTask {
     pub title: String,
     /// When its handler started or last made progress.
     pub last_progress: WallMs,
+    /// The step that its handler is in.
+    pub step: Option<String>,
 }

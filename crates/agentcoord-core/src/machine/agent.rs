@@ -11,6 +11,7 @@ use crate::limits;
 use crate::machine::reap::reap;
 use crate::machine::session::{end_session, mark_ended, release_holdings};
 use crate::machine::step::{Step, StepResult, stale_session};
+use crate::machine::workers;
 use crate::machine::{audit, lock};
 use crate::op::Actor;
 use crate::owner::{Owner, ancestors_and_self};
@@ -303,6 +304,7 @@ pub(super) fn heartbeat(step: &mut Step<'_>, request: SendHeartbeat) -> StepResu
     // A heartbeat alone isn't progress, because the thread that sends it keeps running while the agent is hung.
     step.record_actor_heartbeat(&actor, request.progress)?;
     record_handlers(step, actor.id.as_str(), &request)?;
+    workers::enlist(step, actor.id.as_str(), &actor.session, &request.tags)?;
     postpone_check(step, actor.id.as_str(), &actor.session)?;
     Ok(Beat { ttl: actor.session.ttl })
 }
@@ -334,12 +336,16 @@ fn record_handlers(step: &mut Step<'_>, session: &str, request: &SendHeartbeat) 
             progress: step.now.saturating_sub(report.quiet_for),
             busy_until: report.busy_for.map(|left| step.now + left),
             is_waiting: report.is_waiting,
+            step: report.step.clone(),
         };
         // A worker doesn't know what its commands have reported themselves.
         if let Some(position) = earlier.iter().position(|known| known.token == report.token) {
             let known = earlier.remove(position);
             handler.progress = handler.progress.max(known.progress);
             handler.busy_until = handler.busy_until.or(known.busy_until);
+            if !request.is_complete {
+                handler.step = known.step;
+            }
         }
         handlers.push(handler);
     }
@@ -378,6 +384,7 @@ pub(super) fn update(step: &mut Step<'_>, request: UpdateAgent) -> StepResult<Be
 pub(super) fn deregister(step: &mut Step<'_>, request: Deregister) -> StepResult<Deregistered> {
     let actor = step.require_actor()?;
     let reason = request.reason.as_deref().unwrap_or("deregistered");
+    workers::retire(step, actor.id.as_str(), &actor.session)?;
     let settled = end_session(step, actor.id.as_str(), actor.session, reason)?;
     Ok(Deregistered { settled })
 }

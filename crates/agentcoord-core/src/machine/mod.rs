@@ -18,6 +18,7 @@ mod step;
 mod succession;
 mod task;
 mod work;
+mod workers;
 mod workflow;
 
 use crate::error::{Error, Refusal, Result};

@@ -4,6 +4,7 @@ use crate::agent::{EXPIRY_REASON, FullPulseRecord, SessionKind};
 use crate::engine::session_end_topic;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
+use crate::machine::workers;
 use crate::machine::{lock, succession, task};
 use crate::principal::Principal;
 use crate::record::SessionRecord;
@@ -50,6 +51,7 @@ pub(super) fn mark_ended(
     // This makes the session due immediately, so that any later step continues with its holdings.
     session.settling = Some(true);
     step.put(key, &session)?;
+    workers::open_vacancies(step, key, &session)?;
 
     if let Some(client) = &session.client {
         // Someone else may have ended the session. Its process must not carry on as if it still had its locks and

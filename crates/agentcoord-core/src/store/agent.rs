@@ -7,7 +7,10 @@ use futures_util::future::{try_join, try_join3, try_join4};
 
 use super::holdings::Holdings;
 use super::{MAX_CANDIDATES, Store, record_keys};
-use crate::agent::{Agent, AgentRegistry, AgentState, HungTask, Identity, SessionKind, Suspect, Suspicion};
+use crate::agent::{
+    Agent, AgentRegistry, AgentState, EXPIRY_REASON, FullPulseRecord, HungTask, Identity, SessionKind, Suspect,
+    Suspicion,
+};
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix, Ticket};
 use crate::key_table::KeyKind;
@@ -198,10 +201,21 @@ impl Store {
                 key: handler.task_key.clone(),
                 title: handler.title.clone(),
                 last_progress: clock.wall_at(handler.pulse.progress),
+                step: handler.pulse.step.clone(),
             })
             .collect();
         tasks.sort_by_key(|task| task.last_progress);
         Ok(tasks)
+    }
+
+    /// Returns the step that a claimed task's handler is in, as of its worker's last heartbeat.
+    pub async fn running_step(&self, task: &TaskRecord) -> Result<Option<String>> {
+        let Some(session) = &task.session else { return Ok(None) };
+        let pulse = self.get::<FullPulseRecord>(session.as_str()).await?;
+        let mut handlers = pulse.and_then(|pulse| pulse.handlers).into_iter().flatten();
+        Ok(handlers
+            .find(|handler| Some(handler.token) == task.token)
+            .and_then(|handler| handler.step))
     }
 
     /// Reads a session, whether live or ended. Returns `None` once it has been pruned from the history.
@@ -314,6 +328,20 @@ fn describe_agents(
     described
 }
 
+/// Stands in for the heartbeat of an ended session, which has been deleted.
+fn latest_possible_pulse(session: &SessionRecord, clock: &LeaseClock) -> PulseRecord {
+    let beat = match &session.doubt {
+        // It was at least half a TTL old when the process was found silent.
+        Some(doubt) if session.reason.as_deref() == Some(EXPIRY_REASON) => doubt.at.saturating_sub(session.ttl / 2),
+        _ => {
+            let since_end = session.ended_at.map_or(0, |at| clock.wall.saturating_sub(at));
+            // A crash may have been noticed long after the session's next check was due.
+            clock.now.saturating_sub(since_end).min(session.due)
+        }
+    };
+    PulseRecord { beat, progress: beat }
+}
+
 pub(super) fn describe_agent(
     rows: AgentRows,
     mut held: Holdings,
@@ -331,7 +359,9 @@ pub(super) fn describe_agent(
 
     let clock = &state.clock;
     let now = clock.now;
-    let (beat, progress) = heartbeat.map_or((now, now), |heartbeat| (heartbeat.beat, heartbeat.progress));
+    let PulseRecord { beat, progress } = heartbeat.unwrap_or_else(|| latest_possible_pulse(&session, clock));
+    // The lease clock stops while the backend is down, which makes older times seem more recent.
+    let to_wall = |at| clock.wall_at(at).min(session.ended_at.unwrap_or(u64::MAX));
 
     // A worker is judged by its quietest handler, whatever the others are doing, unless it's busy as a whole.
     let all_busy_until = session.busy_until.max(snoozed_until).filter(|until| *until > now);
@@ -388,8 +418,8 @@ pub(super) fn describe_agent(
         metadata: agent.metadata,
         heartbeat_age,
         progress_age,
-        last_heartbeat: clock.wall_at(beat),
-        last_progress: clock.wall_at(progress),
+        last_heartbeat: to_wall(beat),
+        last_progress: to_wall(progress),
         busy_for,
         started_at: session.started_at,
         ended: session.ended_at.map(|at| (at, session.reason.unwrap_or_default())),
@@ -448,6 +478,9 @@ impl AgentRegistry for Store {
             };
             let tasks = self.hung_tasks(&suspect, threshold).await?;
             if let Some((quietest, others)) = tasks.split_first() {
+                if let Some(step) = &quietest.step {
+                    suspect.evidence += &format!(" in step `{step}`");
+                }
                 suspect.evidence = match others.len() {
                     0 => format!("{} on task {}", suspect.evidence, quietest.key),
                     more => format!("{} on task {}, and {more} more", suspect.evidence, quietest.key),

@@ -9,6 +9,19 @@ use crate::ids::IdPrefix;
 use crate::record::ApprovalRecord;
 use crate::table::Range;
 
+impl Store {
+    /// Lists the short IDs of the pending approvals, oldest first, without reading them.
+    pub async fn pending_approval_keys(&self) -> Result<Vec<String>> {
+        let pending = Range::under(&["approval", ApprovalStatus::Pending.word()]);
+        Ok(record_keys(&self.scan_all(pending).await?))
+    }
+
+    /// Reads approvals by their short IDs, skipping any that don't exist.
+    pub async fn approvals_by_key(&self, keys: Vec<String>) -> Result<Vec<Approval>> {
+        self.get_keyed(keys).await
+    }
+}
+
 #[async_trait]
 impl ApprovalWorkflow for Store {
     async fn list(&self, status: Option<ApprovalStatus>) -> Result<Vec<Approval>> {

@@ -1,63 +1,18 @@
 //! Reads what's holding work up: recent failures, blocked tasks, and deadlines that haven't been processed.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use futures_util::future::try_join;
-
-use super::{FETCH_PAGE_SIZE, Store, record_keys};
+use super::{Store, record_keys};
 use crate::boxed;
 use crate::error::Result;
 use crate::record::TaskRecord;
-use crate::table::{Entry, Keyed, Range, Table, index};
+use crate::table::{Entry, Keyed, Range, index};
 use crate::task::{Blocker, DependencyState, Dependent, TaskStatus};
-use crate::time::WallMs;
 
 /// Once this many tasks have been listed behind blockers, a task is no longer repeated for each of its blockers.
 const MAX_REPEATED_TASKS: usize = 20_000;
 
 impl Store {
-    /// Reads the newest `limit` tasks that failed or died after `since`, newest first, and counts the ones left out.
-    #[boxed]
-    pub async fn failures_since(&self, since: WallMs, limit: usize) -> Result<(Vec<Keyed<TaskRecord>>, usize)> {
-        let (failed, dead) = try_join(
-            self.task_keys_with_status(TaskStatus::Failed),
-            self.task_keys_with_status(TaskStatus::Dead),
-        )
-        .await?;
-        let mut keys = [failed, dead].concat();
-
-        // These are in queue order. If there are too many to read them all, pick out the newest first.
-        let mut unread = 0;
-        if keys.len() > FETCH_PAGE_SIZE {
-            keys = self.filter_finished_since(keys, since).await?;
-            unread = keys.len().saturating_sub(limit);
-            keys.truncate(limit);
-        }
-
-        let mut tasks = self.get_keyed::<TaskRecord>(keys).await?;
-        tasks.retain(|task| task.completed_at.is_some_and(|at| at > since));
-        tasks.sort_by_key(|task| Reverse((task.completed_at, task.seq)));
-
-        let omitted = unread + tasks.len().saturating_sub(limit);
-        tasks.truncate(limit);
-        Ok((tasks, omitted))
-    }
-
-    /// Returns the keys of the tasks that finished after `since`, newest first, without reading their records.
-    async fn filter_finished_since(&self, keys: Vec<String>, since: WallMs) -> Result<Vec<String>> {
-        let candidates: HashSet<String> = keys.into_iter().collect();
-        let recent = Range {
-            from: index::finished(Table::Task, since + 1, "").0,
-            ..index::finals(Table::Task)
-        };
-        let oldest_first = self.scan_all(recent).await?;
-
-        let mut newest_first = record_keys(oldest_first.iter().rev());
-        newest_first.retain(|key| candidates.contains(key));
-        Ok(newest_first)
-    }
-
     /// Finds every task that can never start as things stand, grouped by the lost dependency that's to blame. A
     /// dependency is lost if it finished without completing, such as by failing or being cancelled.
     #[boxed]
@@ -138,7 +93,7 @@ impl Store {
         self.get_keyed::<TaskRecord>(keys).await
     }
 
-    async fn task_keys_with_status(&self, status: TaskStatus) -> Result<Vec<String>> {
+    pub(super) async fn task_keys_with_status(&self, status: TaskStatus) -> Result<Vec<String>> {
         let entries = self.scan_all(Range::under(&["status", status.word()])).await?;
         Ok(record_keys(&entries))
     }

@@ -5,7 +5,7 @@ use super::holdings::Holdings;
 use super::{Store, record_keys};
 use crate::agent::{EXPIRY_REASON, ExpiredSession, SessionKind, Suspect, Suspicion};
 use crate::error::Result;
-use crate::record::{AgentRecord, PulseRecord, SessionRecord, State};
+use crate::record::{AgentRecord, SessionRecord, State};
 use crate::table::{Keyed, Range, Table, index};
 use crate::{boxed, limits};
 
@@ -66,13 +66,11 @@ fn describe_expiry(session: &Keyed<SessionRecord>, mut agent: AgentRecord, state
     let has_name = agent.session.as_str() == session.key;
     agent.session = session.key.parse().ok()?;
 
-    // The last heartbeat has been deleted, but was at least half a TTL old when the process was found silent.
-    let beat = session.doubt.as_ref()?.at.saturating_sub(session.ttl / 2);
     let rows = AgentRows {
         key: session.agent.clone(),
         agent,
         session: session.record.clone(),
-        heartbeat: Some(PulseRecord { beat, progress: beat }),
+        heartbeat: None,
     };
 
     let age = state.clock.wall.saturating_sub(session.ended_at?);

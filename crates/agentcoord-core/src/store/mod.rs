@@ -9,6 +9,7 @@ mod audit;
 mod backlog;
 mod board;
 mod expired;
+mod failures;
 mod history;
 mod holdings;
 mod inbox;
@@ -16,6 +17,7 @@ mod lock;
 mod pending;
 mod search;
 mod task;
+mod workers;
 mod workflow;
 
 use std::fmt;
@@ -29,9 +31,11 @@ use crate::boxed;
 use crate::engine::{Engine, EngineKind};
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Csn, Id, IdPrefix, candidate_keys};
+use crate::key_table::typed::{self, TypedRecord};
 use crate::lock::FileLocks;
 use crate::op::{Blob, Call, Op, Verb, answer, decode};
 use crate::record::{Counts, Event, State};
+use crate::request::KeyRecord;
 use crate::table::{Entry, Keyed, Range, Record, Table, index};
 use crate::task::TaskQueue;
 use crate::time::LeaseClock;
@@ -222,6 +226,15 @@ impl Store {
             records.extend(self.engine.fetch(table, page).await?);
         }
         Ok(records)
+    }
+
+    /// Reads typed records that never expire, in the same order as `keys`.
+    async fn get_typed<T: TypedRecord>(&self, keys: Vec<String>) -> Result<Vec<Option<T>>> {
+        let stored = self.get_all::<KeyRecord>(&keys).await?;
+        keys.iter()
+            .zip(stored)
+            .map(|(key, stored)| typed::decode(key, stored, 0))
+            .collect()
     }
 
     /// Reads records along with their keys, in the same order as `keys`, skipping any that are missing.

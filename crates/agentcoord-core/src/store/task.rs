@@ -154,6 +154,7 @@ impl TaskFilter {
 /// A page of tasks that's being filled, one state at a time.
 struct Listing<'a> {
     filter: &'a TaskFilter,
+    is_wanted: &'a (dyn Fn(&Task) -> bool + Sync),
     clock: LeaseClock,
     items: Vec<Task>,
     /// How many more tasks may be examined for this page.
@@ -184,7 +185,8 @@ impl Listing<'_> {
                 let Some(record) = record.filter(|record| self.filter.matches(record)) else {
                     continue;
                 };
-                self.items.push(build_task(key.clone(), record, &self.clock));
+                self.items
+                    .extend(Some(build_task(key.clone(), record, &self.clock)).filter(self.is_wanted));
                 if self.items.len() == self.filter.limit {
                     return Ok(Some(encode_task_cursor(status, order, key)));
                 }
@@ -214,6 +216,47 @@ fn decode_task_cursor(cursor: &str, statuses: &[TaskStatus]) -> Result<(usize, P
 }
 
 impl Store {
+    /// Like [`TaskQueue::list`], with another condition.
+    #[doc(hidden)]
+    pub async fn list_tasks_where(
+        &self,
+        filter: &TaskFilter,
+        is_wanted: &(dyn Fn(&Task) -> bool + Sync),
+    ) -> Result<Page<Task>> {
+        let (_, clock) = self.now().await?;
+        let mut statuses: Vec<TaskStatus> = TaskStatus::ALL
+            .into_iter()
+            .filter(|status| filter.may_match_status(*status))
+            .collect();
+
+        let mut after = None;
+        if let Some(cursor) = &filter.cursor {
+            let (start, position) = decode_task_cursor(cursor, &statuses)?;
+            statuses.drain(..start);
+            after = Some(position);
+        }
+
+        let mut listing = Listing {
+            filter,
+            is_wanted,
+            clock,
+            items: Vec::new(),
+            budget: limits::TASKS_PER_LOOK,
+        };
+        let mut cursor = None;
+        for status in statuses {
+            // Only the first state resumes partway through.
+            cursor = listing.add_tasks(self, status, after.take()).await?;
+            if cursor.is_some() {
+                break;
+            }
+        }
+
+        let mut items = listing.items;
+        self.mark_stranded(&mut items).await?;
+        Ok(Page { items, cursor })
+    }
+
     /// Reads why a task's attempts failed, oldest first.
     async fn read_failed_attempts(&self, key: &str, number: u32) -> Result<Vec<FailedAttemptRecord>> {
         let keys: Vec<String> = (1..=number).map(|n| FailedAttemptRecord::key(key, n)).collect();
@@ -386,37 +429,7 @@ impl TaskQueue for Store {
     }
 
     async fn list(&self, filter: &TaskFilter) -> Result<Page<Task>> {
-        let (_, clock) = self.now().await?;
-        let mut statuses: Vec<TaskStatus> = TaskStatus::ALL
-            .into_iter()
-            .filter(|status| filter.may_match_status(*status))
-            .collect();
-
-        let mut after = None;
-        if let Some(cursor) = &filter.cursor {
-            let (start, position) = decode_task_cursor(cursor, &statuses)?;
-            statuses.drain(..start);
-            after = Some(position);
-        }
-
-        let mut listing = Listing {
-            filter,
-            clock,
-            items: Vec::new(),
-            budget: limits::TASKS_PER_LOOK,
-        };
-        let mut cursor = None;
-        for status in statuses {
-            // Only the first state resumes partway through.
-            cursor = listing.add_tasks(self, status, after.take()).await?;
-            if cursor.is_some() {
-                break;
-            }
-        }
-
-        let mut items = listing.items;
-        self.mark_stranded(&mut items).await?;
-        Ok(Page { items, cursor })
+        self.list_tasks_where(filter, &|_| true).await
     }
 
     async fn of_session(&self, session: &Id) -> Result<Vec<Task>> {

@@ -4,7 +4,7 @@ use super::{Store, record_keys};
 use crate::boxed;
 use crate::error::{Error, Result};
 use crate::ids::Id;
-use crate::key_table::{KeyKind, typed};
+use crate::key_table::KeyKind;
 use crate::op::Blob;
 use crate::record::KeyRecord;
 use crate::table::Keyed;
@@ -29,14 +29,8 @@ impl Store {
     /// `Unavailable` if the backend is unreachable.
     #[boxed]
     pub async fn call_log(&self, task: &Id) -> Result<CallLogRecord> {
-        let key = KeyKind::CallLog.key(task);
-        let stored = self
-            .get_all::<KeyRecord>(std::slice::from_ref(&key))
-            .await?
-            .pop()
-            .flatten();
-        // It never expires, so the time doesn't matter.
-        Ok(typed::decode(&key, stored, 0)?.unwrap_or_default())
+        let mut logs = self.get_typed(vec![KeyKind::CallLog.key(task)]).await?;
+        Ok(logs.pop().flatten().unwrap_or_default())
     }
 
     /// Like [`Store::call_log`], but also returns the entries, if the task has a log.
@@ -100,6 +94,7 @@ impl Store {
                 name: name.to_owned(),
                 kind: kind.ok_or_else(|| Error::corrupt(&key, "a newer version saved it"))?,
                 saved_at: record.at,
+                took: record.took,
                 value,
                 targets: record.targets().map(str::to_owned).collect(),
                 total: record.total,

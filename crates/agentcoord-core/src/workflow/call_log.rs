@@ -8,7 +8,8 @@ use super::check_name;
 use crate::error::Result;
 use crate::ids::{Id, Token};
 use crate::op::{Blob, Verb};
-use crate::task::TaskChanged;
+use crate::record::TaskRecord;
+use crate::task::{TaskChanged, TaskStatus};
 use crate::{check, limits};
 
 /// The record of a task's call log. A task that has never needed one has the default.
@@ -31,9 +32,48 @@ pub struct CallLogRecord {
     pub warnings: Vec<String>,
     /// What to know before retrying the task, given how its latest run ended, or empty if there's nothing.
     pub advice: String,
+    // The members of a `FailureSite`, and the number of the failed attempt that it belongs to.
+    pub(crate) failure_number: u32,
+    pub(crate) failure_step: Option<String>,
+    pub(crate) failure_location: Option<String>,
+    pub(crate) is_rejected: bool,
+}
+
+/// Where in its handler an attempt failed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FailureSite {
+    /// The step or wait that the error came from.
+    pub step: Option<String>,
+    /// The file and line, as in `billing.py:42`. Only Python handlers have one.
+    pub location: Option<String>,
+    /// Whether the cause was a person's rejection of the task's request.
+    pub is_rejected: bool,
 }
 
 impl CallLogRecord {
+    /// Returns what's known about where a task got its current error.
+    #[must_use]
+    pub fn failure_site(&self, task: &TaskRecord) -> FailureSite {
+        let has_failed = task.error.is_some() && !matches!(task.status, TaskStatus::Completed | TaskStatus::Cancelled);
+        if !has_failed || task.failed_attempts != Some(self.failure_number) {
+            return FailureSite::default();
+        }
+        FailureSite {
+            step: self.failure_step.clone(),
+            location: self.failure_location.clone(),
+            is_rejected: self.is_rejected,
+        }
+    }
+
+    /// Records where the current attempt at a claimed task is about to fail.
+    pub fn set_failure_site(&mut self, task: &TaskRecord, site: FailureSite) {
+        self.failure_number = task.failed_attempts.unwrap_or(0) + 1;
+        self.failure_step = site.step;
+        self.failure_location = site.location;
+        self.is_rejected = site.is_rejected;
+    }
+
     /// Returns the warnings, followed by any advice.
     #[must_use]
     pub fn warnings_and_advice(&self) -> Vec<String> {

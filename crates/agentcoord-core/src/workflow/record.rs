@@ -58,6 +58,7 @@ pub(crate) struct StepRecord {
     pub(crate) total: u32,
     /// The task's blob that holds the value, or empty if there's none.
     pub(crate) blob: String,
+    pub(crate) took: u64,
 }
 
 impl StepRecord {
@@ -74,13 +75,17 @@ impl StepRecord {
             until: until.parse().map_err(corrupt)?,
             total: total.parse().map_err(corrupt)?,
             blob: blob.to_owned(),
+            took: fields.get(5).and_then(|took| took.parse().ok()).unwrap_or(0),
             targets: record.key,
         })
     }
 
     pub(crate) fn encode(self) -> KeyRecord {
         KeyRecord {
-            digest: format!("{}/{}/{}/{}/{}", self.seq, self.at, self.until, self.total, self.blob),
+            digest: format!(
+                "{}/{}/{}/{}/{}/{}",
+                self.seq, self.at, self.until, self.total, self.blob, self.took
+            ),
             key: self.targets,
             expires: NEVER,
         }
@@ -101,6 +106,8 @@ pub struct SavedStep {
     pub kind: StepKind,
     /// When it finished or, if it's a wait that hasn't, when it began.
     pub saved_at: WallMs,
+    /// How many milliseconds it took. That's 0 for an unfinished wait, and for a call that an earlier release saved.
+    pub took: u64,
     /// A function's result as JSON. For a wait, this is an internal record of how it ended, or `None` until the handler
     /// has continued.
     pub value: Option<String>,

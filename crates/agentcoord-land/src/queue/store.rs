@@ -31,6 +31,8 @@ const MAX_FAILURE_AGE: Duration = Duration::from_secs(30 * 24 * 3_600);
 const LOCK_WAIT: Duration = Duration::from_secs(120);
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
+const STATE_FILE: &str = "submissions.json";
+
 /// Everything in `submissions.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -99,13 +101,18 @@ pub struct Queue {
 
 impl Queue {
     pub(super) fn in_dir(dir: PathBuf) -> Self {
-        let state = Arc::new(MemoizedFile::new(dir.join("submissions.json")));
+        let state = Arc::new(MemoizedFile::new(dir.join(STATE_FILE)));
         Self { dir, state }
     }
 
     /// Lists the submissions in the order of the queue, including those that have an outcome.
     pub fn submissions(&self) -> Result<Vec<Submission>> {
         Ok(self.read()?.submissions.clone())
+    }
+
+    /// Returns whether anything has ever been submitted.
+    pub fn has_been_used(&self) -> bool {
+        self.dir.join(STATE_FILE).exists()
     }
 
     /// Returns the directory that has its files.

@@ -6,6 +6,7 @@ use agentcoord::ReopeningClient;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::record::FailedAttemptRecord;
 use agentcoord::core::task::{Task, TaskDetail, TaskFilter, TaskStatus};
+use agentcoord::core::workflow::CallLogRecord;
 use agentcoord::core::workflow::{SavedStep, StepKind};
 use agentcoord::{StepWait, WaitCause};
 use pyo3::prelude::*;
@@ -75,8 +76,9 @@ impl Tasks {
             let id = IdPrefix::parse("id", &id)?;
             let store = client.store().await?;
             let detail = store.tasks().show(&id).await?;
-            let warnings = store.call_log(&detail.task.id).await?.warnings_and_advice();
-            Ok((detail, warnings))
+            let log = store.call_log(&detail.task.id).await?;
+            let running_step = store.running_step(&detail.task).await?;
+            Ok((detail, log, running_step))
         };
         Ok(Call::with_conversion(work, detail_record))
     }
@@ -93,8 +95,9 @@ impl Tasks {
 
     fn watch(&self, py: Python<'_>, id: String) -> PyResult<Call> {
         let sessions = self.session.get().usable(py)?.sessions.clone();
+        let client = self.session.get().waiting_client(py)?;
         Ok(Call::new(async move {
-            let watch = sessions.current().watch_task(&id).await?;
+            let watch = client.watch_task(&id).await?;
             Ok(TaskWatch {
                 stream: Owned::new((sessions, Arc::new(Mutex::new(watch)))),
             })
@@ -177,13 +180,20 @@ fn task_record(py: Python<'_>, task: Task) -> PyResult<Object> {
     record("TaskInfo", &task_fields(py, task)?)
 }
 
-fn detail_record(py: Python<'_>, (detail, warnings): (TaskDetail, Vec<String>)) -> PyResult<Object> {
+fn detail_record(
+    py: Python<'_>,
+    (detail, log, running_step): (TaskDetail, CallLogRecord, Option<String>),
+) -> PyResult<Object> {
+    let site = log.failure_site(&detail.task);
     let fields = fields!(
         py,
         description = detail.description,
         payload = detail.payload,
         result = detail.result,
-        warnings = warnings,
+        warnings = log.warnings_and_advice(),
+        error_step = site.step,
+        error_location = site.location,
+        running_step = running_step,
         depends_on = detail.depends_on.into_iter().map(|task| task.key).collect::<Vec<_>>(),
         failed_attempts = list_of(py, detail.failed_attempts, attempt_record)?,
     );

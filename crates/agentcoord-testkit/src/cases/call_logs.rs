@@ -4,7 +4,7 @@ use agentcoord_core::Error;
 use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::op::Verb;
 use agentcoord_core::task::{NewTask, TaskStatus};
-use agentcoord_core::workflow::{CallLogRecord, RedoStep, SaveCallLog};
+use agentcoord_core::workflow::{CallLogRecord, RedoStep, SaveCallLog, SaveTimedStep, StepKind};
 
 use super::history::{PRUNE_ALL, prune};
 use crate::actor::{Run, Scene, assert_refused, numbered_tasks};
@@ -123,4 +123,23 @@ pub async fn redo_only_forgets_and_cancels_the_later_calls(scene: Scene) {
     assert_eq!(scene.status(&early[0]).await, TaskStatus::Pending);
     assert_eq!(scene.status(&late[0]).await, TaskStatus::Cancelled);
     assert_eq!(scene.approval_status(&approval).await, ApprovalStatus::Cancelled);
+}
+
+/// Checks that a function's time comes from its worker, and a wait's from the backend.
+pub async fn steps_and_waits_record_how_long_they_took(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let run = ada.start_workflow().await;
+    let finish = |kind, name| run.save_request(kind, name).with_value("1".to_owned());
+
+    ada.run(SaveTimedStep::new(finish(StepKind::Step, "draft"), 250))
+        .await
+        .expect("claimed");
+    run.start_wait(StepKind::Sleep, "pause", Some(1_000)).await;
+    scene.advance(2_000).await;
+    ada.run(finish(StepKind::Sleep, "pause")).await.expect("claimed");
+
+    assert_eq!(
+        Vec::from_iter(run.steps().await.iter().map(|step| step.took)),
+        [250, 2_000]
+    );
 }

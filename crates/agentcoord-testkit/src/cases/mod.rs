@@ -42,3 +42,4 @@ pub mod touches;
 pub mod turns;
 pub mod waiting_claims;
 pub mod waiting_tasks;
+pub mod workers;

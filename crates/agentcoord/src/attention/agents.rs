@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use agentcoord_core::agent::{Agent, AgentState, HungTask, Suspect, Suspicion};
+use agentcoord_core::agent::{Agent, AgentState, HungTask, SessionKind, Suspect, Suspicion};
 use agentcoord_core::lock::{LockPath, PathState};
 use agentcoord_core::time::WallMs;
 use agentcoord_core::{Result, Store};
@@ -33,7 +33,7 @@ pub(super) async fn find_needs(
     for agent in agents {
         if let Some(waiting_for) = WaitingFor::from_agent(agent) {
             needs.push(terminal_need(agent, waiting_for));
-        } else if let Some(suspect) = Suspect::detect(agent, threshold) {
+        } else if let Some(suspect) = detect_hang(agent, threshold) {
             let tasks = store.hung_tasks(&suspect, threshold).await?;
 
             // A request explains neither missed heartbeats nor a handler that isn't waiting for it.
@@ -57,6 +57,15 @@ pub(super) async fn find_needs(
             .map(|(suspect, tasks)| hung_need(suspect, tasks, agents, &locks)),
     );
     Ok(needs)
+}
+
+/// A process that's merely between two heartbeats isn't silent, however short the threshold is.
+fn detect_hang(agent: &Agent, threshold: u64) -> Option<Suspect> {
+    let mut agent = agent.clone();
+    if agent.kind == SessionKind::Process && !matches!(agent.state, AgentState::Silent | AgentState::Gone) {
+        agent.heartbeat_age = 0;
+    }
+    Suspect::detect(&agent, threshold)
 }
 
 /// Reports an expired process if a person can deal with it from here. If its name stands for another process, evicting

@@ -2,17 +2,28 @@
 
 use std::collections::HashMap;
 
-use agentcoord_core::approval::{Approval, ApprovalStatus};
+use agentcoord_core::approval::Approval;
 use agentcoord_core::workflow::Origin;
 use agentcoord_core::{Result, Store};
 
 use super::need::{BlockedTask, Need};
 
-/// Lists the pending approvals, oldest first.
-pub(super) async fn find_needs(store: &Store) -> Result<Vec<Need>> {
-    let mut pending = store.approvals().list(Some(ApprovalStatus::Pending)).await?;
-    pending.sort_by_key(|approval| approval.requested_at);
+/// Lists the pending approvals, oldest first. A request never changes, so the `known` ones aren't read again.
+pub(super) async fn find_needs(store: &Store, known: Vec<Need>) -> Result<Vec<Need>> {
+    let by_id = |need: Need| (need.id.clone(), need);
+    let mut known: HashMap<String, Need> = known.into_iter().map(by_id).collect();
 
+    let keys = store.pending_approval_keys().await?;
+    let new_keys = keys.iter().filter(|key| !known.contains_key(*key)).cloned().collect();
+    known.extend(read_needs(store, new_keys).await?.into_iter().map(by_id));
+
+    let mut needs: Vec<Need> = keys.iter().filter_map(|key| known.remove(key)).collect();
+    needs.sort_by_key(|need| need.since);
+    Ok(needs)
+}
+
+async fn read_needs(store: &Store, keys: Vec<String>) -> Result<Vec<Need>> {
+    let pending = store.approvals_by_key(keys).await?;
     let keys: Vec<String> = pending.iter().filter_map(find_task_key).collect();
     let mut titles = HashMap::new();
     if !keys.is_empty() {

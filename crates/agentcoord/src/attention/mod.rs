@@ -1,9 +1,12 @@
 //! Finds everything that needs a person: approvals, questions, failed tasks, and agents that are waiting or hung.
 //!
-//! The inbox, the status overview, the dashboard and notifications all show this one list.
+//! The inbox, the status overview, the dashboard and notifications all show this one list, and any [`Incident`].
 
 mod agents;
 mod approvals;
+mod causes;
+mod failures;
+mod incident;
 mod landings;
 mod need;
 mod tasks;
@@ -13,8 +16,13 @@ use std::time::Duration;
 
 use agentcoord_core::agent::Agent;
 use agentcoord_core::{Result, Store, limits};
+use parking_lot::Mutex;
 use serde::Serialize;
 
+pub use self::causes::error_matches;
+pub use self::failures::FailureGroup;
+use self::failures::RecentFailures;
+pub use self::incident::{Incident, list_incidents};
 pub use self::landings::{FAILED_LANDING_TAG, report_failed_landing};
 pub use self::need::{BlockedTask, HungAgent, Need, NeedKind, Reason, UnfinishedTask};
 use crate::expired::{ExpiredProcess, list_expired};
@@ -53,21 +61,34 @@ pub struct Backlog {
     failed_landings: Vec<Need>,
     /// Tasks that failed recently, or that block other tasks.
     tasks: Vec<Need>,
+    failure_groups: Vec<FailureGroup>,
     expired: Vec<ExpiredProcess>,
     omitted: Omitted,
 }
 
-impl Backlog {
+/// Reads the [`Backlog`] again and again, without rereading the requests and failures that it has already seen.
+#[derive(Debug, Default)]
+pub struct BacklogReader {
+    known: Mutex<(Vec<Need>, RecentFailures)>,
+}
+
+impl BacklogReader {
     /// Reads the backlog from the backend.
-    pub async fn read(store: &Store) -> Result<Self> {
+    pub async fn read(&self, store: &Store) -> Result<Backlog> {
+        let (known_requests, known_failures) = std::mem::take(&mut *self.known.lock());
+
         // Send the reads together, so that they share round trips to a Redis server that may be far away.
-        let (mut requests, questions, (tasks, omitted_failures), expired) = tokio::try_join!(
+        let (mut requests, questions, failures, blockers, expired) = tokio::try_join!(
             biased;
-            approvals::find_needs(store),
+            approvals::find_needs(store, known_requests),
             store.questions(),
-            tasks::find_needs(store),
+            known_failures.refresh(store), store.blockers(),
             list_expired(store),
         )?;
+
+        let (tasks, omitted_failures) = tasks::find_needs(&failures, blockers);
+        let failure_groups = failures.group();
+        *self.known.lock() = (requests.clone(), failures);
 
         let (failed_landings, questions) = landings::split_off_landings(questions);
         let omitted = Omitted {
@@ -76,13 +97,27 @@ impl Backlog {
         };
         requests.extend(questions.into_iter().skip(omitted.questions).map(Need::from));
 
-        Ok(Self {
+        Ok(Backlog {
             requests,
             failed_landings,
             tasks,
+            failure_groups,
             expired,
             omitted,
         })
+    }
+}
+
+impl Backlog {
+    /// Reads the backlog from the backend.
+    pub async fn read(store: &Store) -> Result<Self> {
+        BacklogReader::default().read(store).await
+    }
+
+    /// Groups the recent failures by cause, largest group first. This includes the ones that were [`Omitted`].
+    #[must_use]
+    pub fn failure_groups(&self) -> &[FailureGroup] {
+        &self.failure_groups
     }
 
     /// Lists the processes that have recently lost their sessions. Only some of them need a person.

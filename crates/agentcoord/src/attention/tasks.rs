@@ -6,21 +6,27 @@ use std::collections::BTreeMap;
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::table::Keyed;
 use agentcoord_core::task::{Blocker, Dependent, TaskStatus};
-use agentcoord_core::{Result, Store};
-use agentcoord_util::duration;
 
+use super::failures::RecentFailures;
 use super::need::{BlockedTask, Need, Reason, UnfinishedTask};
 
 /// The maximum number of failed tasks to list. A task that blocks others is listed regardless.
 const MAX_FAILED_TASKS: usize = 50;
-/// How long a failed task needs attention.
-const RECENT_FAILURE_MS: u64 = 24 * 3_600_000;
 
 /// Lists the tasks that need a person, newest first, and counts the recent failures that are left out.
-pub(super) async fn find_needs(store: &Store) -> Result<(Vec<Need>, usize)> {
-    let since = duration::now_millis().saturating_sub(RECENT_FAILURE_MS);
-    let ((failed, mut omitted), blockers) =
-        tokio::try_join!(biased; store.failures_since(since, MAX_FAILED_TASKS), store.blockers())?;
+pub(super) fn find_needs(failures: &RecentFailures, blockers: Vec<Blocker>) -> (Vec<Need>, usize) {
+    // A person who has rejected a task has dealt with it, unless others are waiting for it.
+    let is_blocker = |key: &str| blockers.iter().any(|blocker| blocker.key == key);
+    let mut open = failures
+        .tasks
+        .iter()
+        .filter(|(task, site)| !site.is_rejected || is_blocker(&task.key));
+    let failed: Vec<_> = open
+        .by_ref()
+        .take(MAX_FAILED_TASKS)
+        .map(|(task, _)| task.clone())
+        .collect();
+    let mut omitted = open.count() + failures.unread;
 
     // A blocker is a task that ended without completing, and that other tasks depend on. It may have been deleted.
     let (deleted, mut blockers): (Vec<_>, Vec<_>) = blockers.into_iter().partition(|blocker| blocker.task.is_none());
@@ -39,7 +45,7 @@ pub(super) async fn find_needs(store: &Store) -> Result<(Vec<Need>, usize)> {
         let Some(task) = blocker.task else { continue };
 
         // If this is a recent failure, it was counted as left out, but it's being listed after all.
-        let is_recent = task.completed_at.is_some_and(|at| at > since);
+        let is_recent = task.completed_at.is_some_and(|at| at > failures.since);
         if is_recent && task.status != TaskStatus::Cancelled {
             omitted = omitted.saturating_sub(1);
         }
@@ -48,7 +54,7 @@ pub(super) async fn find_needs(store: &Store) -> Result<(Vec<Need>, usize)> {
 
     needs.extend(orphan_needs(&deleted));
     needs.sort_by_key(|need| Reverse(need.since));
-    Ok((needs, omitted))
+    (needs, omitted)
 }
 
 /// Removes the blocker with this key from the list, and returns it.

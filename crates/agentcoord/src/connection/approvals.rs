@@ -12,6 +12,7 @@ use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::op::Actor;
 use agentcoord_core::principal::Principal;
 use agentcoord_core::time::{WallMs, millis};
+use agentcoord_core::workflow::Origin;
 use agentcoord_core::{Error, Result, boxed};
 use serde_json::json;
 use tokio::time::Instant;
@@ -197,14 +198,25 @@ impl Connection {
         };
         let reason = ballot.note.as_deref().unwrap_or(default_reason);
         let mut entry = Entry::new(voter, "approval", audit_context(approval), reason);
-        entry.details = Some(json!({
+        let mut details = json!({
             "approval": approval.id,
             "verdict": ballot.verdict,
             "digest": approval.digest,
             "requested_by": approval.requested_by,
             "signed": ballot.signature.is_some(),
             "signature": ballot.signature,
-        }));
+        });
+        if let Some(Origin { task: id, .. }) = Origin::from_key(approval.record.key.as_deref()) {
+            let task = self
+                .store()
+                .await?
+                .task_records(&[id.to_owned()])
+                .await?
+                .pop()
+                .flatten();
+            details["task"] = json!({ "id": id, "title": task.map(|task| task.title) });
+        }
+        entry.details = Some(details);
 
         let body = CastVote {
             approval: approval.key.clone(),

@@ -1,5 +1,7 @@
 //! Switches backends, at a person's request or when Redis is healthy again, and records that in the audit log.
 
+use std::time::Duration;
+
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::op::Actor;
@@ -11,6 +13,8 @@ use crate::audit_entry::Entry;
 use crate::engine::{self, Condition, Switched};
 use crate::failover::{condition, failback};
 use crate::host::{clones, run_on_own_thread};
+
+const FULL_PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 
 impl Connection {
     /// Returns the workspace's status, even while neither backend is active. Returns `None` if no backend has been
@@ -33,6 +37,16 @@ impl Connection {
     #[doc(hidden)]
     pub async fn is_redis_full(&self) -> bool {
         matches!(self.host().probe().await, Ok(ProbeResult::Unresponsive(error)) if is_out_of_memory(&error))
+    }
+
+    /// Like [`Connection::is_redis_full`], but cheap enough for every refresh of a view. It doesn't wait for a server
+    /// that's down, or ask one that a person has moved the workspace away from.
+    pub(crate) async fn is_held_up_by_full_redis(&self) -> Result<bool> {
+        let opened = self.opened().await?;
+        if opened.serving.degraded && opened.serving.by_hand.is_none() {
+            return Ok(tokio::time::timeout(FULL_PROBE_TIMEOUT, self.is_redis_full()).await == Ok(true));
+        }
+        Ok(opened.is_full().await)
     }
 
     /// Moves the workspace and all its data to another backend while agents keep working, and records that in the audit

@@ -27,6 +27,12 @@ pub(crate) enum Occasion {
 }
 
 impl Opened {
+    /// Returns whether this backend is a Redis server that refuses new content.
+    pub(crate) async fn is_full(&self) -> bool {
+        let Some(redis) = &self.redis else { return false };
+        redis.is_full().await
+    }
+
     /// Trims the event log if Redis is nearly full, and returns true if that wasn't enough.
     #[boxed]
     pub(crate) async fn make_room(&self, host: &Host, occasion: Occasion) -> bool {

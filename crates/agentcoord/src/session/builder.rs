@@ -322,6 +322,7 @@ impl CoordinationClient {
             is_closing: watch::Sender::new(false),
             stop_workers: watch::Sender::new(false),
             held_locks: HeldLocks::default(),
+            enlisted_tags: Default::default(),
             cwd,
             temporary,
         };

@@ -1,11 +1,13 @@
 //! Tracks the progress of each handler that's running in a session, for the heartbeats to report.
 
 use std::collections::HashMap;
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::agent::{HandlerReport, SendHeartbeat};
 use agentcoord_core::ids::Token;
+use agentcoord_core::lock::LockPath;
 use agentcoord_core::time::millis;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -30,9 +32,41 @@ pub(crate) struct Handlers {
 struct Activity {
     last_progress: Instant,
     busy_until: Option<Instant>,
-    open_calls: usize,
+    /// What the handler is in the middle of, oldest first.
+    marks: Vec<Mark>,
     /// The time of the first change since the last heartbeat.
     unreported_since: Option<Instant>,
+}
+
+/// Something that a handler is in the middle of.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Mark {
+    Step(String),
+    /// A write or a wait, with any paths or the semaphore that it's waiting for.
+    Call(Vec<LockPath>),
+    /// The handler has locked these paths, or has one of this semaphore's permits.
+    Hold(Vec<LockPath>),
+}
+
+impl Activity {
+    /// Waiting for something that the same handler holds doesn't count, because the part that holds it may be hung.
+    fn is_waiting(&self) -> bool {
+        let is_own = |path: &LockPath| {
+            self.marks
+                .iter()
+                .any(|mark| matches!(mark, Mark::Hold(held) if held.iter().any(|held| held.overlaps(path))))
+        };
+        self.marks
+            .iter()
+            .any(|mark| matches!(mark, Mark::Call(wanted) if !wanted.iter().any(is_own)))
+    }
+
+    fn oldest_step(&self) -> Option<String> {
+        self.marks.iter().find_map(|mark| match mark {
+            Mark::Step(name) => Some(name.clone()),
+            Mark::Call(_) | Mark::Hold(_) => None,
+        })
+    }
 }
 
 impl Handlers {
@@ -42,7 +76,7 @@ impl Handlers {
         let activity = Activity {
             last_progress: now,
             busy_until: None,
-            open_calls: 0,
+            marks: Vec::new(),
             unreported_since: Some(now),
         };
         self.running.lock().insert(token, activity);
@@ -99,7 +133,8 @@ impl Handlers {
 
             let mut report = HandlerReport::new(*token, millis(now - activity.last_progress));
             report.busy_for = activity.busy_until.map(|until| millis(until - now));
-            report.is_waiting = activity.open_calls > 0;
+            report.is_waiting = activity.is_waiting();
+            report.step = activity.oldest_step();
             reports.push(report);
         }
         SendHeartbeat::for_all(reports)
@@ -132,9 +167,13 @@ impl Handler {
         self.update(|activity| activity.busy_until = Some(Instant::now() + duration));
     }
 
-    pub(super) fn begin_call(self) -> OpenCall {
-        self.update(|activity| activity.open_calls += 1);
-        OpenCall(self)
+    pub(crate) fn begin_call(self) -> MarkGuard {
+        self.mark(Mark::Call(Vec::new()))
+    }
+
+    pub(super) fn mark(self, mark: Mark) -> MarkGuard {
+        self.update(|activity| activity.marks.push(mark.clone()));
+        MarkGuard(self, mark)
     }
 }
 
@@ -154,12 +193,21 @@ impl Drop for RunningHandler {
     }
 }
 
-/// A handler counts as waiting while it has one of these.
-pub(crate) struct OpenCall(Handler);
+/// Removes a [`Mark`] when it's dropped, which counts as progress.
+pub(crate) struct MarkGuard(Handler, Mark);
 
-impl Drop for OpenCall {
+impl fmt::Debug for MarkGuard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.1.fmt(f)
+    }
+}
+
+impl Drop for MarkGuard {
     fn drop(&mut self) {
-        self.0
-            .update(|activity| activity.open_calls = activity.open_calls.saturating_sub(1));
+        self.0.update(|activity| {
+            if let Some(index) = activity.marks.iter().position(|mark| *mark == self.1) {
+                activity.marks.remove(index);
+            }
+        });
     }
 }

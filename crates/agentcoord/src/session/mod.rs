@@ -13,15 +13,17 @@ mod reopen;
 mod reopening_client;
 mod standing;
 
+use std::collections::HashSet;
 use std::fmt;
 use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use agentcoord_core::agent::{Register, Registered, SendHeartbeat, UpdateAgent};
+use agentcoord_core::agent::{ANY_TAG, Register, Registered, SendHeartbeat, UpdateAgent};
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::ids::{Id, Token};
+use agentcoord_core::limits;
 use agentcoord_core::op::{Actor, Verb};
 use agentcoord_core::owner::Owner;
 use agentcoord_core::principal::Principal;
@@ -29,7 +31,7 @@ use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Noun, Result, Store};
 pub use builder::SessionBuilder;
 pub(crate) use close_signal::CloseSignal;
-use handlers::{Handler, Handlers, OpenCall};
+pub(crate) use handlers::{Handler, Handlers, Mark, MarkGuard};
 use heartbeat::Heartbeats;
 use held_locks::HeldLocks;
 pub(crate) use held_locks::{CallSite, HeldLockEntry};
@@ -96,6 +98,7 @@ struct Session {
     /// Whether the workers have to release their tasks. Each one holds a receiver until it has.
     stop_workers: watch::Sender<bool>,
     held_locks: HeldLocks,
+    enlisted_tags: Mutex<HashSet<String>>,
     /// The directory that relative paths are resolved against.
     cwd: Box<Path>,
     temporary: Option<Arc<TempDir>>,
@@ -353,8 +356,37 @@ impl CoordinationClient {
     /// Marks a write or a wait. If a handler is calling, it counts as waiting until the result is dropped, and then as
     /// having made progress.
     #[must_use]
-    pub(crate) fn begin_call(&self) -> Option<OpenCall> {
+    pub(crate) fn begin_call(&self) -> Option<MarkGuard> {
         self.calling_handler().map(Handler::begin_call)
+    }
+
+    /// If a handler is calling, has the heartbeats take `mark` into account until the result is dropped.
+    #[must_use]
+    pub(crate) fn mark(&self, mark: Mark) -> Option<MarkGuard> {
+        self.calling_handler().map(|handler| handler.mark(mark))
+    }
+
+    /// Records that this session claims tasks by these tags, so that people hear about it if it's lost.
+    pub(crate) async fn enlist(&self, tags: &[String]) -> Result<()> {
+        let mut request = SendHeartbeat::default();
+        request.tags = if tags.is_empty() {
+            vec![ANY_TAG.to_owned()]
+        } else {
+            tags.to_vec()
+        };
+        {
+            let enlisted = self.session.enlisted_tags.lock();
+            request.tags.retain(|tag| !enlisted.contains(tag));
+            request
+                .tags
+                .truncate(limits::WORK_PER_STEP.saturating_sub(enlisted.len()));
+        }
+
+        if !request.tags.is_empty() {
+            self.run(request.clone()).await?;
+            self.session.enlisted_tags.lock().extend(request.tags);
+        }
+        Ok(())
     }
 }
 

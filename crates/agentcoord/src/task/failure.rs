@@ -36,6 +36,7 @@ pub struct Failure {
     policy: RetryPolicy,
     /// The IDs of the failed calls, denied approvals and failed subtasks that it comes from.
     causes: Vec<String>,
+    location: Option<String>,
 }
 
 impl PartialEq for Failure {
@@ -51,6 +52,7 @@ impl Failure {
             reason: sanitize_reason(&format!("{reason:#}")),
             policy,
             causes: Vec::new(),
+            location: None,
         }
     }
 
@@ -94,6 +96,17 @@ impl Failure {
     #[must_use]
     pub fn with_cause_ids(self, causes: Vec<String>) -> Self {
         Self { causes, ..self }
+    }
+
+    /// Sets the file and line that the error comes from.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_location(self, location: Option<String>) -> Self {
+        Self { location, ..self }
+    }
+
+    pub(crate) fn location(&self) -> Option<&str> {
+        self.location.as_deref()
     }
 
     pub(crate) fn causes(&self) -> &[String] {

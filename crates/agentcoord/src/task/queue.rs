@@ -4,6 +4,7 @@ use std::future::IntoFuture;
 use std::time::Duration;
 
 use agentcoord_core::ids::IdPrefix;
+use agentcoord_core::op::Verb;
 use agentcoord_core::task::{
     CancelTask, Claim, ClaimTask, CreateTasks, CreatedTask, EditTask, NewTask, RedriveTask, SettleTask, TaskDetail,
     TaskStatus,
@@ -295,6 +296,11 @@ impl<'a> IntoFuture for ClaimBuilder<'a> {
 #[boxed]
 pub(crate) async fn claim(client: &CoordinationClient, request: ClaimTask) -> Result<Option<Task>> {
     let _call = client.begin_call();
+    if request.id.is_none() {
+        request.validate()?;
+        client.enlist(&request.tags).await?;
+    }
+
     match client.connection().claim(client.actor(), request).await? {
         Claim::Claimed(claim) => {
             let claimed = UnreadClaim::new(client.connection().clone(), client.actor().clone(), claim);

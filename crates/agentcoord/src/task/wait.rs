@@ -15,7 +15,7 @@ use super::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
 use crate::connection::{Blockers, Change, Connection, OpenLog, TaskState, ended_tasks};
 use crate::events::StreamItem;
 use crate::leader;
-use crate::session::{BuilderFuture, CloseSignal, CoordinationClient};
+use crate::session::{BuilderFuture, CloseSignal, CoordinationClient, Handler};
 
 impl CoordinationClient {
     /// Waits until all the tasks have finished, and returns their outcomes in the same order.
@@ -53,6 +53,7 @@ impl CoordinationClient {
     pub fn wait_tasks(&self, ids: impl IntoIterator<Item = impl AsRef<str>>) -> WaitTasksBuilder {
         WaitTasksBuilder {
             closing: Some(self.close_signal()),
+            handler: self.calling_handler(),
             ..self.connection().wait_tasks(ids)
         }
     }
@@ -69,6 +70,7 @@ impl Connection {
         WaitTasksBuilder {
             connection: self.clone(),
             closing: None,
+            handler: None,
             ids: ids.into_iter().map(|id| id.as_ref().to_owned()).collect(),
             any: false,
             timeout: Duration::MAX,
@@ -86,6 +88,7 @@ impl Connection {
 pub struct WaitTasksBuilder {
     connection: Connection,
     closing: Option<CloseSignal>,
+    handler: Option<Handler>,
     ids: Vec<String>,
     any: bool,
     timeout: Duration,
@@ -117,6 +120,12 @@ impl WaitTasksBuilder {
 
     #[boxed]
     async fn run(mut self) -> Result<Vec<TaskOutcome>> {
+        // Polling without waiting is only a read, which isn't progress.
+        let _call = self
+            .handler
+            .take()
+            .filter(|_| !self.timeout.is_zero())
+            .map(Handler::begin_call);
         let Some(mut closing) = self.closing.take() else {
             return self.wait(self.timeout).await;
         };

@@ -47,7 +47,7 @@ impl CoordinationClient {
             (task.unwrap_or_else(|| Err(closing.error())), (watcher, closing))
         };
         Ok(TaskWatch {
-            updates: Some(Updates::new((watcher, self.close_signal()), next)),
+            updates: Some(Updates::new(self, (watcher, self.close_signal()), next)),
         })
     }
 }
@@ -68,6 +68,7 @@ impl TaskWatch {
     /// # Cancel safety
     /// This method is cancel safe. No states are lost if you drop the future.
     pub async fn next(&mut self) -> Result<Option<TaskInfo>> {
+        let _call = self.updates.as_ref().and_then(Updates::begin_call);
         StreamExt::next(self).await.transpose()
     }
 }

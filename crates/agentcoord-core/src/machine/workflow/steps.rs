@@ -9,9 +9,10 @@ use crate::record::KeyRecord;
 use crate::table::{Entry, Range};
 use crate::task::TaskStatus;
 use crate::time::NEVER;
-use crate::workflow::{SaveStep, StepKind, StepRecord, StepSaved, step_key};
+use crate::workflow::{SaveTimedStep, StepKind, StepRecord, StepSaved, step_key};
 
-pub(in crate::machine) fn save(step: &mut Step<'_>, request: SaveStep) -> StepResult<StepSaved> {
+pub(in crate::machine) fn save(step: &mut Step<'_>, request: SaveTimedStep) -> StepResult<StepSaved> {
+    let SaveTimedStep { save: request, took } = request;
     let (key, mut task) = task::require_claim(step, request.id.as_str(), request.token)?;
     let record_key = step_key(&task.id, request.kind.word(), &request.name);
 
@@ -23,6 +24,10 @@ pub(in crate::machine) fn save(step: &mut Step<'_>, request: SaveStep) -> StepRe
     let until = request.timeout.map_or(NEVER, |timeout| step.now + timeout);
     let record = StepRecord {
         until,
+        took: match &earlier {
+            Some(wait) if request.blob.is_some() => step.wall.saturating_sub(wait.at),
+            _ => took,
+        },
         total: request.total,
         blob: request.blob.as_ref().map(Id::to_string).unwrap_or_default(),
         ..earlier.unwrap_or_default()

@@ -23,8 +23,11 @@ impl Generator {
             let mut report = HandlerReport::new(Token(self.random.number() % tokens), self.random.number() % 60_000);
             report.busy_for = self.random.one_in(3).then(|| self.random.number() % 60_000);
             report.is_waiting = self.random.one_in(3);
+            report.step = self.random.one_in(2).then(|| "fetch".to_owned());
             body.handlers.push(report);
         }
+        let tags = ["", "mail", "a/b"].into_iter().filter(|_| self.random.one_in(3));
+        body.tags = tags.map(str::to_owned).collect();
         self.encode(actor, body)
     }
 

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 use std::fmt::{self, Display};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use agentcoord_core::time::millis;
@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::log::{FailedTry, Fault, Role};
 use super::{Run, Stage, State, WorkflowError, to_error};
+use crate::session::MarkGuard;
 use crate::task::failure::Failure;
 
 /// How long a wait is held up by running steps before it logs that.
@@ -46,7 +47,10 @@ pub struct Call {
     /// Whether other calls were open at that time.
     has_neighbors: bool,
     after_cancelled: Option<String>,
-    has_started: AtomicBool,
+    /// When it began to act, which a replayed call never does.
+    started_at: OnceLock<Instant>,
+    /// Names a step in the heartbeats.
+    pub(in crate::task) mark: OnceLock<Option<MarkGuard>>,
     has_result: AtomicBool,
 }
 
@@ -96,7 +100,8 @@ impl Call {
             opened_at: state.tick(),
             has_neighbors,
             after_cancelled: state.last_cancelled.take(),
-            has_started: AtomicBool::new(false),
+            started_at: OnceLock::new(),
+            mark: OnceLock::new(),
             has_result: AtomicBool::new(false),
         })
     }
@@ -178,7 +183,7 @@ impl Call {
         let mut state = self.run.state.lock();
         // A step that was opened in time counts as running.
         state.require_running(self.kind == StepKind::Step)?;
-        self.has_started.store(true, Ordering::Relaxed);
+        self.started_at.get_or_init(Instant::now);
         state.stage = state.stage.max(Stage::Acting);
         state.history.set_ended_by(Vec::new());
         state.history.set_advice(None);
@@ -194,6 +199,11 @@ impl Call {
         };
         state.history.record_start(&self.name, role, self.opened_at);
         Ok(())
+    }
+
+    /// Returns how long the call has been acting.
+    pub(in crate::task) fn elapsed(&self) -> Duration {
+        self.started_at.get().map(Instant::elapsed).unwrap_or_default()
     }
 
     /// Returns how many steps the task has, including this one.
@@ -240,7 +250,7 @@ impl Call {
         if tried.is_cancellation() {
             state.last_cancelled = Some(self.id.clone());
         }
-        if self.has_started.load(Ordering::Relaxed) {
+        if self.started_at.get().is_some() {
             state.history.record_failure(tried, causes);
         } else if state.has_history {
             state.cancel_unstarted(tried);
@@ -256,6 +266,11 @@ impl Call {
             .lock()
             .bad_outcomes
             .insert(id.to_owned(), self.name.clone());
+    }
+
+    /// Records that a person has rejected this wait's request.
+    pub(in crate::task) fn record_rejection(&self) {
+        self.run.state.lock().rejected_waits.insert(self.name.clone());
     }
 
     /// Holds back a replayed failure or denial until the calls that ended before it have done so again. Otherwise, it

@@ -74,6 +74,7 @@ struct State {
     is_concurrent: bool,
     /// The name of the wait for each denied approval and incomplete subtask, by its short ID.
     bad_outcomes: HashMap<String, String>,
+    rejected_waits: HashSet<String>,
     /// The ID of the last step that was cancelled, until the next call is opened.
     last_cancelled: Option<String>,
     history: History,
@@ -244,6 +245,10 @@ impl Run {
             .iter()
             .filter(|(id, _)| failure.causes().contains(id) || is_named(id));
         escaped.map(|(_, wait)| wait.clone()).collect()
+    }
+
+    pub(super) fn is_rejected(&self, wait: &str) -> bool {
+        self.state.lock().rejected_waits.contains(wait)
     }
 
     async fn wait_until(&self, is_met: impl Fn(&State) -> bool) {

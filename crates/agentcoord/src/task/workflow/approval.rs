@@ -71,6 +71,9 @@ impl Task {
 
         let is_approved = decision.status == ApprovalStatus::Approved;
         self.run().history().record_verdict(call.name(), is_approved);
+        if decision.status == ApprovalStatus::Rejected {
+            call.record_rejection();
+        }
         if !is_approved {
             call.record_bad_outcome(&decision.key);
             call.let_earlier_calls_end().await;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use agentcoord_core::workflow::FailureSite;
 use agentcoord_core::{Error, Result, boxed, limits};
 
 use crate::task::Task;
@@ -102,18 +103,24 @@ impl Task {
 
     #[boxed]
     pub(in crate::task) async fn conclude_failure(&self, failure: Failure) -> Failure {
-        // A run without any call leaves the log alone, but its worker has to know whether any attempts are left.
+        // A run without any call only records where it failed, but its worker has to know whether any attempts are
+        // left.
         let has_run = self.run.get().is_some();
         let is_needed = match failure.policy() {
+            _ if failure.location().is_some() => true,
             RetryPolicy::PutBack => self.halt().is_some() || !failure.causes().is_empty(),
             RetryPolicy::Retry => has_run || (self.is_in_worker() && self.attempt() > 1),
             _ => has_run,
         };
-        if !is_needed || self.load(self.client.clone()).await.is_err() || !has_run {
+        if !is_needed || self.load(self.client.clone()).await.is_err() {
             return failure;
         }
 
+        if matches!(failure.policy(), RetryPolicy::Retry | RetryPolicy::Fatal) {
+            self.record_site(&failure);
+        }
         let failure = match failure.policy() {
+            _ if !has_run => failure,
             RetryPolicy::Wait(_) => failure,
             RetryPolicy::PutBack => {
                 self.run().history().forget_escaped(failure.causes());
@@ -133,6 +140,18 @@ impl Task {
             // This is like a crash at this point: the next run replays what has been stored.
             Err(error) => tracing::warn!(task = self.id(), %error, "could not store the task's call log"),
         }
+    }
+
+    fn record_site(&self, failure: &Failure) {
+        let run = self.run();
+        let step = run.history().escaped_steps(failure.causes()).into_iter().next();
+        let waits = run.find_escaped_waits(failure);
+
+        let mut site = FailureSite::default();
+        site.is_rejected = step.is_none() && !failure.is_retry() && waits.iter().any(|wait| run.is_rejected(wait));
+        site.step = step.or(waits.into_iter().next());
+        site.location = failure.location().map(str::to_owned);
+        run.history().set_failure_site(&self.detail.task, site);
     }
 
     /// Decides which steps the next try repeats, after an error or a snooze.

@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use agentcoord_core::ids::Token;
-use agentcoord_core::workflow::StepKind;
+use agentcoord_core::workflow::{SaveTimedStep, StepKind};
 use agentcoord_core::{Result, boxed, json};
+use agentcoord_util::duration::millis;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::session::Mark;
 use crate::task::Task;
 use crate::task::failure::{Failure, FailureCause, IntoFailure};
 use crate::task::run::{Call, Caller, Fault, WorkflowError};
@@ -137,6 +139,8 @@ impl Task {
 
             self.start_call(call).await?;
             self.require_claim().await?;
+            call.mark
+                .get_or_init(|| self.client.mark(Mark::Step(call.name().to_owned())));
             Ok(None)
         };
         self.within_session(replay).await
@@ -206,7 +210,7 @@ impl Task {
     #[boxed]
     pub async fn save_step(&self, call: &Call, result: String) -> Result<(), WorkflowError> {
         call.keep_name();
-        let request = self.save_request(call).with_value(result);
+        let request = SaveTimedStep::new(self.save_request(call).with_value(result), millis(call.elapsed()));
         let save = async { Ok(self.patient_client().run(request).await.map(drop)?) };
         self.within_session(save).await.map_err(|error| call.escalate(error))?;
 

@@ -4,7 +4,8 @@ mod failures;
 
 use std::collections::HashSet;
 
-use agentcoord_core::workflow::{CallLogRecord, SavedStep};
+use agentcoord_core::record::TaskRecord;
+use agentcoord_core::workflow::{CallLogRecord, FailureSite, SavedStep};
 use agentcoord_core::{Error, Result, json, limits};
 
 use super::log::{CallLog, Entry, Fault};
@@ -157,6 +158,11 @@ impl History {
         let advice = advice.unwrap_or_default();
         self.changes += u64::from(self.record.advice != advice);
         self.record.advice = advice;
+    }
+
+    pub(in crate::task) fn set_failure_site(&mut self, task: &TaskRecord, site: FailureSite) {
+        self.changes += u64::from(site != FailureSite::default());
+        self.record.set_failure_site(task, site);
     }
 
     /// Returns whether the log is so large that further exceptions should leave out their bulky parts.

@@ -3,6 +3,8 @@
 //! They come from events, because the records can't provide them. Finished tasks get pruned, and a task doesn't store
 //! when it became ready.
 
+mod load;
+
 use std::collections::HashMap;
 
 use agentcoord::Result;
@@ -14,7 +16,8 @@ use agentcoord::core::task::{Task, TaskFilter, TaskQueue, TaskStatus};
 use agentcoord::core::time::WallMs;
 use futures_util::future::try_join_all;
 
-use crate::records::written_records;
+pub use self::load::{Minute, QueueLoad, TagLoad};
+use crate::records::{deleted_keys, written_records};
 
 /// How many ready tasks are read at once.
 const PAGE_SIZE: usize = 1_000;
@@ -36,6 +39,7 @@ pub struct Totals {
 #[derive(Debug, Default)]
 pub struct QueueStats {
     totals: Totals,
+    load: QueueLoad,
     /// When each ready task became ready, by key.
     ready_since: HashMap<String, WallMs>,
     /// The tasks that finished in the latest event's millisecond, and when. Another event may rewrite them within it.
@@ -65,12 +69,33 @@ impl QueueStats {
         self.ready_since = tasks;
     }
 
+    /// Replaces what's known about each tag and minute, at the same times as the ready tasks.
+    pub fn replace_load(&mut self, load: QueueLoad) {
+        self.load = load;
+    }
+
+    /// Sums up the open tasks of each tag, busiest first.
+    #[must_use]
+    pub fn by_tag(&self) -> Vec<TagLoad> {
+        self.load.by_tag(&self.ready_since)
+    }
+
+    /// Counts the tasks that ended in each of the 60 minutes up to `now`, oldest first.
+    #[must_use]
+    pub fn last_hour(&self, now: WallMs) -> Vec<Minute> {
+        self.load.last_hour(now)
+    }
+
     /// Takes the next event into account.
     pub fn record_event(&mut self, event: &Event) {
         self.just_finished.retain(|_, at| *at == event.at);
         for Keyed { key, record } in written_records::<TaskRecord>(event) {
             self.track_readiness(&key, &record, event.at);
+            self.load.track(&key, &record);
             self.count_ending(key, &record, event.at);
+        }
+        for key in deleted_keys::<TaskRecord>(event) {
+            self.load.forget(key);
         }
 
         for attempt in written_records::<FailedAttemptRecord>(event) {
@@ -101,6 +126,7 @@ impl QueueStats {
             return;
         }
 
+        self.load.count_ending(now, task.status);
         match task.status {
             TaskStatus::Completed => self.totals.completed += 1,
             TaskStatus::Failed | TaskStatus::Dead => self.totals.failed += 1,

@@ -1,0 +1,82 @@
+//! Which tasks each process takes, and which tasks have lost the process that took them.
+
+use serde::{Deserialize, Serialize};
+
+use crate::ids::Id;
+use crate::record::TaskRecord;
+use crate::time::WallMs;
+
+/// Stands for every task in a list of tags, as it does in the queue's index.
+pub const ANY_TAG: &str = "";
+
+/// The tags that a live session has claimed tasks by.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct WorkerRecord {
+    pub(crate) tags: Vec<String>,
+}
+
+/// A live process that claims tasks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LiveWorker {
+    /// Its session.
+    pub session: Id,
+    /// Its agent's name.
+    pub name: String,
+    /// The tags that it claims tasks by, which may include [`ANY_TAG`].
+    pub tags: Vec<String>,
+    /// Its capabilities.
+    pub capabilities: Vec<String>,
+}
+
+impl LiveWorker {
+    /// Returns whether it would claim a task with these tags and requirements.
+    #[must_use]
+    pub fn takes(&self, tags: &[String], requires: &[String]) -> bool {
+        self.tags.iter().any(|tag| tag == ANY_TAG || tags.contains(tag))
+            && requires.iter().all(|name| self.capabilities.contains(name))
+    }
+}
+
+/// What a worker leaves behind for each of its tags if its session ends without being closed.
+///
+/// It lasts until a worker with that tag and the same capabilities starts or exits cleanly. Pruning doesn't delete it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Vacancy {
+    /// The tag, or [`ANY_TAG`].
+    pub tag: String,
+    /// The worker's capabilities.
+    pub capabilities: Vec<String>,
+    /// The worker's name.
+    pub worker: String,
+    /// The machine that it ran on.
+    pub host: String,
+    /// Why its session ended.
+    pub reason: String,
+    /// Its last heartbeat.
+    pub since: WallMs,
+}
+
+impl Vacancy {
+    /// The folder that has them all, in a subfolder for each set of capabilities.
+    pub(crate) const FOLDER: &str = "open";
+
+    pub(crate) fn has_capabilities_for(&self, task: &TaskRecord) -> bool {
+        task.requires.iter().all(|name| self.capabilities.contains(name))
+    }
+}
+
+/// Ready tasks that no live worker takes, and that a lost one would have taken.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct UnservedTasks {
+    /// The lost worker.
+    pub vacancy: Vacancy,
+    /// How many tasks there are.
+    pub count: usize,
+    /// Whether there may be more than were counted.
+    pub is_partial: bool,
+    /// Since when one of them has been without a worker.
+    pub since: WallMs,
+}

@@ -1,0 +1,120 @@
+//! Reads the live workers, and the tasks that lost ones have left behind.
+
+use std::cmp::Reverse;
+use std::collections::HashSet;
+use std::slice;
+
+use futures_util::future::try_join3;
+
+use super::{FETCH_PAGE_SIZE, Store, record_keys};
+use crate::agent::{ANY_TAG, LiveWorker, UnservedTasks, Vacancy, WorkerRecord};
+use crate::ids::Id;
+use crate::key_table::KeyKind;
+use crate::record::SessionRecord;
+use crate::table::Range;
+use crate::task::{Task, TaskFilter, TaskStatus};
+use crate::{Result, boxed};
+
+impl Store {
+    /// Lists the processes that claim tasks, apart from any that run a release which doesn't record its tags.
+    #[boxed]
+    pub async fn workers(&self) -> Result<Vec<LiveWorker>> {
+        let keys = record_keys(&self.scan_all(Range::under(&["live"])).await?);
+        let ids = keys.iter().map(|key| key.parse()).collect::<Result<Vec<Id>>>()?;
+        let (records, sessions, (live, _)) = try_join3(
+            self.get_typed::<WorkerRecord>(keys.iter().map(|key| KeyKind::Worker.key(key)).collect()),
+            self.get_all::<SessionRecord>(&keys),
+            self.filter_live_sessions(ids.iter().cloned().collect()),
+        )
+        .await?;
+
+        let mut workers = Vec::new();
+        for ((id, record), session) in ids.into_iter().zip(records).zip(sessions) {
+            if let (Some(record), Some(session)) = (record, session)
+                && live.contains(&id)
+            {
+                workers.push(LiveWorker {
+                    session: id,
+                    name: session.name,
+                    tags: record.tags,
+                    capabilities: session.capabilities.unwrap_or_default(),
+                });
+            }
+        }
+        Ok(workers)
+    }
+
+    /// Finds the ready tasks whose last worker has been lost, by tag. Unless one has been, this is a single scan.
+    #[boxed]
+    pub async fn unserved_tasks(&self) -> Result<Vec<UnservedTasks>> {
+        let entries = self.scan_all(KeyKind::Vacancy.entries_under(Vacancy::FOLDER)).await?;
+        if entries.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let workers = self.workers().await?;
+        let is_covered = |vacancy: &Vacancy| {
+            workers
+                .iter()
+                .any(|worker| worker.takes(slice::from_ref(&vacancy.tag), &vacancy.capabilities))
+        };
+        let stored = self.get_typed::<Vacancy>(record_keys(&entries)).await?;
+        let mut vacancies: Vec<_> = stored
+            .into_iter()
+            .flatten()
+            .filter(|vacancy| !is_covered(vacancy))
+            .collect();
+        // A task with several tags is counted once, under the worker that it lost last.
+        vacancies.sort_by_key(|vacancy| Reverse(vacancy.since));
+
+        let mut counted = HashSet::new();
+        let mut unserved = Vec::new();
+        for vacancy in vacancies {
+            let mut ready = self.tasks().list(&filter_for(&vacancy, &[TaskStatus::Pending])).await?;
+            ready.items.retain(|task| {
+                vacancy.has_capabilities_for(task)
+                    && !workers.iter().any(|worker| worker.takes(&task.tags, &task.requires))
+                    // A team that has stopped says so itself, and how to continue.
+                    && !task.facts().is_part_of_run()
+                    && counted.insert(task.key.clone())
+            });
+
+            let oldest = ready
+                .items
+                .iter()
+                .map(|task| task.created_at.max(task.not_before.unwrap_or(0)))
+                .min();
+            if let Some(oldest) = oldest
+                && !self.has_stand_in(&vacancy, &workers).await?
+            {
+                unserved.push(UnservedTasks {
+                    count: ready.items.len(),
+                    is_partial: ready.cursor.is_some(),
+                    since: oldest.max(vacancy.since),
+                    vacancy,
+                });
+            }
+        }
+        Ok(unserved)
+    }
+
+    /// Returns whether an agent without recorded tags, such as a coding agent, is working on a vacancy's tasks.
+    async fn has_stand_in(&self, vacancy: &Vacancy, workers: &[LiveWorker]) -> Result<bool> {
+        let claimed = filter_for(vacancy, &[TaskStatus::Claimed, TaskStatus::InProgress]);
+        let has_worker = |task: &Task| {
+            workers
+                .iter()
+                .any(|worker| task.session.as_ref() == Some(&worker.session))
+        };
+        Ok(!self.tasks().list(&claimed).await?.items.iter().all(has_worker))
+    }
+}
+
+fn filter_for(vacancy: &Vacancy, statuses: &[TaskStatus]) -> TaskFilter {
+    TaskFilter {
+        statuses: statuses.to_vec(),
+        tags: Vec::from_iter((vacancy.tag != ANY_TAG).then(|| vacancy.tag.clone())),
+        limit: FETCH_PAGE_SIZE,
+        ..TaskFilter::default()
+    }
+}

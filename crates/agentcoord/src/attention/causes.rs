@@ -1,0 +1,101 @@
+//! Recognizes errors that have the same cause, although their texts differ in IDs, numbers and addresses.
+
+/// How many words of an error identify its cause.
+const MAX_WORDS: usize = 40;
+/// A word of this length is taken for a random ID, unless it's the first, which is usually the error's type.
+const ID_CHARS: usize = 20;
+/// A shorter pattern would be too likely to match some later, unrelated error.
+const MIN_PATTERN_CHARS: usize = 16;
+const WILDCARD: &str = "*";
+
+/// Returns whether an error contains `pattern`, ignoring case and spacing. A `*` in the pattern matches any text.
+#[must_use]
+pub fn error_matches(error: &str, pattern: &str) -> bool {
+    let normalize = |text: &str| text.to_lowercase().split_whitespace().collect::<Vec<_>>().join(" ");
+    let (error, pattern) = (normalize(error), normalize(pattern));
+    let rest = pattern
+        .split(WILDCARD)
+        .try_fold(error.as_str(), |rest, part| Some(rest.split_once(part)?.1));
+    rest.is_some()
+}
+
+/// Returns a text that's the same for all errors with this one's cause.
+pub(super) fn identify(error: &str) -> String {
+    let mask = |(index, word): (usize, _)| {
+        if is_variable(word) || (index > 0 && str::len(word) >= ID_CHARS) {
+            WILDCARD
+        } else {
+            word
+        }
+    };
+    words(error).enumerate().map(mask).collect::<Vec<_>>().join(" ")
+}
+
+fn words(error: &str) -> impl Iterator<Item = &str> {
+    error.split_whitespace().take(MAX_WORDS)
+}
+
+fn is_variable(word: &str) -> bool {
+    word.contains(|character: char| character.is_ascii_digit() || "/@\\".contains(character))
+}
+
+/// Returns what errors with one cause have in common, with a `*` for each word that differs.
+pub(super) fn merge<'a>(mut errors: impl Iterator<Item = &'a str>) -> String {
+    let mut common: Vec<&str> = words(errors.next().unwrap_or_default()).collect();
+    for error in errors {
+        for (kept, word) in common.iter_mut().zip(words(error)) {
+            if *kept != word {
+                *kept = WILDCARD;
+            }
+        }
+    }
+    common.join(" ")
+}
+
+/// Returns enough of the start of a pattern to tell it from `others`, or else all of it.
+pub(super) fn shorten<'a>(pattern: &'a str, others: &[&str]) -> &'a str {
+    let mut starts = pattern.match_indices(' ').map(|(end, _)| &pattern[..end]);
+    let is_enough =
+        |start: &&str| start.len() >= MIN_PATTERN_CHARS && !others.iter().any(|other| error_matches(other, start));
+    starts.find(is_enough).unwrap_or(pattern)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CAUSES: [[&str; 2]; 5] = [
+        [
+            "anthropic.APIStatusError: Error code: 529 - {'message': 'Overloaded', 'request_id': 'req_011CRk'}",
+            "anthropic.APIStatusError: Error code: 529 - {'message': 'Overloaded', 'request_id': 'req_qWeRtYuIoPaSdFgHjK'}",
+        ],
+        [
+            "anthropic.APIStatusError: Error code: 400 - prompt is too long: 210034 tokens",
+            "anthropic.APIStatusError: Error code: 400 - prompt is too long: 340000 tokens",
+        ],
+        [
+            "no mailbox for a@example.com\nat https://example.com/a",
+            "no mailbox for b@example.com\r\n  at https://example.com/b",
+        ],
+        ["KeyError: 'currency'", "KeyError: 'currency'"],
+        ["KeyError: 'größe'", "KeyError: 'größe'"],
+    ];
+
+    #[test]
+    fn each_cause_gets_a_pattern_that_matches_only_its_own_errors() {
+        for own in CAUSES {
+            let others: Vec<&str> = CAUSES.into_iter().filter(|cause| *cause != own).flatten().collect();
+            let merged = merge(own.into_iter());
+            let pattern = shorten(&merged, &others);
+
+            for error in CAUSES.concat() {
+                assert_eq!(identify(error) == identify(own[0]), own.contains(&error), "{error}");
+                assert_eq!(
+                    error_matches(error, pattern),
+                    own.contains(&error),
+                    "{pattern} in {error}"
+                );
+            }
+        }
+    }
+}
