@@ -52,6 +52,8 @@ pub(crate) struct SuspectView {
 struct HungTaskView {
     id: String,
     title: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    step: Option<String>,
     last_progress: Stamp,
 }
 
@@ -60,6 +62,7 @@ impl From<HungTask> for HungTaskView {
         Self {
             id: task.key,
             title: task.title,
+            step: task.step,
             last_progress: Stamp(task.last_progress),
         }
     }
@@ -112,6 +115,14 @@ fn add_row(grid: &mut Grid, tone: Tone, agent: &AgentView, verdict: &'static str
     grid.row(tone, cells).about("agents show", &agent.name, verdict);
 }
 
+impl View {
+    fn has_hung_process(&self) -> bool {
+        // Nobody could clear an alert about a process that's gone, or that may be.
+        let has_frozen_process = self.expired.iter().any(|item| item.process == ProcessState::Running);
+        has_frozen_process || !self.items.is_empty()
+    }
+}
+
 impl Render for View {
     fn table(&self, page: &mut Page) {
         let none = format!(
@@ -123,14 +134,27 @@ impl Render for View {
             page.rows(),
             "agentcoord hung | less",
         );
+
+        for task in self.items.iter().flat_map(|item| &item.tasks).take(page.rows() / 2) {
+            let step = task
+                .step
+                .as_ref()
+                .map(|step| format!(" from `{step}`"))
+                .unwrap_or_default();
+            page.hint(
+                &format!("To run it again{step}"),
+                &format!("agentcoord tasks release {}", task.id),
+            );
+        }
+        if self.has_hung_process() {
+            page.hint("To stop an agent", "agentcoord agents evict NAME --kill -m WHY");
+        }
     }
 
     items!(|item| item.agent.id.clone());
 
     fn exit(&self) -> Exit {
-        // Nobody could clear an alert about a process that's gone, or that may be.
-        let has_frozen_process = self.expired.iter().any(|item| item.process == ProcessState::Running);
-        if self.check && (has_frozen_process || !self.items.is_empty()) {
+        if self.check && self.has_hung_process() {
             Exit::CheckFailed
         } else {
             Exit::Done

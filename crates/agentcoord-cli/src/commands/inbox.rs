@@ -8,7 +8,8 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::inbox::read_inbox;
-use crate::output::needs::{self, NeedView};
+use crate::output::inbox::{self, Inbox, IncidentView};
+use crate::output::needs::NeedView;
 use crate::output::{Page, Render, items};
 
 /// Whether to check or to show the inbox.
@@ -22,21 +23,33 @@ pub(crate) struct Args {
 
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
-    items: Vec<NeedView>,
-    #[serde(skip_serializing_if = "needs::is_complete")]
+    items: Vec<Item>,
+    #[serde(skip_serializing_if = "inbox::is_complete")]
     omitted: Omitted,
+    #[serde(skip)]
+    inbox: Inbox,
     #[serde(skip)]
     check: bool,
     #[serde(skip)]
     is_for_agent: bool,
 }
 
+#[derive(Debug, Serialize)]
+#[serde(untagged)]
+enum Item {
+    Need(Box<NeedView>),
+    Incident(IncidentView),
+}
+
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        needs::add_table(page, &self.items, self.omitted, page.rows(), self.is_for_agent);
+        self.inbox.print(page, usize::MAX, self.is_for_agent);
     }
 
-    items!(|need| need.id.clone());
+    items!(|item| match item {
+        Item::Need(need) => need.id.clone(),
+        Item::Incident(incident) => incident.id.clone(),
+    });
 
     fn exit(&self) -> Exit {
         if self.check && !self.items.is_empty() {
@@ -48,10 +61,14 @@ impl Render for View {
 }
 
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let (items, omitted) = read_inbox(context).await?;
+    let inbox = read_inbox(context).await?;
+    let needs = inbox.needs.iter().map(|need| Item::Need(Box::new(need.clone())));
     Ok(View {
-        items,
-        omitted,
+        items: needs
+            .chain(inbox.incidents.iter().cloned().map(Item::Incident))
+            .collect(),
+        omitted: inbox.omitted,
+        inbox,
         check: args.check,
         is_for_agent: is_agent(context.settings()),
     })

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord::attention::{Backlog, Omitted};
+use agentcoord::attention::Omitted;
 use agentcoord::core::agent::Agent;
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::outage::name_server;
@@ -29,16 +29,18 @@ use crate::error::CliError;
 use crate::events::{self};
 use crate::exit::Exit;
 use crate::operations::agents::is_merge_queue;
-use crate::operations::blocked::{Blocks, find_blocks, view_needs};
-use crate::operations::runs::{list_unfinished_runs, settle_reviews};
-use crate::output::needs::{self, NeedView};
+use crate::operations::blocked::Blocks;
+use crate::operations::inbox::{Survey, survey};
+use crate::operations::runs::list_unfinished_runs;
+use crate::output::inbox::{self, Inbox, IncidentView};
+use crate::output::needs::NeedView;
 use crate::output::text::{brief_list, count, join_nonempty, task_label};
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, render, stdout_is_terminal, write};
 use crate::process::{Signals, StopConditions};
 
 /// The rows to reserve for the totals and the spacing around them.
 const RESERVED_ROWS: usize = 6;
-/// This many agents are always shown, even if that overflows a small screen.
+/// A list of agents has at least this many rows, even if that overflows a small screen.
 const MIN_AGENT_ROWS: usize = 3;
 const MAX_LISTED_BRANCHES: usize = 6;
 const MAX_LISTED_WAITS: usize = 3;
@@ -60,8 +62,12 @@ pub(crate) struct Args {
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
     needs: Vec<NeedView>,
-    #[serde(skip_serializing_if = "needs::is_complete")]
+    #[serde(skip_serializing_if = "inbox::is_complete")]
     omitted: Omitted,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    incidents: Vec<IncidentView>,
+    #[serde(skip)]
+    inbox: Inbox,
     agents: Vec<AgentView>,
     /// The processes that have recently lost their sessions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -107,7 +113,7 @@ struct Audit {
 }
 
 #[derive(Debug, Serialize)]
-struct Locks {
+pub(crate) struct Locks {
     held: usize,
     /// How many of those AgentCoord has taken for itself.
     #[serde(skip)]
@@ -122,7 +128,7 @@ struct Locks {
 
 impl Locks {
     /// Counts the agents' locks. `waiting` is the backend's count of the requests that are queued for one.
-    fn count(agents: &[Agent], blocks: &Blocks, waiting: u64) -> Self {
+    pub(crate) fn count(agents: &[Agent], blocks: &Blocks, waiting: u64) -> Self {
         let held_paths = || agents.iter().flat_map(|agent| &agent.locks);
         let queued_landings = agents
             .iter()
@@ -149,21 +155,24 @@ impl Render for View {
     fn table(&self, page: &mut Page) {
         // Items that need a person get at most half of the rows that the totals leave, and agents get the rest.
         let mut rows = page.screen().saturating_sub(self.count_reserved_rows());
-        if !self.needs.is_empty() {
+        if self.inbox.len() > 0 {
             let max_rows = (rows / 2).max(1);
             let before = page.len();
-            needs::add_table(page, &self.needs, self.omitted, max_rows, self.is_for_agent);
+            self.inbox.print(page, max_rows, self.is_for_agent);
             page.gap();
             rows = rows.saturating_sub(page.len() - before);
         }
 
         page.line(format!("agents  {}", view::summarize_states(&self.agents)));
-        page.grid(
-            view::build_grid(&self.agents),
-            rows.max(MIN_AGENT_ROWS),
-            "agentcoord agents",
-        );
-        page.gap();
+        // The agents mustn't push an incident off the screen.
+        if self.inbox.rows.is_empty() || rows >= MIN_AGENT_ROWS {
+            page.grid(
+                view::build_grid(&self.agents),
+                rows.max(MIN_AGENT_ROWS),
+                "agentcoord agents",
+            );
+            page.gap();
+        }
 
         self.render_totals(page);
     }
@@ -333,22 +342,20 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
     let unprotected = tokio::task::spawn_blocking(move || find_gaps(&settings));
 
     let store = context.store().await?;
-    let agents = store.agents();
     let connection = context.connection().await?;
-    let (agents, backlog, mut state, (progress, waiting)) = loop {
-        let (agents, backlog, state, progress) = tokio::try_join!(
-            biased;
-            agents.list(false),
-            Backlog::read(&store),
-            store.state(),
-            GraphProgress::read_with_waiting(&store),
-        )?;
-
-        // Ending a session releases its locks and tasks, so read everything again if any were evicted.
-        if !connection.evict_ended(&agents).await {
-            break (agents, backlog, state, progress);
-        }
-    };
+    let read_tasks =
+        async || Ok::<_, CliError>(tokio::try_join!(biased; store.state(), GraphProgress::read_with_waiting(&store))?);
+    let (survey, tasks) = tokio::try_join!(biased; survey(context), read_tasks())?;
+    let (mut state, (progress, mut waiting)) = if survey.has_evicted { read_tasks().await? } else { tasks };
+    let Survey {
+        inbox,
+        agents,
+        blocks,
+        expired,
+        ..
+    } = survey;
+    // The inbox already has the tasks that are waiting for an approval.
+    waiting.retain(|task| WaitView::from_task(task).is_some_and(|wait| wait.approval.is_none()));
 
     let serving = &connection.opened().await?.serving;
     context.invocation().report_redis_risks(connection).await?;
@@ -366,11 +373,6 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
     landing.retain(|landing| !landing.is_reported);
 
     let stuck_after = context.settings().duration(STUCK_AFTER);
-    let expired = backlog.expired().to_vec();
-    let omitted = backlog.omitted();
-    let (needs, reviews) = settle_reviews(context, backlog.into_needs(&store, &agents, stuck_after).await?).await?;
-    let blocks = find_blocks(&store, &agents).await?;
-
     let lock_waiters = u64::try_from(state.counts.lock_waiters).unwrap_or(0);
     let locks = Locks::count(&agents, &blocks, lock_waiters);
 
@@ -391,8 +393,10 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
         waits: describe_waits(&waiting),
         progress,
         machine: BuildQueue::new(context.settings()).usage().await,
-        needs: view_needs(&needs, &blocks, &reviews),
-        omitted,
+        needs: inbox.needs.clone(),
+        omitted: inbox.omitted,
+        incidents: inbox.incidents.clone(),
+        inbox,
         locks,
         expired_summary: view::summarize_expired(&expired),
         expired: expired.into_iter().map(ExpiredView::from).collect(),

@@ -10,6 +10,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use agentcoord::attention::BacklogReader;
 use agentcoord::core::boxed;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::{RETAINED, RETENTION};
@@ -34,6 +35,8 @@ pub(crate) struct Context {
     invocation: Invocation,
     options: Options,
     notes: Arc<Notes>,
+    /// Spares a live view from rereading every request and failure.
+    pub(crate) backlog: BacklogReader,
     /// Builds the clap definition, for help and completions.
     pub(crate) command_line: fn() -> clap::Command,
 }
@@ -53,6 +56,7 @@ impl Context {
             invocation,
             options,
             notes,
+            backlog: BacklogReader::default(),
             command_line,
         }
     }

@@ -1,23 +1,77 @@
-//! Reads what needs a person, for `inbox` and the dashboard.
+//! Reads what needs a person.
 
-use agentcoord::attention::{Backlog, Omitted};
+use agentcoord::attention::{FailureGroup, Need, list_incidents};
+use agentcoord::core::agent::Agent;
+use agentcoord::core::boxed;
+use agentcoord::expired::ExpiredProcess;
 use agentcoord::settings::keys::STUCK_AFTER;
 
-use super::blocked::{find_blocks, view_needs};
+use super::blocked::{Blocks, find_blocks, view_needs};
 use super::runs::settle_reviews;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::needs::NeedView;
+use crate::output::inbox::Inbox;
 
-/// Also returns how many older needs were left out.
-pub(crate) async fn read_inbox(context: &Context) -> Result<(Vec<NeedView>, Omitted), CliError> {
+/// The inbox, and what it was made from.
+pub(crate) struct Survey {
+    pub(crate) inbox: Inbox,
+    /// In the same order as the inbox's.
+    pub(crate) needs: Vec<Need>,
+    pub(crate) failures: Vec<FailureGroup>,
+    pub(crate) agents: Vec<Agent>,
+    pub(crate) blocks: Blocks,
+    pub(crate) expired: Vec<ExpiredProcess>,
+    /// Whether it has ended a dead process's session, which outdates anything that was read meanwhile.
+    pub(crate) has_evicted: bool,
+}
+
+pub(crate) async fn read_inbox(context: &Context) -> Result<Inbox, CliError> {
+    Ok(survey(context).await?.inbox)
+}
+
+#[boxed]
+pub(crate) async fn survey(context: &Context) -> Result<Survey, CliError> {
+    let connection = context.connection().await?;
     let store = context.store().await?;
-    let (agents, backlog) = tokio::try_join!(biased; store.agents().list(false), Backlog::read(&store))?;
+    let stuck_after = context.settings().duration(STUCK_AFTER);
+
+    let mut has_evicted = false;
+    let (agents, backlog, incidents) = loop {
+        let (agents, backlog, incidents) = tokio::try_join!(
+            biased;
+            store.agents().list(false),
+            context.backlog.read(&store),
+            list_incidents(connection, stuck_after),
+        )?;
+        // If the only worker has crashed, no other process is left to notice.
+        if !connection.evict_ended(&agents).await {
+            break (agents, backlog, incidents);
+        }
+        has_evicted = true;
+    };
 
     let omitted = backlog.omitted();
-    let stuck_after = context.settings().duration(STUCK_AFTER);
+    let failures = backlog.failure_groups().to_vec();
+    let expired = backlog.expired().to_vec();
     let (needs, reviews) = settle_reviews(context, backlog.into_needs(&store, &agents, stuck_after).await?).await?;
     let blocks = find_blocks(&store, &agents).await?;
 
-    Ok((view_needs(&needs, &blocks, &reviews), omitted))
+    let mut views = view_needs(&needs, &blocks, &reviews);
+    for view in &mut views {
+        if let Some(quietest) = view.hung_tasks.get(..1)
+            && let Some(task) = store.task_records(quietest).await?.pop().flatten()
+        {
+            view.step = store.running_step(&task).await?;
+        }
+    }
+
+    Ok(Survey {
+        inbox: Inbox::new(views, omitted, &incidents, &failures),
+        needs,
+        failures,
+        agents,
+        blocks,
+        expired,
+        has_evicted,
+    })
 }

@@ -7,6 +7,7 @@
 mod fact;
 mod fitting;
 pub(crate) mod grid;
+pub(crate) mod inbox;
 pub(crate) mod json;
 mod label;
 pub(crate) mod live;

@@ -1,11 +1,9 @@
-//! Describes what needs a person, as sentences, a table and JSON. `inbox`, `status` and notifications share this view.
+//! Describes one thing that needs a person, as sentences and JSON.
 
-use agentcoord::attention::{BlockedTask, HungAgent, Need, NeedKind, Omitted, Reason, UnfinishedTask};
+use agentcoord::attention::{BlockedTask, HungAgent, Need, NeedKind, Reason, UnfinishedTask};
 use agentcoord::core::lock::LockPath;
 use serde::{Serialize, Serializer};
 
-use super::Label;
-use super::grid::Grid;
 use super::page::Page;
 use super::text::{brief, count, task_label};
 use super::tone::Tone;
@@ -14,7 +12,7 @@ use crate::clock::{Stamp, ago};
 /// How many blocked tasks a description names.
 const MAX_NAMED_TASKS: usize = 5;
 /// How many rows a question gets, however many there are.
-const QUESTION_ROWS: usize = 4;
+pub(super) const QUESTION_ROWS: usize = 4;
 
 /// One thing that needs a person, in words.
 #[derive(Clone, Debug, Serialize)]
@@ -36,7 +34,13 @@ pub(crate) struct NeedView {
     pub(crate) question: Option<(String, String)>,
     /// The state of the approval, thread, task or agent, which determines what a person can do with it.
     #[serde(skip)]
-    state: &'static str,
+    pub(super) state: &'static str,
+    /// The tasks whose handlers are hung, quietest first.
+    #[serde(skip)]
+    pub(crate) hung_tasks: Vec<String>,
+    /// The step that the quietest of those is in.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) step: Option<String>,
     pub(crate) since: Stamp,
     /// Where to find an agent that's waiting in its terminal.
     #[serde(rename = "place", skip_serializing_if = "Option::is_none")]
@@ -47,7 +51,7 @@ pub(crate) struct NeedView {
     task: Option<BlockedTask>,
     /// The tasks that can't start until this is resolved.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    blocks: Vec<BlockedTask>,
+    pub(super) blocks: Vec<BlockedTask>,
     /// The agents that are blocked on this agent's locks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     blocked_agents: Vec<String>,
@@ -166,6 +170,11 @@ impl From<&Need> for NeedView {
             branch: None,
             review: None,
             question,
+            hung_tasks: match &need.reason {
+                Reason::Stuck(agent) => agent.tasks.clone(),
+                _ => Vec::new(),
+            },
+            step: None,
             state: subject_state(&need.reason),
             since: Stamp(need.since),
             location: location.map(ToString::to_string),
@@ -175,133 +184,6 @@ impl From<&Need> for NeedView {
             blocked_agents: Vec::new(),
         }
     }
-}
-
-/// Adds a table of at most `max_rows` needs to the page, followed by the commands that resolve them.
-pub(crate) fn add_table(page: &mut Page, needs: &[NeedView], omitted: Omitted, max_rows: usize, is_for_agent: bool) {
-    // A row would cut a question short, so a terminal shows those above the table.
-    let (questions, rows): (Vec<&NeedView>, Vec<&NeedView>) = needs
-        .iter()
-        .partition(|need| page.is_terminal() && need.question.is_some());
-    add_questions(page, &questions, max_rows);
-
-    let mut grid = build_grid(&rows);
-    if questions.is_empty() {
-        grid = grid.or_line("nothing needs your attention");
-    } else if !rows.is_empty() {
-        page.gap();
-    }
-    page.grid(grid, max_rows, "agentcoord inbox");
-    add_omitted(page, omitted);
-
-    let shown = &rows[..rows.len().min(max_rows)];
-    add_hints(page, shown, is_for_agent);
-}
-
-/// Shows as many questions as fit into about `max_rows` rows, and counts the rest.
-fn add_questions(page: &mut Page, questions: &[&NeedView], max_rows: usize) {
-    let max_questions = (max_rows / QUESTION_ROWS).max(1);
-    for need in questions.iter().take(max_questions) {
-        need.add_question(page, max_rows / questions.len());
-    }
-    if questions.len() > max_questions {
-        let more = count((questions.len() - max_questions) as u64, "more question");
-        page.toned(Tone::Faint, format!("{more}: agentcoord board"));
-    }
-}
-
-fn build_grid(needs: &[&NeedView]) -> Grid {
-    let header = [
-        Label::Id("ID"),
-        Label::Plain("NEEDS YOU"),
-        Label::Agent("AGENT"),
-        Label::Subject("WHAT"),
-        Label::Plain("SINCE"),
-        Label::Plain("EXPIRES"),
-        Label::Plain("WHERE"),
-    ];
-    let mut grid = Grid::new(header).prose(["WHAT", "WHERE"]);
-    for need in needs {
-        add_row(&mut grid, need);
-    }
-    grid
-}
-
-/// Says how many older needs weren't read, and which commands list them.
-fn add_omitted(page: &mut Page, omitted: Omitted) {
-    for (number, noun, command) in [
-        (omitted.questions, "older question", "agentcoord board"),
-        (
-            omitted.failures,
-            "older failure",
-            "agentcoord tasks --status failed --status dead",
-        ),
-    ] {
-        if number > 0 {
-            page.toned(
-                Tone::Faint,
-                format!("{} not shown: {command}", count(number as u64, noun)),
-            );
-        }
-    }
-}
-
-/// Adds the commands that resolve these needs: those for each review, and then one for each other kind of need.
-fn add_hints(page: &mut Page, needs: &[&NeedView], is_for_agent: bool) {
-    let review_steps: Vec<_> = needs
-        .iter()
-        .flat_map(|need| &need.review)
-        .flat_map(|review| &review.steps)
-        .collect();
-    let others = needs.iter().filter(|need| need.branch.is_none());
-
-    // Needs are sorted by kind, so any duplicates are next to each other.
-    let mut kinds: Vec<NeedKind> = others.map(|need| need.kind).collect();
-    kinds.dedup_by_key(|kind| resolution_hint(*kind));
-    // A model tends to run whichever command it's shown, and only people may vote.
-    if is_for_agent {
-        kinds.retain(|kind| *kind != NeedKind::Approval);
-    }
-
-    if !kinds.is_empty() || !review_steps.is_empty() {
-        page.gap();
-    }
-    for (purpose, command) in review_steps {
-        page.hint(purpose, command);
-    }
-    for kind in kinds {
-        page.hint(hint_label(kind), resolution_hint(kind));
-    }
-}
-
-/// Whether nothing was left out of the list.
-pub(crate) fn is_complete(omitted: &Omitted) -> bool {
-    *omitted == Omitted::default()
-}
-
-fn add_row(grid: &mut Grid, need: &NeedView) {
-    // An agent's ID is its name, which already has a column.
-    let is_about_agent = matches!(
-        need.kind,
-        NeedKind::Prompt | NeedKind::TurnOver | NeedKind::Silent | NeedKind::Stuck
-    );
-    let cells = [
-        if is_about_agent { String::new() } else { need.id.clone() },
-        need.label().to_owned(),
-        need.agent.clone().unwrap_or_default(),
-        need.description.clone(),
-        ago(need.since),
-        need.expires_at.map(Stamp::ahead).unwrap_or_default(),
-        need.location.clone().unwrap_or_default(),
-    ];
-    let tone = match need.kind {
-        _ if need.branch.is_some() => Tone::Warn,
-        NeedKind::Approval => Tone::Warn,
-        _ => Tone::Bad,
-    };
-
-    grid.row(tone, cells)
-        .about(show_command(need.kind), &need.id, need.state);
 }
 
 fn json_name(kind: NeedKind) -> &'static str {
@@ -328,31 +210,6 @@ pub(crate) fn show_command(kind: NeedKind) -> &'static str {
         NeedKind::Question => "board show",
         NeedKind::Prompt | NeedKind::TurnOver | NeedKind::Silent | NeedKind::Stuck => "agents show",
         NeedKind::FailedTask | NeedKind::BlockingTask | NeedKind::OrphanedTask => "tasks show",
-    }
-}
-
-fn hint_label(kind: NeedKind) -> &'static str {
-    match kind {
-        NeedKind::Approval => "To decide",
-        NeedKind::Question => "To answer",
-        NeedKind::Prompt | NeedKind::TurnOver => "If an agent is waiting",
-        NeedKind::FailedTask => "If a task failed",
-        NeedKind::BlockingTask | NeedKind::OrphanedTask => "If a task is blocked",
-        NeedKind::Silent => "If an agent is silent",
-        NeedKind::Stuck => "If an agent is stuck",
-    }
-}
-
-fn resolution_hint(kind: NeedKind) -> &'static str {
-    match kind {
-        NeedKind::Approval => "agentcoord approve ID, or reject ID -m WHY",
-        NeedKind::Question => "agentcoord board reply ID TEXT, or board resolve ID",
-        NeedKind::Prompt | NeedKind::TurnOver => "answer in its terminal; in tmux: tmux switch-client -t PANE",
-        NeedKind::FailedTask => "agentcoord tasks retry ID, or tasks cancel ID",
-        NeedKind::BlockingTask => "agentcoord tasks retry ID, or cancel the tasks that depend on it: agentcoord tasks",
-        NeedKind::OrphanedTask => "agentcoord tasks retry ID to run it without the deleted task, or tasks cancel ID",
-        NeedKind::Silent => "agentcoord agents evict AGENT --kill -m WHY",
-        NeedKind::Stuck => "agentcoord agents tell AGENT TEXT, agents leave AGENT, or agents evict AGENT --kill -m WHY",
     }
 }
 

@@ -179,7 +179,7 @@ impl Page {
     }
 
     /// Adds a statement followed by a suggested command, or by its equivalent in this interface.
-    fn suggest_command(&mut self, fact: &str, command: &str) {
+    pub(super) fn suggest_command(&mut self, fact: &str, command: &str) {
         let action = self
             .translate_command
             .map_or_else(|| command.to_owned(), |translate| translate(command));

@@ -75,6 +75,19 @@ impl Chromium {
         answer["value"].take()
     }
 
+    /// Taps twice where an element is now, whatever the first tap brings there.
+    pub(crate) fn double_tap(&self, path: &str) {
+        self.scroll_to(path);
+        let target = json!({"element-6066-11e4-a52e-4f735466cecf": self.find(path)});
+        let [down, up] = ["pointerDown", "pointerUp"].map(|kind| json!({"type": kind, "button": 0}));
+        let aim = json!({"type": "pointerMove", "origin": target, "x": 0, "y": 0});
+        let actions = json!([aim, down, up, {"type": "pause", "duration": 600}, down, up]);
+        self.call(
+            "/actions",
+            &json!({"actions": [{"type": "pointer", "id": "finger", "actions": actions}]}),
+        );
+    }
+
     /// Opens an address.
     pub(crate) fn visit(&self, address: &str) {
         self.call("/url", &json!({"url": address}));

@@ -14,6 +14,7 @@ mod project;
 #[path = "../it/recorder.rs"]
 mod recorder;
 mod run;
+mod service;
 mod steering;
 mod story;
 #[path = "../it/terminal.rs"]

@@ -315,11 +315,36 @@ fn person_without_an_id_sees_each_request_in_full_and_decides() {
     let rejected = person.typing("y\nNot on a Friday\nn", &["reject"]);
 
     let position = |text: &str| approved.stderr.find(text).unwrap();
-    assert!(position("+the first change") < position("Approve it?"));
-    assert!(rejected.stdout.contains("Not on a Friday") && !rejected.stderr.contains("first"));
+    assert!(position("+the first change") < position("1 of 3"));
+    assert!(rejected.stdout.contains("rejected") && !rejected.stderr.contains("first"));
     for (status, name) in [("approved", "first"), ("rejected", "second"), ("pending", "third")] {
         let listed = person.data(&["approvals", "--status", status]);
         assert_eq!(listed["items"][0]["description"], name);
     }
     assert_eq!(person.agent("ann").typing("y", &["approve"]).exit, 5);
+}
+
+#[test]
+fn one_pass_approves_rejects_skips_and_quits() {
+    let repository = Repository::new();
+    let person = repository.terminal();
+    let request = |name| {
+        person
+            .agent("ann")
+            .run(&["-o", "id", "approvals", "request", "send", name])
+            .stdout
+    };
+    let ids = ["first", "second", "third", "fourth", "fifth"].map(request);
+
+    let asked = person.typing("what\na\nr\nToo rude\ns\nq", &["approve", "-m", "Looks good"]);
+
+    assert!(
+        asked.stderr.contains("4 of 5") && !asked.stderr.contains("fifth"),
+        "{}",
+        asked.stderr
+    );
+    let shown = ids.map(|id| person.data(&["approvals", "show", id.trim()])["approval"].take());
+    let statuses = shown.each_ref().map(|approval| approval["status"].as_str().unwrap());
+    assert_eq!(statuses, ["approved", "rejected", "pending", "pending", "pending"]);
+    assert_eq!(shown[1]["votes"][0]["note"], "Too rude");
 }

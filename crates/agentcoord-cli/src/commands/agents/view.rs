@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use agentcoord::activity::{Activity, WaitingFor};
-use agentcoord::core::agent::{Agent, AgentState};
+use agentcoord::core::agent::{ANY_TAG, Agent, AgentState};
 use agentcoord::expired::ExpiredProcess;
 use agentcoord::location::AgentLocation;
 use agentcoord::process::Liveness;
@@ -209,10 +209,15 @@ impl From<ExpiredProcess> for ExpiredView {
 
 const MAX_NAMED_EXPIRED: usize = 3;
 
-/// Names the expired processes in one line, if there are any.
+/// Names the expired processes that may still be running, apart from those that the inbox has.
 pub(crate) fn summarize_expired(expired: &[ExpiredProcess]) -> Option<String> {
     let names: Vec<&str> = expired
         .iter()
+        .filter(|process| match process.liveness {
+            Liveness::Alive => !process.has_name,
+            Liveness::Dead => false,
+            Liveness::Unknown => true,
+        })
         .map(|process| process.suspect.agent.name.as_str())
         .collect();
     (!names.is_empty()).then(|| {
@@ -328,7 +333,12 @@ pub(crate) fn build_grid(agents: &[AgentView]) -> Grid {
     grid
 }
 
-pub(super) fn print_details(agent: &AgentView, page: &mut Page) {
+pub(super) fn print_details(agent: &AgentView, worker_tags: &[String], page: &mut Page) {
+    let takes = if worker_tags.iter().any(|tag| tag == ANY_TAG) {
+        Some("any task".to_owned())
+    } else {
+        join_nonempty(worker_tags).map(|tags| format!("tasks tagged {tags}"))
+    };
     // These two are often the same, because `doing` falls back to `working_on`.
     let working_on = if agent.working_on == agent.doing {
         None
@@ -359,6 +369,7 @@ pub(super) fn print_details(agent: &AgentView, page: &mut Page) {
         (Label::Plain("busy for"), busy_for),
         (Label::Plain("waits for"), agent.waiting_for.clone()),
         (Label::Plain("blocked by"), blocked_by),
+        (Label::Plain("takes"), takes),
         (Label::Plain("can"), join_nonempty(&agent.capabilities)),
         (Label::Plain("locks"), join_nonempty(&agent.locks)),
         (Label::Plain("tasks"), Some(agent.tasks.to_string())),

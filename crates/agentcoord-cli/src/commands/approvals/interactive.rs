@@ -9,9 +9,9 @@ use super::vote::{View, VoteArgs, cast_votes, to_command};
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{self, Page};
+use crate::output::{self, Page, text};
 
-/// Casts a vote on each request that the person says yes to.
+/// Asks for a verdict on each request. A plain yes means `verdict`, and `note` only goes with that one.
 ///
 /// # Errors
 /// `USAGE` without a terminal, or the same as [`cast_votes`].
@@ -37,32 +37,45 @@ pub(super) async fn ask_and_vote(
     }
 
     let mut items = Vec::new();
-    for request in waiting {
+    let total = waiting.len();
+    for (number, request) in (1..).zip(waiting) {
         // Someone else may have decided it while an earlier one was on the screen.
         let detail = find_approval(context, &request.key).await?;
         if detail.approval.status != ApprovalStatus::Pending {
             continue;
         }
         let vote = VoteArgs {
-            ids: vec![request.key],
+            ids: vec![request.key.clone()],
             digest: Some(detail.approval.digest.clone()),
             ..voting.clone()
         };
 
         show_request(context, detail).await?;
-        if !confirm_verdict(context, verdict)? {
-            continue;
-        }
-
-        let note = match &note {
-            None if verdict == Verdict::Reject => input::ask_for_text(context, "Why?")?,
-            note => note.clone(),
+        let chosen = match ask_for_choice(context, verdict, &format!("{number} of {total}"))? {
+            Choice::Vote(chosen) => chosen,
+            Choice::Skip => continue,
+            Choice::Quit => break,
         };
-        if verdict == Verdict::Reject && note.as_deref().is_none_or(str::is_empty) {
+
+        let note = match note.clone().filter(|_| chosen == verdict) {
+            None if chosen == Verdict::Reject => input::ask_for_text(context, "Why?")?,
+            note => note,
+        };
+        if chosen == Verdict::Reject && note.as_deref().is_none_or(str::is_empty) {
             context.note("a rejection needs a reason, so the request is still waiting");
             continue;
         }
-        items.extend(cast_votes(context, verdict, vote, note).await?.items);
+        match cast_votes(context, chosen, vote, note).await {
+            Ok(voted) => {
+                output::write_stderr(&format!("Your vote to {} it has been counted.\n\n", to_command(chosen)));
+                items.extend(voted.items);
+            }
+            // It has expired or been decided while the person was reading.
+            Err(error) if find_approval(context, &request.key).await?.approval.status != ApprovalStatus::Pending => {
+                output::write_stderr(&text::error(&error));
+            }
+            Err(error) => return Err(error),
+        }
     }
     Ok(View { items, was_shown: true })
 }
@@ -86,11 +99,25 @@ async fn show_request(context: &Context, detail: ApprovalDetail) -> Result<(), C
     Ok(())
 }
 
-/// Asks whether to cast the vote. Only an explicit yes counts.
-fn confirm_verdict(context: &Context, verdict: Verdict) -> Result<bool, CliError> {
-    let question = match verdict {
-        Verdict::Approve => "Approve it?",
-        Verdict::Reject => "Reject it?",
-    };
-    Ok(input::confirm(context, question)? == Some(true))
+enum Choice {
+    Vote(Verdict),
+    Skip,
+    Quit,
+}
+
+fn ask_for_choice(context: &Context, if_yes: Verdict, position: &str) -> Result<Choice, CliError> {
+    loop {
+        let answer = input::ask(context, &format!("{position}: [a]pprove, [r]eject, [s]kip or [q]uit?"))?;
+        return Ok(match answer.as_deref() {
+            Some("y" | "yes") => Choice::Vote(if_yes),
+            Some("a" | "approve") => Choice::Vote(Verdict::Approve),
+            Some("r" | "reject") => Choice::Vote(Verdict::Reject),
+            Some("s" | "skip" | "n" | "no" | "") => {
+                output::write_stderr("Skipped. It's still waiting.\n\n");
+                Choice::Skip
+            }
+            Some("q" | "quit") | None => Choice::Quit,
+            Some(_) => continue,
+        });
+    }
 }

@@ -146,7 +146,7 @@ impl ApprovalView {
     }
 
     /// Returns the state, and whether the approval was used.
-    fn describe_status(&self) -> String {
+    pub(super) fn describe_status(&self) -> String {
         let used = if self.consumed { ", used" } else { "" };
         format!("{}{used}", self.status.word())
     }

@@ -14,7 +14,7 @@ use super::signing::{SigningKey, Voter};
 use super::view::ApprovalView;
 use crate::context::{Context, input};
 use crate::error::CliError;
-use crate::output::{Page, Render, Tone, items};
+use crate::output::{Page, Render, items};
 
 /// Help text shared by both commands.
 pub(crate) const PEOPLE_ONLY: &str = "Only people can vote, so this command is refused in an agent's shell. However, \
@@ -67,13 +67,13 @@ pub(crate) struct View {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         for approval in &self.items {
-            page.gap();
             if self.was_shown {
-                page.toned(Tone::Strong, &approval.id);
-            } else {
-                approval.print_action(page);
-                page.gap();
+                page.line(format!("{}  {}", approval.id, approval.describe_status()));
+                continue;
             }
+            page.gap();
+            approval.print_action(page);
+            page.gap();
             approval.print_votes(page);
         }
     }

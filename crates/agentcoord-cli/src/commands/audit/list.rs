@@ -17,31 +17,42 @@ const MIN_PAGE_SIZE: u64 = 200;
 const MAX_PAGE_SIZE: u64 = 12_800;
 
 /// Which entries to list.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
     /// How far back to go: a time (2026-01-31T12:00:00Z) or a duration (2h)
     #[arg(long, value_name = "DURATION|TIME", value_parser = moment::parse_past, allow_hyphen_values = true)]
-    since: Option<Stamp>,
+    pub(crate) since: Option<Stamp>,
     /// Only show entries by this agent or person
     #[arg(long, value_name = "NAME")]
-    agent: Option<String>,
-    /// Only show entries of this type
+    pub(crate) agent: Option<String>,
+    /// Only show entries of this type, such as `rejected`
     #[arg(long = "type", value_name = "TYPE")]
-    decision_type: Option<String>,
+    pub(crate) decision_type: Option<String>,
+    /// Only show entries that contain all these words
+    #[arg(long, value_name = "WORDS")]
+    pub(crate) text: Option<String>,
+    /// Makes a search stop after about this many entries.
+    #[arg(skip)]
+    pub(crate) max_searched: Option<u64>,
     /// Maximum number of entries to show
     #[arg(long, value_name = "N", default_value = "50", value_parser = number::between::<u16>(1, 1000))]
-    limit: u16,
+    pub(crate) limit: u16,
     /// Show older entries, starting from the cursor printed by the previous page
     #[arg(long, value_name = "CURSOR")]
-    cursor: Option<u64>,
+    pub(crate) cursor: Option<u64>,
 }
 
 impl Args {
     /// Builds a coarse filter for the backend, which passes at least every entry that `matches` accepts.
     fn label_filter(&self) -> Sought {
         let since = self.since.map(Stamp::rfc3339);
-        Sought::new(since.as_deref(), self.agent.as_deref(), self.decision_type.as_deref())
+        // These are shown for votes, but a program may also have stored them as types of its own.
+        let kind = self
+            .decision_type
+            .as_deref()
+            .filter(|kind| !["approved", "rejected"].contains(kind));
+        Sought::new(since.as_deref(), self.agent.as_deref(), kind)
     }
 
     fn matches(&self, entry: &EntryView) -> bool {
@@ -57,26 +68,41 @@ impl Args {
         let type_matches = self
             .decision_type
             .as_ref()
-            .is_none_or(|kind| *kind == entry.decision_type);
+            .is_none_or(|kind| *kind == entry.decision_type || kind == entry.display_type());
         // Writers' clocks can differ, so check every entry's time instead of stopping at the first one that's too old.
         let time_matches = self
             .since
             .is_none_or(|since| entry.timestamp().is_none_or(|at| at >= since));
-        agent_matches && type_matches && time_matches
+        agent_matches && type_matches && time_matches && self.text.as_ref().is_none_or(|words| entry.mentions(words))
     }
 }
 
 /// The matching entries, in log order.
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
-    items: Vec<EntryView>,
-    cursor: Option<String>,
+    pub(crate) items: Vec<EntryView>,
+    pub(crate) cursor: Option<String>,
     entries: u64,
     sealed: u64,
 }
 
-impl Render for View {
-    fn table(&self, page: &mut Page) {
+impl View {
+    /// Wraps each entry over several lines, because a row would cut its reason short.
+    fn print_in_full(&self, page: &mut Page) {
+        for entry in &self.items {
+            let (kind, age) = (entry.display_type(), entry.format_age());
+            page.toned(
+                Tone::Strong,
+                format!("{}  {kind}, {age}, by {}", entry.seq, entry.agent),
+            );
+            page.wrapped(Tone::Plain, "  ", &entry.subject());
+            for line in entry.reason.lines().filter(|line| *line != kind) {
+                page.wrapped(Tone::Plain, "  | ", line);
+            }
+        }
+    }
+
+    fn print_rows(&self, page: &mut Page) {
         let mut grid = Grid::new(["SEQ", "WHEN", "WHO", "TYPE", "ABOUT", "WHY"]).or_line("no entries");
         for entry in &self.items {
             let cells = [
@@ -84,12 +110,22 @@ impl Render for View {
                 entry.format_age(),
                 entry.agent.clone(),
                 entry.display_type().to_owned(),
-                entry.context.clone(),
+                entry.subject(),
                 entry.reason.clone(),
             ];
             grid.row(Tone::Plain, cells);
         }
         page.grid(grid, usize::MAX, "");
+    }
+}
+
+impl Render for View {
+    fn table(&self, page: &mut Page) {
+        if page.is_terminal() && !self.items.is_empty() {
+            self.print_in_full(page);
+        } else {
+            self.print_rows(page);
+        }
 
         if self.sealed < self.entries {
             page.toned(
@@ -118,27 +154,20 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         Some(cursor) => cursor.saturating_sub(1).min(extent.entries),
         None => extent.entries,
     };
-    let mut items = search_backward(&store, &args, last).await?;
+    let (mut items, unsearched) = search_backward(&store, &args, last).await?;
     items.reverse();
-
-    // There may be more matches if the search stopped at the limit, before it had reached the log's first entry.
-    let is_full = items.len() == usize::from(args.limit);
-    let cursor = match items.first() {
-        Some(oldest) if is_full && oldest.seq > 1 => Some(oldest.seq.to_string()),
-        _ => None,
-    };
 
     Ok(View {
         items,
-        cursor,
+        cursor: (unsearched > 0).then(|| (unsearched + 1).to_string()),
         entries: extent.entries,
         sealed: extent.sealed,
     })
 }
 
 /// Searches from entry number `last` back to the start of the log, until it has found `--limit` matches. Returns them
-/// newest first.
-async fn search_backward(store: &Store, args: &Args, mut last: u64) -> Result<Vec<EntryView>, CliError> {
+/// newest first, and the number of older entries that it hasn't searched.
+async fn search_backward(store: &Store, args: &Args, mut last: u64) -> Result<(Vec<EntryView>, u64), CliError> {
     let filter = args.label_filter();
     // Entries are stored as JSON, so those that don't contain the agent's name, escaped in the same way, can be skipped
     // without parsing them. Without `--agent`, the name is empty and nothing is skipped.
@@ -147,7 +176,8 @@ async fn search_backward(store: &Store, args: &Args, mut last: u64) -> Result<Ve
 
     let mut found = Vec::new();
     let mut page_size = MIN_PAGE_SIZE;
-    while last > 0 {
+    let oldest = args.max_searched.map_or(0, |most| last.saturating_sub(most));
+    while last > oldest {
         let before_page = last.saturating_sub(page_size);
         let page = store.search_audit(before_page + 1, last, &filter).await?;
 
@@ -159,7 +189,7 @@ async fn search_backward(store: &Store, args: &Args, mut last: u64) -> Result<Ve
 
             found.push(entry);
             if found.len() == usize::from(args.limit) {
-                return Ok(found);
+                return Ok((found, stored.seq - 1));
             }
         }
 
@@ -173,7 +203,7 @@ async fn search_backward(store: &Store, args: &Args, mut last: u64) -> Result<Ve
             MAX_PAGE_SIZE.min(page_size * 2)
         };
     }
-    Ok(found)
+    Ok((found, last))
 }
 
 #[cfg(test)]

@@ -4,10 +4,10 @@ mod anchor;
 mod anchors;
 mod explain;
 mod export;
-mod list;
+pub(crate) mod list;
 mod log;
 mod verify;
-mod view;
+pub(crate) mod view;
 
 super::noun! {
     /// What to do with the audit log.

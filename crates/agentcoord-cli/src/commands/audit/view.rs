@@ -11,17 +11,20 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Page, Render, Stamp, ago};
 
+/// The stored type of a vote that has counted.
+const VOTE_TYPE: &str = "approval";
+
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct EntryView {
+pub(crate) struct EntryView {
     pub(super) seq: u64,
     id: String,
     /// The time according to the writer's clock.
     pub(super) time: String,
     /// The principal: `agent:<name>`, `human:<name>` or `system`.
-    pub(super) agent: String,
+    pub(crate) agent: String,
     pub(super) decision_type: String,
     pub(super) context: String,
-    pub(super) reason: String,
+    pub(crate) reason: String,
     details: Option<Value>,
 }
 
@@ -61,12 +64,35 @@ impl EntryView {
     }
 
     /// Returns the type to display. For a vote, that's its verdict.
-    pub(super) fn display_type(&self) -> &str {
+    pub(crate) fn display_type(&self) -> &str {
         match self.details.as_ref().and_then(|details| details["verdict"].as_str()) {
+            _ if self.decision_type != VOTE_TYPE => &self.decision_type,
             Some("approve") => "approved",
             Some("reject") => "rejected",
             _ => &self.decision_type,
         }
+    }
+
+    /// Returns the ID and title of the task that a vote was about.
+    pub(crate) fn task(&self) -> Option<(&str, &str)> {
+        let task = &self.details.as_ref().filter(|_| self.decision_type == VOTE_TYPE)?["task"];
+        Some((task["id"].as_str()?, task["title"].as_str().unwrap_or_default()))
+    }
+
+    /// Says what the entry is about.
+    pub(crate) fn subject(&self) -> String {
+        match self.task() {
+            Some((id, title)) => format!("{} (task {id}: {title})", self.context),
+            None => self.context.clone(),
+        }
+    }
+
+    /// Returns whether each of the words is part of what's displayed.
+    pub(super) fn mentions(&self, words: &str) -> bool {
+        let shown = [&self.agent, self.display_type(), &self.subject(), &self.reason]
+            .join("\n")
+            .to_lowercase();
+        words.to_lowercase().split_whitespace().all(|word| shown.contains(word))
     }
 
     /// Returns the time that the writer recorded, or `None` if it can't be parsed.
@@ -74,7 +100,7 @@ impl EntryView {
         moment::parse_rfc3339(&self.time).ok()
     }
 
-    pub(super) fn format_age(&self) -> String {
+    pub(crate) fn format_age(&self) -> String {
         self.timestamp().map_or_else(|| self.time.clone(), ago)
     }
 }

@@ -1,5 +1,6 @@
 //! `tasks cancel`.
 
+use agentcoord::Error;
 use agentcoord::core::task::{CancelTask, Task, TaskStatus};
 use agentcoord_caller::IfUnknown;
 use agentcoord_team::{Dropped, make_cancellable};
@@ -10,9 +11,11 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::feedback::{describe_dropped, drop_result, render_how_to_continue, require_person_outside_team};
 use crate::operations::runs::point_to_feedback;
+use crate::operations::tasks::bulk::{self, Selection};
 use crate::operations::tasks::lookup::{change_task, find_task};
 use crate::output::live::LiveRow;
-use crate::output::{Answer, IntoAnswer, Page, Render, Tone};
+use crate::output::text::count;
+use crate::output::{Answer, Fact, IntoAnswer, Page, Render, Tone};
 use crate::process::Signals;
 
 /// Arguments for `tasks cancel`.
@@ -20,13 +23,23 @@ use crate::process::Signals;
 #[group(skip)]
 pub(crate) struct Args {
     /// Task ID, unique prefix or label
-    id: String,
+    #[arg(required_unless_present_any = ["tags", "error"])]
+    id: Option<String>,
+    /// Cancel the failed and dead tasks whose error contains this text, in which `*` matches anything
+    #[arg(long, value_name = "TEXT", value_parser = bulk::parse_filter, allow_hyphen_values = true, conflicts_with = "id")]
+    error: Option<String>,
+    /// Cancel the tasks with this tag, including unfinished ones unless you add --error; repeat to match any of several
+    #[arg(long = "tag", value_name = "TAG", value_parser = bulk::parse_filter, conflicts_with = "id")]
+    tags: Vec<String>,
+    /// Don't ask before cancelling the tasks that --error or --tag selects
+    #[arg(long, short)]
+    yes: bool,
     /// Why you're cancelling the task
     #[arg(short = 'm', long = "reason", value_name = "REASON")]
     reason: Option<String>,
     /// If a team has finished the task, also revert it and its follow-ups on the run's branch
     /// (people only)
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["tags", "error"])]
     revert: bool,
 }
 
@@ -57,7 +70,10 @@ impl Render for DroppedView {
 /// # Errors
 /// `NOT_FOUND` for an unknown task, or `WRONG_STATE` if it has already finished and there's no `--revert`.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
-    let task = find_task(context, &args.id).await?.task;
+    let Some(id) = &args.id else {
+        return Ok(cancel_several(context, args).await?.into_answer());
+    };
+    let task = find_task(context, id).await?.task;
     if args.revert {
         require_person_outside_team(context, "tasks cancel --revert")?;
         if task.status == TaskStatus::Completed {
@@ -78,6 +94,50 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
         }
         Err(error) => Err(point_to_feedback(error, &task)),
     }
+}
+
+async fn cancel_several(context: &Context, args: Args) -> Result<Fact, CliError> {
+    let mut statuses = bulk::FAILED_STATUSES.to_vec();
+    if args.error.is_none() {
+        statuses.extend(TaskStatus::ALL.into_iter().filter(|status| !status.is_final()));
+    }
+    let selection = Selection {
+        statuses,
+        tags: args.tags,
+        error: args.error,
+    };
+    let tasks = selection.list(context).await?;
+    if !args.yes {
+        bulk::confirm(context, "cancel", &tasks)?;
+    }
+
+    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
+    let connection = context.connection().await?;
+    let mut cancelled = Vec::new();
+    let summarize = |cancelled: &[String]| format!("cancelled {}", count(cancelled.len() as u64, "task"));
+    for task in tasks {
+        if !selection.still_has(context, &task.key).await? {
+            continue;
+        }
+        make_cancellable(connection, &actor, &task).await?;
+        match connection
+            .run(
+                &actor,
+                CancelTask {
+                    key: task.key.clone(),
+                    reason: args.reason.clone(),
+                },
+            )
+            .await
+        {
+            Ok(_) => cancelled.push(task.key),
+            Err(Error::WrongState { .. } | Error::NotFound { .. }) => {}
+            Err(error) => return Err(CliError::from(error).notes(vec![summarize(&cancelled)])),
+        }
+    }
+
+    connection.finish_cancelling().await;
+    Ok(Fact::from_lines(vec![summarize(&cancelled)], [("cancelled", cancelled.clone().into())]).with_ids(cancelled))
 }
 
 async fn revert(context: &Context, task: &Task) -> Result<DroppedView, CliError> {

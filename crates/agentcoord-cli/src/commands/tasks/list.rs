@@ -7,6 +7,7 @@ use crate::context::Context;
 use crate::context::agent_filter::AgentFilter;
 use crate::error::CliError;
 use crate::number;
+use crate::operations::tasks::bulk;
 
 /// Which tasks to list.
 #[derive(Debug, clap::Args)]
@@ -23,6 +24,9 @@ pub(crate) struct Args {
     /// Only list tasks whose title contains this text
     #[arg(long, value_name = "TEXT")]
     text: Option<String>,
+    /// Only list tasks whose error contains this text, in which `*` matches anything
+    #[arg(long, value_name = "TEXT", value_parser = bulk::parse_filter, allow_hyphen_values = true)]
+    error: Option<String>,
     /// Show at most this many tasks
     #[arg(long, value_name = "N", default_value = "50", value_parser = number::between::<u16>(1, 1000))]
     limit: u16,
@@ -44,5 +48,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<TaskList, CliEr
         limit: args.limit.into(),
         cursor: args.cursor,
     };
-    TaskList::read(context, filter, &args.statuses).await
+    TaskList::read(context, filter, &args.statuses, args.error.as_deref()).await
 }

@@ -11,6 +11,7 @@ use serde::Serialize;
 use super::view::{TaskView, build_grid};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::tasks::bulk::has_error;
 use crate::output::{Format, Page, Render, Total, items};
 use crate::story::list_missing_work;
 
@@ -122,7 +123,7 @@ impl TaskList {
             limit: MAX_CLAIMED_TASKS,
             ..TaskFilter::default()
         };
-        Self::read(context, filter, &[]).await
+        Self::read(context, filter, &[], None).await
     }
 
     /// Reads one page of the tasks that match a filter, and one of the `states` if there are any.
@@ -130,10 +131,23 @@ impl TaskList {
         context: &Context,
         mut filter: TaskFilter,
         states: &[StateFilter],
+        error: Option<&str>,
     ) -> Result<Self, CliError> {
         filter.statuses.extend(states.iter().flat_map(|state| state.statuses()));
+        if error.is_some() && states.is_empty() {
+            // A task that has recovered keeps its last error, but nobody is looking for that.
+            filter.statuses.extend(
+                TaskStatus::ALL
+                    .into_iter()
+                    .filter(|status| *status != TaskStatus::Completed),
+            );
+        }
         let store = context.store().await?;
-        let reader = Reader { store: &store, states };
+        let reader = Reader {
+            store: &store,
+            states,
+            error,
+        };
 
         let (mut items, cursor) = match context.options().format {
             Format::Table => reader.read_by_urgency(filter.clone()).await?,
@@ -172,13 +186,15 @@ type TaskPage = (Vec<Task>, Option<String>);
 struct Reader<'a> {
     store: &'a Store,
     states: &'a [StateFilter],
+    error: Option<&'a str>,
 }
 
 impl Reader<'_> {
     async fn count_matches(&self, filter: TaskFilter) -> Result<Total, CliError> {
         // The backend keeps a count for each status. For any other filter, we have to read the tasks.
         let is_by_status = self.states.iter().all(|state| state.is_by_status());
-        let has_other_criteria = !filter.tags.is_empty() || filter.claimed_by.is_some() || filter.text.is_some();
+        let has_other_criteria =
+            !filter.tags.is_empty() || filter.claimed_by.is_some() || filter.text.is_some() || self.error.is_some();
         if is_by_status && !has_other_criteria {
             let (mut counts, _) = self.store.now().await?;
             let number: i64 = list_statuses(&filter).map(|status| *status.counter(&mut counts)).sum();
@@ -248,13 +264,15 @@ impl Reader<'_> {
 
     /// Reads up to `filter.limit` matching tasks, in the backend's order.
     async fn read_page(&self, mut filter: TaskFilter) -> Result<TaskPage, CliError> {
-        let is_wanted = |task: &Task| self.states.is_empty() || self.states.iter().any(|state| state.matches(task));
+        let is_wanted = |task: &Task| {
+            (self.states.is_empty() || self.states.iter().any(|state| state.matches(task)))
+                && has_error(task, self.error)
+        };
         let mut items = Vec::new();
 
         // The backend returns short pages when few tasks match.
         for _ in 0..MAX_PAGES {
-            let mut page = self.store.tasks().list(&filter).await?;
-            page.items.retain(is_wanted);
+            let page = self.store.list_tasks_where(&filter, &is_wanted).await?;
 
             filter.limit -= page.items.len();
             filter.cursor = page.cursor;

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use agentcoord::Error;
 use agentcoord::core::op::Actor;
-use agentcoord::core::task::{RedriveTask, Task};
+use agentcoord::core::task::{RedriveTask, Task, TaskStatus};
 use agentcoord::core::workflow::RestartTask;
 use agentcoord_caller::IfUnknown;
 use serde::Serialize;
@@ -14,7 +14,8 @@ use super::view::{OneTask, TaskView, build_grid};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::runs::{note_how_to_continue, point_to_feedback};
-use crate::operations::tasks::lookup::{change_task, find_task, list_dead_tasks, resolve_task_ids};
+use crate::operations::tasks::bulk::{self, Selection};
+use crate::operations::tasks::lookup::{change_task, find_task, resolve_task_ids};
 use crate::output::text::{count, task_label};
 use crate::output::{Answer, IntoAnswer, Page, Render, Total, items};
 
@@ -32,16 +33,22 @@ You can also retry a task that's blocked because one of its dependencies was del
 dependency.")]
 pub(crate) struct Args {
     /// Task IDs, unique prefixes or labels
-    #[arg(value_name = "ID", required_unless_present = "dead")]
+    #[arg(value_name = "ID", required_unless_present_any = ["dead", "tags", "error"])]
     ids: Vec<String>,
     /// Retry every dead task: those that ran out of attempts or lost too many workers
     #[arg(long, conflicts_with = "ids")]
     dead: bool,
-    /// With --dead, only retry tasks with this tag; repeat to match any of several
+    /// Retry the failed and dead tasks whose error contains this text, in which `*` matches anything
+    #[arg(long, value_name = "TEXT", value_parser = bulk::parse_filter, allow_hyphen_values = true, conflicts_with = "ids")]
+    error: Option<String>,
+    /// Don't ask before retrying the tasks that --error or --tag selects
+    #[arg(long, short)]
+    yes: bool,
+    /// Retry the failed and dead tasks with this tag, unless a person rejected them; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG", conflicts_with = "ids")]
     tags: Vec<String>,
-    /// Forget the saved steps, and cancel the task's pending approval and unfinished subtasks. This also works on a task
-    /// that's waiting for an approval, subtasks or a timer
+    /// Forget the saved steps, and cancel the task's pending approval and unfinished subtasks. This also works on a
+    /// task that's waiting for an approval, subtasks or a timer
     #[arg(long)]
     from_start: bool,
     /// Like --from-start, but only forget this step or wait, and everything that was saved after it
@@ -53,10 +60,16 @@ pub(crate) struct Args {
 #[derive(Debug, Serialize)]
 struct View {
     items: Vec<TaskView>,
+    /// Whether they were counted first, in which case there may be too many to list.
+    #[serde(skip)]
+    is_bulk: bool,
 }
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
+        if self.is_bulk {
+            return page.line(format!("retried {}", count(self.items.len() as u64, "task")));
+        }
         let grid = build_grid(&self.items, page.is_terminal()).or_line("no dead tasks");
         page.list(grid, Total::exactly(self.items.len()), "agentcoord tasks", None);
     }
@@ -100,11 +113,21 @@ async fn retry_one(context: &Context, actor: &Actor, id: &str, args: &Args) -> R
     Ok(OneTask::brief(retried))
 }
 
-/// Retries the dead tasks, or the ones that were named. A task that can't be retried doesn't stop the others.
+/// Retries the selected tasks, or the ones that were named. A task that can't be retried doesn't stop the others.
 async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<View, CliError> {
-    let mut keys = if args.dead {
-        let dead = list_dead_tasks(context, args.tags).await?;
-        dead.into_iter().map(|task| task.key).collect()
+    // Scripts rely on `--dead` not asking, with or without `--tag`.
+    let is_bulk = args.ids.is_empty() && (args.error.is_some() || !args.dead);
+    let selection = Selection {
+        statuses: if args.dead {
+            vec![TaskStatus::Dead]
+        } else {
+            bulk::FAILED_STATUSES.to_vec()
+        },
+        tags: args.tags,
+        error: args.error,
+    };
+    let mut keys = if args.ids.is_empty() {
+        choose_tasks(context, &selection, args.yes || !is_bulk).await?
     } else {
         resolve_task_ids(context, &args.ids).await?
     };
@@ -123,6 +146,9 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
     let mut items = Vec::new();
     let mut errors = Vec::new();
     for key in keys {
+        if is_bulk && !selection.still_has(context, &key).await? {
+            continue;
+        }
         let retried = if let Some(request) = redos.remove(&key) {
             let redone = connection.run(actor, request).await;
             connection.finish_cancelling().await;
@@ -138,20 +164,35 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
         match retried {
             Ok(_) => items.push(find_task(context, &key).await?.task.into()),
             // Someone else has retried or pruned the task since we listed it.
-            Err(Error::WrongState { .. } | Error::NotFound { .. }) if args.dead => {}
+            Err(Error::WrongState { .. } | Error::NotFound { .. }) if args.ids.is_empty() => {}
             Err(error @ (Error::WrongState { .. } | Error::NotFound { .. })) => errors.push(error),
             Err(error) => return Err(report_partial_retry(&error, &errors, &items)),
         }
     }
 
     let Some((first, others)) = errors.split_first() else {
-        return Ok(View { items });
+        return Ok(View { items, is_bulk });
     };
     let error = report_partial_retry(first, others, &items);
     match first {
         Error::WrongState { id, .. } => Err(suggest_alternatives(error, &find_task(context, id).await?.task)),
         _ => Err(error),
     }
+}
+
+/// Returns the tasks to retry, once the person has agreed.
+async fn choose_tasks(context: &Context, selection: &Selection, is_confirmed: bool) -> Result<Vec<String>, CliError> {
+    let mut tasks = selection.list(context).await?;
+    if selection.error.is_none() {
+        let records: Vec<_> = tasks.iter().map(|task| &task.record).collect();
+        let mut sites = context.store().await?.failure_sites(&records).await?.into_iter();
+        tasks.retain(|_| sites.next().is_some_and(|site| !site.is_rejected));
+    }
+
+    if !is_confirmed {
+        bulk::confirm(context, "retry", &tasks)?;
+    }
+    Ok(tasks.into_iter().map(|task| task.key).collect())
 }
 
 /// Says what to do instead with a task that couldn't be retried.

@@ -1,5 +1,7 @@
 //! `tasks show`.
 
+use agentcoord::settings::keys::STUCK_AFTER;
+
 use super::follow::follow;
 use super::view::{OneTask, WorkflowView};
 use crate::context::Context;
@@ -44,7 +46,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
         None => Placement::default(),
     };
 
-    let workflow = WorkflowView::read(&context.store().await?, &task.task, args.all).await?;
+    let stuck_after = context.settings().duration(STUCK_AFTER);
+    let workflow = WorkflowView::read(&context.store().await?, &task.task, args.all, stuck_after).await?;
 
     let mut view = OneTask::full(task, dependency_results);
     view.task = view.task.with_word(placement.word);

@@ -4,11 +4,11 @@ use agentcoord::Error;
 use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::limits;
 use agentcoord::core::op::{Actor, Verb};
-use agentcoord::core::task::{AssignTask, Task, TaskDetail, TaskFilter, TaskStatus};
+use agentcoord::core::task::{AssignTask, TaskDetail};
 use agentcoord_caller::login_name;
 use futures_util::future::try_join_all;
 
-use super::id::{PAGE_TASKS, explain_lookup_error, resolve_task_id};
+use super::id::{explain_lookup_error, resolve_task_id};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::runs::save_run_outcomes;
@@ -20,27 +20,6 @@ pub(crate) async fn find_task(context: &Context, typed_id: &str) -> Result<TaskD
 
     let found = store.tasks().show(&id).await;
     found.map_err(|error| explain_lookup_error(error, typed_id))
-}
-
-/// Lists the dead tasks that have one of `tags`, or all of them if there are no tags.
-pub(crate) async fn list_dead_tasks(context: &Context, tags: Vec<String>) -> Result<Vec<Task>, CliError> {
-    let store = context.store().await?;
-    let mut filter = TaskFilter {
-        statuses: vec![TaskStatus::Dead],
-        tags,
-        limit: PAGE_TASKS,
-        ..TaskFilter::default()
-    };
-
-    let mut tasks = Vec::new();
-    loop {
-        let page = store.tasks().list(&filter).await?;
-        tasks.extend(page.items);
-        filter.cursor = page.cursor;
-        if filter.cursor.is_none() {
-            return Ok(tasks);
-        }
-    }
 }
 
 /// Returns the tasks' short IDs, in the order they were typed.

@@ -1,5 +1,6 @@
 //! Task operations shared by several commands.
 
+pub(crate) mod bulk;
 pub(crate) mod claimed;
 pub(crate) mod id;
 pub(crate) mod import;

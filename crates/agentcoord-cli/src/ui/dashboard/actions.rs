@@ -3,14 +3,17 @@
 use maud::Markup;
 use serde::Deserialize;
 
+use super::failures::{Remedy, resolve_failures};
 use super::html::feedback::{DROP, LAND, TELL};
 use super::html::forms::{ADD_TASK, render_failure, render_success, success_label};
+use super::html::incidents::{CANCEL_ALL, RETRY_ALL};
 use super::review::{drop_task, land_run, send_message};
 use super::view::View;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::output::text::count;
 use crate::ui::panes::Pane;
-use crate::ui::panes::actions::{Access, available_actions};
+use crate::ui::panes::actions::{Access, ActionKind, available_actions};
 use crate::ui::runner::{CommandLine, CommandRunner};
 
 /// `--digest` accepts a prefix of any length, and a short one would match many actions.
@@ -22,9 +25,9 @@ pub(super) struct ActionForm {
     /// The name of the action.
     action: String,
     /// The digest of the approval that the page showed. A vote only counts for that exact action. To land a run, it's
-    /// the commit that the page showed.
+    /// the commit that the page showed, and for a group of failures, the time of the latest.
     digest: Option<String>,
-    /// The title of the row, to repeat in the confirmation.
+    /// The title of the row, to repeat in the confirmation. For a group of failures, it's their cause.
     #[serde(default)]
     title: String,
     /// What the user entered.
@@ -81,6 +84,9 @@ async fn try_run_action(
         View::Run(branch) if form.action == TELL => send_message(context, branch, &form.text, form.allow_secrets).await,
         View::Run(branch) if form.action == LAND => land_run(runner, branch, form.digest.as_deref()).await,
         View::Details { show_command, id } => act_on_row(runner, show_command, id, form).await,
+        View::Pane(Pane::Inbox) if [RETRY_ALL, CANCEL_ALL].contains(&form.action.as_str()) => {
+            act_on_failures(runner, form).await
+        }
         View::Pane(Pane::Tasks) if form.action == ADD_TASK => add_task(runner, form).await,
         _ => Err(CliError::invalid(format!("this page has no action `{}`", form.action))),
     }
@@ -99,6 +105,23 @@ async fn add_task(runner: CommandRunner<'_>, form: &ActionForm) -> Result<Markup
         .run(&CommandLine::with_values("tasks add", &[title], flags))
         .await?;
     Ok(render_success("Added", title))
+}
+
+async fn act_on_failures(runner: CommandRunner<'_>, form: &ActionForm) -> Result<Markup, CliError> {
+    let latest = form.digest.as_ref().and_then(|time| time.parse().ok());
+    let latest = latest.ok_or_else(|| CliError::invalid("the form must include the time of the latest failure"))?;
+    let (kind, remedy) = match form.action.as_str() {
+        RETRY_ALL => (ActionKind::Retry, Remedy::Retry),
+        _ => (
+            ActionKind::Cancel,
+            Remedy::Cancel {
+                reason: form.text.trim(),
+            },
+        ),
+    };
+
+    let changed = resolve_failures(runner.context(), &form.title, latest, remedy).await?;
+    Ok(render_success(success_label(kind), &count(changed, "task")))
 }
 
 async fn act_on_row(

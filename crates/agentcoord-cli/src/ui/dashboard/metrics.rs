@@ -4,15 +4,22 @@ use std::fmt;
 use std::time::Duration;
 
 use agentcoord::core::record::State;
-use anyhow::Context as _;
-use serde_json::Value;
+use agentcoord::core::task::TaskStatus;
+use agentcoord::expired::list_expired;
+use agentcoord::settings::keys::STUCK_AFTER;
+use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use super::html::lists::AGENT_STATES;
-use super::monitor::Observed;
+use super::monitor::{Observed, catch_up};
+use crate::commands::agents::view::{AgentView, ExpiredView};
+use crate::commands::status::Locks;
+use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::agents::is_merge_queue;
+use crate::operations::blocked::find_blocks;
 use crate::output::Meta;
-use crate::ui::runner::{CommandLine, CommandRunner};
+use crate::ui::runner::CommandRunner;
 
 /// How long a scrape waits for the monitor to read the latest events. Prometheus gives up after twice as long.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -20,11 +27,9 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Reads the current metrics, formatted for Prometheus.
 pub(super) async fn read_metrics(
     runner: CommandRunner<'_>,
-    observed: &mut watch::Receiver<Observed>,
+    observed: &watch::Receiver<Observed>,
 ) -> Result<String, CliError> {
-    // Take the numbers from the command, so that they match what people see.
-    let status = runner.run(&CommandLine::new("status")).await?;
-    let state = runner.context().store().await?.state().await?;
+    let (status, state) = read_status(runner.context()).await?;
     let meta = runner.context().meta().await;
 
     let connection = runner.context().connection().await?;
@@ -35,14 +40,7 @@ pub(super) async fn read_metrics(
         [Sample::unlabelled(is_full.into())],
     );
 
-    let status: Value = status
-        .json()
-        .and_then(|json| serde_json::from_str(&json))
-        .context("could not read the status as JSON")?;
-
-    // After a timeout, the counters are merely late.
-    let caught_up = observed.wait_for(|observed| observed.has_reached(state.csn));
-    drop(tokio::time::timeout(CATCH_UP_TIMEOUT, caught_up).await);
+    catch_up(observed, state.csn, CATCH_UP_TIMEOUT).await;
 
     let status_metrics = build_status_metrics(&status, state.csn.0, &meta);
     let queue_metrics = build_queue_metrics(&observed.borrow(), &state);
@@ -52,6 +50,30 @@ pub(super) async fn read_metrics(
         .chain([&redis_full])
         .map(Metric::to_string)
         .collect())
+}
+
+/// Reads the numbers that `status` has, without any of the tasks and approvals that it lists.
+async fn read_status(context: &Context) -> Result<(Value, State), CliError> {
+    let store = context.store().await?;
+    let mut agents = store.agents().list(false).await?;
+    if context.connection().await?.evict_ended(&agents).await {
+        agents = store.agents().list(false).await?;
+    }
+    let (mut state, expired) = tokio::try_join!(store.state(), list_expired(&store))?;
+
+    let lock_waiters = u64::try_from(state.counts.lock_waiters).unwrap_or(0);
+    let locks = Locks::count(&agents, &find_blocks(&store, &agents).await?, lock_waiters);
+    let stuck_after = context.settings().duration(STUCK_AFTER);
+    agents.retain(|agent| !is_merge_queue(agent));
+
+    let status = json!({
+        "agents": Vec::from_iter(agents.into_iter().map(|agent| AgentView::new(agent, stuck_after))),
+        "expired": Vec::from_iter(expired.into_iter().map(ExpiredView::from)),
+        "locks": locks,
+        "tasks": Value::from_iter(TaskStatus::ALL.map(|status| (status.word(), *status.counter(&mut state.counts)))),
+        "approvals": state.counts.approvals,
+    });
+    Ok((status, state))
 }
 
 fn build_queue_metrics(observed: &Observed, state: &State) -> [Metric; 5] {
@@ -104,7 +126,7 @@ fn build_status_metrics(status: &Value, event_count: u64, meta: &Meta) -> [Metri
         .map(|state| Sample::labelled("process", state, count_items(&status["expired"], "process", state)));
     let locks = samples_by_state(&status["locks"]);
     let tasks = samples_by_state(&status["tasks"]);
-    let approvals = Sample::unlabelled(count_items(&status["needs"], "kind", "approval"));
+    let approvals = Sample::unlabelled(status["approvals"].as_u64().unwrap_or(0));
     let events = Sample::unlabelled(event_count);
     let backend = Sample::labelled("engine", meta.backend.unwrap_or("none"), 1);
     let degraded = Sample::unlabelled(meta.degraded.unwrap_or(false).into());

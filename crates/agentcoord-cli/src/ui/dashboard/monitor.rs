@@ -1,4 +1,4 @@
-//! Watches the workspace in the background, for `/metrics` and `/healthz`.
+//! Watches the workspace in the background, for the overview, `/metrics` and `/healthz`.
 //!
 //! It has its own event stream, because the pages' feed is throttled and may fall far behind.
 
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use agentcoord::core::ids::{Csn, Epoch};
 use agentcoord::{Connection, EventStream, Result, StreamItem};
-use agentcoord_history::queue::{QueueStats, read_ready_tasks};
+use agentcoord_history::queue::{QueueLoad, QueueStats, read_ready_tasks};
 use tokio::sync::watch;
 
 /// The time between two checks of the backend, and before retrying after an error.
@@ -58,6 +58,12 @@ impl Observed {
     }
 }
 
+/// Waits a while for the monitor to read an event. After that, its numbers are merely late.
+pub(super) async fn catch_up(observed: &watch::Receiver<Observed>, event: Csn, timeout: Duration) {
+    let mut observed = observed.clone();
+    drop(tokio::time::timeout(timeout, observed.wait_for(|observed| observed.has_reached(event))).await);
+}
+
 /// Keeps `observed` up to date.
 pub(super) async fn follow_queue(connection: &Connection, observed: &watch::Sender<Observed>) -> Infallible {
     let mut events = connection.events(Some(observed.borrow().position));
@@ -85,8 +91,10 @@ async fn read_next_events(
     let epoch = Some(store.engine().epoch());
     if observed.borrow().loaded_in != epoch {
         let tasks = read_ready_tasks(&store).await?;
+        let load = QueueLoad::read(&store).await?;
         observed.send_modify(|observed| {
             observed.queue.replace_ready_tasks(tasks);
+            observed.queue.replace_load(load);
             observed.loaded_in = epoch;
         });
     }

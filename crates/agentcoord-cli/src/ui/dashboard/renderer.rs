@@ -13,6 +13,7 @@ use super::actions::{ActionForm, ActionOutcome, run_action};
 use super::content::ContentLoader;
 use super::histories::Histories;
 use super::html::layout::{Content, Frame};
+use super::menu::UnusedTabs;
 use super::metrics::read_metrics;
 use super::monitor::Observed;
 use super::view::{View, ViewParams};
@@ -89,6 +90,7 @@ pub(super) struct Renderer<'a> {
     access: Access,
     views: Vec<CachedView>,
     histories: Histories,
+    unused_tabs: UnusedTabs,
 }
 
 impl<'a> Renderer<'a> {
@@ -105,6 +107,7 @@ impl<'a> Renderer<'a> {
             access,
             views: Vec::new(),
             histories: Histories::default(),
+            unused_tabs: UnusedTabs::new(),
         }
     }
 
@@ -162,7 +165,7 @@ impl<'a> Renderer<'a> {
             Request::Subscribe { view, params, reply } => send_reply(reply, self.subscribe(view, params).await),
             // The receiver lives as long as this loop.
             Request::RunAction { view, form, reply } => drop(actions.send((view, form, reply))),
-            Request::ReadMetrics { reply } => send_reply(reply, read_metrics(self.runner, &mut self.observed).await),
+            Request::ReadMetrics { reply } => send_reply(reply, read_metrics(self.runner, &self.observed).await),
             Request::AuditReplayedCode { reply } => {
                 self.audit_replayed_code().await;
                 send_reply(reply, ());
@@ -211,9 +214,14 @@ impl<'a> Renderer<'a> {
 
     async fn refresh_views(&self, views: &[&CachedView]) {
         // Every view needs the inbox, because the menu shows how many things are in it.
-        let inbox = read_inbox(self.runner.context()).await.map(|(needs, _)| needs);
+        let inbox = read_inbox(self.runner.context()).await;
         let log = self.log.borrow().clone();
+        if inbox.is_ok() {
+            // If this fails, so will the view itself.
+            drop(self.unused_tabs.update(self.runner.context(), &log).await);
+        }
         let loader = ContentLoader {
+            observed: &self.observed,
             runner: self.runner,
             access: self.access,
             inbox: &inbox,
@@ -222,7 +230,7 @@ impl<'a> Renderer<'a> {
         };
 
         for cached in views {
-            let next = render_view(&loader, cached).await;
+            let next = render_view(&loader, cached, &self.unused_tabs.list()).await;
 
             // Only wake the waiting pages if they'd see a difference.
             cached.rendered.send_if_modified(|current| {
@@ -263,7 +271,7 @@ async fn run_actions(
 }
 
 /// Renders the next version of a view. Whatever can't be loaded is taken from the previous version.
-async fn render_view(loader: &ContentLoader<'_>, cached: &CachedView) -> RenderedView {
+async fn render_view(loader: &ContentLoader<'_>, cached: &CachedView, unused_tabs: &[View]) -> RenderedView {
     let context = loader.runner.context();
     let (content, warning) = match loader.load(&cached.view, &cached.params).await {
         Ok(content) => (content, context.fallback_warning().await),
@@ -284,6 +292,7 @@ async fn render_view(loader: &ContentLoader<'_>, cached: &CachedView) -> Rendere
         view: &cached.view,
         params: &cached.params,
         repository: &repository,
+        unused_tabs,
         need_count,
         warning: warning.as_deref(),
     };

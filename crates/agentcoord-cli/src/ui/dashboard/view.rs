@@ -28,6 +28,8 @@ pub(super) enum View {
     /// Tasks and their dependencies.
     Graph,
     MergeQueue,
+    /// The audit log.
+    Decisions,
     /// Recent events.
     Log,
     /// What a landing has changed, given as `BASE..TIP` or as one commit.
@@ -49,7 +51,7 @@ impl View {
     pub(super) fn from_path(path: &str) -> Option<Self> {
         let Some((noun, id)) = path.split_once('/') else {
             return Self::menu()
-                .chain([Self::INBOX, Self::Pane(Pane::Agents)])
+                .chain([Self::INBOX])
                 .find(|view| view.url() == format!("/{path}"));
         };
 
@@ -69,11 +71,13 @@ impl View {
         })
     }
 
-    /// Lists the views that every page links to. The overview stands in for the inbox and the agents.
+    /// Lists the views that every page links to. The overview stands in for the inbox.
     pub(super) fn menu() -> impl Iterator<Item = Self> {
         [
             Self::Overview,
             Self::Pane(Pane::Tasks),
+            Self::Pane(Pane::Agents),
+            Self::Decisions,
             Self::Graph,
             Self::MergeQueue,
             Self::Timeline,
@@ -97,7 +101,7 @@ impl View {
                 .into_iter()
                 .find(|pane| pane.subcommand() == command_noun(show_command))
                 .map_or(Self::Overview, |pane| Self::Pane(pane).menu_entry()),
-            Self::Pane(Pane::Inbox | Pane::Agents) | Self::Run(_) => Self::Overview,
+            Self::Pane(Pane::Inbox) | Self::Run(_) => Self::Overview,
             Self::Commits(_) => Self::MergeQueue,
             _ => self.clone(),
         }
@@ -110,6 +114,7 @@ impl View {
             Self::Timeline => "/timeline".to_owned(),
             Self::Graph => "/graph".to_owned(),
             Self::MergeQueue => "/merge-queue".to_owned(),
+            Self::Decisions => "/decisions".to_owned(),
             Self::Log => "/log".to_owned(),
             Self::Commits(range) => format!("/commits/{}", percent_encode(range)),
             Self::Run(branch) => format!("/runs/{}", percent_encode(branch)),
@@ -129,6 +134,8 @@ impl View {
             ("range", range),
             ("task", &params.focus),
             ("kind", &params.noun),
+            ("before", &params.before),
+            ("tag", &params.tag),
         ];
 
         let pairs: Vec<String> = values
@@ -151,6 +158,7 @@ impl View {
             Self::Timeline => "Timeline",
             Self::Graph => "Task graph",
             Self::MergeQueue => "Merge queue",
+            Self::Decisions => "Decisions",
             Self::Log => "Log",
             Self::Commits(_) => "Commits",
             Self::Run(id) | Self::Details { id, .. } => id,
@@ -173,9 +181,13 @@ pub(super) struct ViewParams {
     /// The task that the graph is narrowed to, or empty for none.
     #[serde(rename = "task")]
     pub(super) focus: String,
-    /// The kind of event that the log is narrowed to, or empty for all.
+    /// The kind of event or decision that the list is narrowed to, or empty for all.
     #[serde(rename = "kind")]
     pub(super) noun: String,
+    /// The number of the decision that the list starts below, or empty for the latest.
+    pub(super) before: String,
+    /// The tag that the tasks are narrowed to, or empty for all.
+    pub(super) tag: String,
 }
 
 impl ViewParams {

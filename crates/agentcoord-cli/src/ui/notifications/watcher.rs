@@ -1,9 +1,17 @@
 //! Watches one repository, and sends a message for each new thing that needs a person.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
+use std::iter;
+use std::time::Duration;
 
-use agentcoord::attention::{self, Need, NeedKind, Reason};
-use agentcoord::settings::keys::STUCK_AFTER;
+use agentcoord::attention::{Need, NeedKind, Reason};
+use agentcoord::core::agent::Tick;
+use agentcoord::core::op::Verb;
+use agentcoord::core::record::TaskRecord;
+use agentcoord::core::table::Table;
+use agentcoord::core::time::WallMs;
+use agentcoord::{Disposition, EventStream, StreamItem};
+use agentcoord_history::records::written_records;
 
 use super::approvals::ApprovalButtons;
 use super::channels::Channel;
@@ -11,34 +19,24 @@ use super::message::{Disclosure, Message, details_hint, title_with_repository};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
-use crate::operations::runs::{Reviews, settle_reviews};
+use crate::operations::inbox::{Survey, survey};
+use crate::output::inbox::{IncidentRow, Topic};
 use crate::output::needs::NeedView;
-use crate::ui::feed::EventFeed;
 use crate::ui::runner::CommandRunner;
+
+/// A failure is news again if no task has failed with its cause for this long.
+const QUIET_CAUSE_MS: u64 = 3_600_000;
+const RECHECK_PAUSE: Duration = Duration::from_secs(2);
 
 pub(super) struct RepositoryWatcher<'a> {
     runner: CommandRunner<'a>,
-    feed: EventFeed<'a>,
+    events: EventStream,
     buttons: ApprovalButtons,
     disclosure: Disclosure,
-    /// The current needs that a message has already been sent for.
-    announced: HashSet<NeedKey>,
-}
-
-/// Identifies a need. The ID alone isn't enough, since an agent or a task can need a person for different reasons.
-#[derive(PartialEq, Eq, Hash)]
-struct NeedKey {
-    id: String,
-    kind: NeedKind,
-}
-
-impl From<&Need> for NeedKey {
-    fn from(need: &Need) -> Self {
-        Self {
-            id: need.id.clone(),
-            kind: need.kind(),
-        }
-    }
+    /// The kind and ID of each current row that a message has been sent for.
+    announced: HashSet<(&'static str, String)>,
+    /// When a task last failed with each cause that a message has been sent for.
+    causes: HashMap<String, WallMs>,
 }
 
 impl<'a> RepositoryWatcher<'a> {
@@ -47,49 +45,90 @@ impl<'a> RepositoryWatcher<'a> {
         buttons: ApprovalButtons,
         disclosure: Disclosure,
     ) -> Result<Self, CliError> {
-        runner.context().long_lived_connection().await?;
+        let mut events = runner.context().long_lived_connection().await?.events(None);
+        events.begin().await?;
 
         Ok(Self {
             runner,
-            feed: EventFeed::open(runner.context()).await?,
+            events,
             buttons,
             disclosure,
             announced: HashSet::new(),
+            causes: HashMap::new(),
         })
     }
 
     pub(super) async fn wait_for_change(&mut self) -> Result<(), CliError> {
-        self.feed.wait_for_change().await
+        loop {
+            let first = match self.events.next().await {
+                // The next check will run into the outage too.
+                Err(error) if error.disposition() == Disposition::Unavailable => return Ok(()),
+                item => item?,
+            };
+            let items: Vec<_> = iter::successors(Some(first), |_| self.events.ready()).collect();
+            if !items.iter().all(is_recheck) {
+                return Ok(());
+            }
+            // They come in bursts, which are cheaper to read together.
+            tokio::time::sleep(RECHECK_PAUSE).await;
+        }
     }
 
-    /// Sends a message for each need that hasn't been announced yet.
+    /// Sends a message for each incident and request that hasn't been announced yet.
     pub(super) async fn announce_new_needs(&mut self, channel: &Channel) -> Result<(), CliError> {
         let context = self.runner.context();
-        let store = context.store().await?;
-        let needs = attention::list_needs(&store, context.settings().duration(STUCK_AFTER)).await?;
-        let (needs, reviews) = settle_reviews(context, needs).await?;
+        let Survey {
+            inbox, needs, failures, ..
+        } = survey(context).await?;
+        let find_need = |view: &NeedView| needs.iter().find(|need| need.id == view.id && need.kind() == view.kind);
         self.buttons.expire_decided(&needs);
 
         // Forget what has been resolved, so that it's announced again if it comes back.
-        let current: HashSet<NeedKey> = needs.iter().map(NeedKey::from).collect();
+        let rows = inbox.rows.iter().map(|row| (row.label, row.id.clone()));
+        let current: HashSet<_> = rows
+            .chain(inbox.needs.iter().map(|view| (view.label(), view.id.clone())))
+            .collect();
         self.announced.retain(|key| current.contains(key));
 
-        for need in &needs {
-            let key = NeedKey::from(need);
+        for row in &inbox.rows {
+            let group = row
+                .failures()
+                .or_else(|| failures.iter().find(|group| group.tasks[0].0 == row.id));
+            let is_new = match group {
+                Some(group) => self
+                    .causes
+                    .get(&group.cause)
+                    .is_none_or(|last| group.tasks[0].1 > last + QUIET_CAUSE_MS),
+                None => self.announced.insert((row.label, row.id.clone())),
+            };
+            match &row.topic {
+                _ if !is_new => {}
+                Topic::One(view) => channel.send(compose_notice(context, find_need(view), view, self.disclosure)),
+                _ => channel.send(compose_summary(context, row)),
+            }
+        }
+        self.causes = failures
+            .into_iter()
+            .map(|group| (group.cause, group.tasks[0].1))
+            .collect();
+
+        for view in inbox.requests() {
+            let key = (view.label(), view.id.clone());
             if self.announced.contains(&key) {
                 continue;
             }
 
-            let message = match need.kind() {
-                NeedKind::Approval => match self.buttons.compose_message(context, need, self.disclosure).await {
-                    // The approval was deleted in the meantime.
-                    Err(error) if error.exit == Exit::NotFound => continue,
-                    result => result?,
-                },
-                _ => compose_notice(context, need, &reviews, self.disclosure),
+            let message = match find_need(view) {
+                Some(need) if view.kind == NeedKind::Approval => {
+                    match self.buttons.compose_message(context, need, self.disclosure).await {
+                        // The approval was deleted in the meantime.
+                        Err(error) if error.exit == Exit::NotFound => continue,
+                        result => result?,
+                    }
+                }
+                need => compose_notice(context, need, view, self.disclosure),
             };
-
-            tracing::debug!(kind = ?key.kind, id = key.id, "sending a notification");
+            tracing::debug!(kind = ?view.kind, id = view.id, "sending a notification");
             channel.send(message);
             self.announced.insert(key);
         }
@@ -104,27 +143,44 @@ impl<'a> RepositoryWatcher<'a> {
     }
 }
 
+/// Returns whether an event has only found that some waiting tasks still have to wait.
+fn is_recheck(item: &StreamItem) -> bool {
+    let StreamItem::Event(event) = item else { return false };
+    let is_routine = |table| matches!(table, Table::Task | Table::Key | Table::Ring | Table::Client);
+    event.verb == Tick::NAME
+        && event.images.iter().all(|image| is_routine(image.table))
+        && written_records::<TaskRecord>(event).all(|task| task.facts().wait().is_some())
+}
+
+fn compose_summary(context: &Context, row: &IncidentRow) -> Message {
+    let title = title_with_repository(&format!("{}: {}", row.subject, row.label), context);
+    Message::new(
+        &title,
+        &format!("{}\nWhat to do: {}", row.what, row.advice),
+        "full details: agentcoord inbox".to_owned(),
+    )
+}
+
 /// Writes the message for a need other than an approval.
-fn compose_notice(context: &Context, need: &Need, reviews: &Reviews, disclosure: Disclosure) -> Message {
-    let kind = need.kind();
-    let subject = match &need.reason {
-        Reason::FailedTask(task) | Reason::BlockingTask(task) => &task.title,
-        Reason::OrphanedTask { title, .. } => title,
-        _ => need.agent.as_ref().unwrap_or(&need.id),
+fn compose_notice(context: &Context, need: Option<&Need>, view: &NeedView, disclosure: Disclosure) -> Message {
+    let kind = view.kind;
+    let subject = match need.map(|need| &need.reason) {
+        Some(Reason::FailedTask(task) | Reason::BlockingTask(task)) => &task.title,
+        Some(Reason::OrphanedTask { title, .. }) => title,
+        _ => view.agent.as_ref().unwrap_or(&view.id),
     };
-    let view = NeedView::from(need).with_review(reviews.get(&need.id));
     let subject = view.branch.as_ref().unwrap_or(subject);
     let title = title_with_repository(&format!("{subject}: {}", view.label()), context);
 
     let mut body = match redacted_description(kind) {
         Some(redacted) if disclosure == Disclosure::Redacted => redacted.to_owned(),
-        _ => view.description,
+        _ => view.description.clone(),
     };
-    if let Some(location) = view.location {
+    if let Some(location) = &view.location {
         body += &format!("\n{location}");
     }
 
-    Message::new(&title, &body, details_hint(kind, &need.id))
+    Message::new(&title, &body, details_hint(kind, &view.id))
 }
 
 /// A stand-in for descriptions that may quote a prompt or a command, since those can contain secrets.

@@ -185,7 +185,7 @@ pub(in crate::ui) const ROW_TYPES: [RowType; 5] = [
                 kind: ActionKind::Evict,
                 subcommand: "agents evict --kill",
                 input: Some(Input::Reason),
-                states: LIVE_AGENT_STATES,
+                states: &["active", "busy", "idle", "waiting", "stuck", "silent", "frozen"],
             },
         ],
     },

@@ -3,9 +3,10 @@
 use tokio::sync::watch;
 
 use super::tab::Tab;
+use crate::operations::inbox::read_inbox;
 use crate::output::{Fact, IntoAnswer, Subject};
 use crate::ui::feed::EventLog;
-use crate::ui::panes::{Pane, details_command};
+use crate::ui::panes::details_command;
 use crate::ui::runner::{CommandLine, CommandResult, CommandRunner};
 
 /// What the screen needs to have loaded.
@@ -50,13 +51,13 @@ impl Snapshot {
         }
 
         // If this fails, the tab bar just keeps its previous count.
-        let inbox = runner.run(&Pane::Inbox.list_command()).await.ok();
+        let inbox = read_inbox(runner.context()).await.ok();
 
         Self {
             query,
             list,
             details,
-            need_count: inbox.map(|inbox| inbox.ids().len()),
+            need_count: inbox.map(|inbox| inbox.len()),
             fallback_warning: runner.context().fallback_warning().await,
         }
     }

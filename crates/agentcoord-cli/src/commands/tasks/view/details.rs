@@ -85,6 +85,7 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         None => (Label::Plain("waits for"), describe_wait(task)),
     };
 
+    let workflow = task.workflow.as_ref();
     page.fields([
         (Label::Id("id"), Some(task.id.clone())),
         (Label::Plain("issue"), issue),
@@ -105,7 +106,19 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         (Label::Argument("token"), token.and_then(unless_claimant)),
         (Label::Plain("attempt"), attempt),
         (Label::Plain("progress"), describe_progress(task)),
+        (
+            Label::Plain("running"),
+            workflow.and_then(|workflow| workflow.running_step.clone()),
+        ),
         (Label::Plain("error"), task.error.clone()),
+        (
+            Label::Plain("failed in"),
+            workflow.and_then(|workflow| workflow.error_step.clone()),
+        ),
+        (
+            Label::Plain("raised at"),
+            workflow.and_then(|workflow| workflow.error_location.clone()),
+        ),
         (Label::Plain("created"), unless_claimant(created)),
         (Label::Plain("ended"), task.completed_at.map(ago)),
     ]);

@@ -248,6 +248,12 @@ impl TaskView {
         }
     }
 
+    /// Returns the first line of its error, unless it has been running or waiting since.
+    fn open_error(&self) -> Option<&str> {
+        let is_open = matches!(self.state, TaskState::Failed | TaskState::Dead | TaskState::Scheduled);
+        self.error.as_ref().filter(|_| is_open)?.lines().next()
+    }
+
     /// Returns when a scheduled task can be claimed: at its next retry, or else at the time it was delayed until.
     fn scheduled_start(&self) -> Option<Stamp> {
         if self.state != TaskState::Scheduled {
@@ -263,6 +269,7 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
         Label::Plain("STATUS"),
         Label::Priority("PRIO"),
         Label::Title("TITLE"),
+        Label::Plain("ERROR"),
         Label::Plain("WAITS FOR"),
         Label::Plain("TAGS"),
         Label::Agent("CLAIMED BY"),
@@ -282,6 +289,7 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
             task.priority.to_string(),
             task.issue
                 .map_or_else(|| title.to_owned(), |number| format!("#{number} {title}")),
+            task.open_error().unwrap_or_default().to_owned(),
             task.wait.as_ref().map(WaitView::describe).unwrap_or_default(),
             join_tags(&task.tags, task.is_part_of_run, is_for_terminal),
             task.claimed_by.clone().unwrap_or_default(),

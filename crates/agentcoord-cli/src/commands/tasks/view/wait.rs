@@ -12,7 +12,7 @@ pub(crate) struct WaitView {
     pub(super) step: String,
     kind: &'static str,
     /// The approval's short ID.
-    pub(super) approval: Option<String>,
+    pub(crate) approval: Option<String>,
     /// How many subtasks the step has, including the finished ones.
     subtasks: Option<usize>,
     /// When a sleep ends.

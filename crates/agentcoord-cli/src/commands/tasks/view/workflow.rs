@@ -1,7 +1,9 @@
 //! A task's saved steps and subtasks, as `tasks show` lists them.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use agentcoord::core::agent::Suspect;
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::IdPrefix;
@@ -10,6 +12,7 @@ use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::core::time::NEVER;
 use agentcoord::task_state::TaskState;
 use agentcoord::{Error, Result, SavedStep, StepKind, Store};
+use agentcoord_util::duration::millis;
 use agentcoord_util::text::{shorten_title, truncate};
 use serde::Serialize;
 
@@ -24,6 +27,17 @@ const MAX_RESULT_CHARS: usize = 120;
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct WorkflowView {
+    /// The step or wait that the task's error came from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) error_step: Option<String>,
+    /// The file and line that raised it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) error_location: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) running_step: Option<String>,
+    /// When a hung handler last made progress.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hung_since: Option<Stamp>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     saved_steps: Vec<StepView>,
     /// The latest steps whose failures the handler has caught, and later runs replay.
@@ -74,7 +88,12 @@ struct SubtaskView {
 
 impl WorkflowView {
     #[boxed]
-    pub(crate) async fn read(store: &Store, task: &Task, lists_all: bool) -> Result<WorkflowView> {
+    pub(crate) async fn read(
+        store: &Store,
+        task: &Task,
+        lists_all: bool,
+        stuck_after: Duration,
+    ) -> Result<WorkflowView> {
         let mut saved_steps = Vec::new();
         for step in store.saved_steps(&task.id).await? {
             saved_steps.push(StepView::read(store, step).await?);
@@ -82,7 +101,12 @@ impl WorkflowView {
 
         let max_rows = if lists_all { usize::MAX } else { MAX_LISTED_ROWS };
         let log = store.call_log(&task.id).await?;
+        let site = log.failure_site(task);
         Ok(Self {
+            error_step: site.step,
+            error_location: site.location,
+            running_step: store.running_step(task).await?,
+            hung_since: read_hung_since(store, task, millis(stuck_after)).await?,
             saved_steps,
             warnings: log.warnings_and_advice(),
             failed_steps: log.failed_steps,
@@ -92,6 +116,14 @@ impl WorkflowView {
     }
 
     pub(super) fn print(&self, task: &TaskView, page: &mut Page) {
+        if let Some(since) = self.hung_since {
+            page.gap();
+            page.toned(
+                Tone::Bad,
+                format!("Its handler seems hung. It last made progress {}.", ago(since)),
+            );
+            page.hint("To run it again", &format!("agentcoord tasks release {}", task.id));
+        }
         if !self.warnings.is_empty() {
             print_section("warnings", &self.warnings.join("\n"), page);
         }
@@ -181,6 +213,20 @@ impl StepView {
             (_, None) => "slept".to_owned(),
         }
     }
+}
+
+async fn read_hung_since(store: &Store, task: &Task, threshold: u64) -> Result<Option<Stamp>> {
+    let Some(agent) = task.agent.as_ref().filter(|_| task.session.is_some()) else {
+        return Ok(None);
+    };
+    let Some(suspect) = Suspect::detect(&store.agents().find(agent).await?, threshold) else {
+        return Ok(None);
+    };
+    let hung = store.hung_tasks(&suspect, threshold).await?;
+    Ok(hung
+        .iter()
+        .find(|hung| hung.key == task.key)
+        .map(|hung| Stamp(hung.last_progress)))
 }
 
 async fn read_request(store: &Store, id: String) -> Result<RequestView> {

@@ -13,7 +13,7 @@ use agentcoord_work::{Cause, FrontEnd, Stream};
 use crate::commands::tasks::view::TaskView;
 use crate::context::Context;
 use crate::exit::Exit;
-use crate::operations::tasks::lookup::list_dead_tasks;
+use crate::operations::tasks::bulk::Selection;
 use crate::output;
 use crate::output::text::count;
 use crate::process::start_failure_exit;
@@ -119,7 +119,7 @@ pub(super) fn report_fate(task: &Task, fate: &Fate, is_quiet: bool) {
 pub(super) async fn report_crashed_tasks(context: &Context, tags: Vec<String>, since: SystemTime) -> bool {
     let since = duration::millis(since.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default());
     // The worker's own tasks are settled, so this check isn't worth failing for.
-    let mut tasks = list_dead_tasks(context, tags).await.unwrap_or_default();
+    let mut tasks = Selection::dead(tags).list(context).await.unwrap_or_default();
     tasks.retain(|task| task.crashes >= limits::MAX_CRASHES && task.completed_at >= Some(since));
 
     for task in &tasks {

@@ -28,6 +28,8 @@ pub(in crate::ui::dashboard) struct Frame<'a> {
     pub(in crate::ui::dashboard) view: &'a View,
     pub(in crate::ui::dashboard) params: &'a ViewParams,
     pub(in crate::ui::dashboard) repository: &'a str,
+    /// These are only linked at the foot of the page.
+    pub(in crate::ui::dashboard) unused_tabs: &'a [View],
     /// How many things need a person.
     pub(in crate::ui::dashboard) need_count: usize,
     /// Why the backend isn't responding, or why another one is standing in.
@@ -49,6 +51,7 @@ impl Frame<'_> {
                     h1 { (self.render_heading(heading)) }
                     (content.body)
                 }
+                footer { @for view in self.unused_tabs { a href=(view.url()) { (view.title()) } } }
             }
         }
     }
@@ -66,7 +69,7 @@ impl Frame<'_> {
             header {
                 strong { (escape_line(self.repository)) }
                 nav aria-label="Views" {
-                    @for entry in View::menu() {
+                    @for entry in View::menu().filter(|entry| entry == current_entry || !self.unused_tabs.contains(entry)) {
                         a href=(entry.url()) aria-current=[(entry == *current_entry).then_some("page")] {
                             (entry.title())
                             @if entry == View::Overview && self.need_count > 0 { " " b { (self.need_count) } }

@@ -36,8 +36,14 @@ pub(in crate::ui::dashboard) fn render_log(lines: &[Line], params: &ViewParams) 
             }
         }
         @if lines.is_empty() { p.faint { "no events yet" } } @else if matching.is_empty() { p.faint { "nothing found" } }
+        @if matching.len() < lines.len() { (render_limit()) }
         (render_lines(&matching))
     }
+}
+
+/// Says that a search may have missed older events.
+pub(in crate::ui::dashboard) fn render_limit() -> Markup {
+    html! { p.faint { "Only recent events were searched. " code.inline { "agentcoord log" } " goes back further." } }
 }
 
 pub(in crate::ui::dashboard) fn render_lines(lines: &[&Line]) -> Markup {

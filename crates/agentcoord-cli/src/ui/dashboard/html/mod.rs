@@ -5,9 +5,11 @@
 
 mod charts;
 pub(super) mod commits;
+pub(super) mod decisions;
 pub(super) mod feedback;
 pub(super) mod forms;
 pub(super) mod graph;
+pub(super) mod incidents;
 pub(super) mod layout;
 pub(super) mod lists;
 pub(super) mod locks;
@@ -17,6 +19,8 @@ pub(super) mod needs;
 pub(super) mod output;
 mod prose;
 pub(super) mod run;
+pub(super) mod service;
+pub(super) mod steps;
 pub(super) mod story;
 mod style;
 pub(super) mod table;

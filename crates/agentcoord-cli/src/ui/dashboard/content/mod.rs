@@ -1,57 +1,58 @@
 //! Loads the content of each view, by running commands and rendering their output.
 
+mod overview;
+
 use agentcoord::core::task::Task;
-use agentcoord::expired::list_expired;
 use agentcoord_history::story::{Story, Subject};
-use agentcoord_plan::GraphProgress;
-use agentcoord_util::escape::escape_line;
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
+use tokio::sync::watch;
 
 use super::commits::load_commits;
 use super::histories::Histories;
+use super::html::decisions::{render_decisions, render_filters};
 use super::html::forms::{ActionForms, render_add_task_form};
-use super::html::graph::{render_graph, render_progress};
+use super::html::graph::render_graph;
 use super::html::layout::Content;
-use super::html::merge_queue::{render_merge_queue, render_queue_summary};
+use super::html::merge_queue::render_merge_queue;
 use super::html::output::{self, DetailsPage};
-use super::html::run::render_runs;
+use super::html::steps::render_steps;
 use super::html::story::{render_agent_story, render_task_story};
 use super::html::timeline::render_timeline;
-use super::html::{lists, locks, log, needs, table};
+use super::html::{lists, locks, log, table};
 use super::merge_queue::MergeQueue;
-use super::runs::{RunLoader, TeamParts, narrow_to_current_runs};
+use super::monitor::Observed;
+use super::runs::{RunLoader, TeamParts};
 use super::timeline::Chart;
 use super::view::{View, ViewParams, command_noun};
-use crate::commands::agents::view::summarize_expired;
+use crate::commands::audit;
 use crate::commands::locks::listing::LockList;
-use crate::commands::tasks::view::{TaskView, build_grid};
 use crate::error::CliError;
 use crate::events::Line;
 use crate::operations::tasks::lookup::find_task;
 use crate::output::grid::Row;
-use crate::output::needs::{NeedView, show_command};
+use crate::output::inbox::Inbox;
 use crate::output::page::Part;
 use crate::output::{Answer, Grid};
 use crate::ui::panes::actions::{Access, Input, approval_digest, available_actions};
 use crate::ui::panes::{MAX_SEARCHED_ROWS, Pane, details_command};
 use crate::ui::runner::{CommandResult, CommandRunner};
 
-/// How many needs the overview shows. Any more would push the agents out of sight.
-const MAX_OVERVIEW_NEEDS: usize = 15;
-const MAX_OVERVIEW_AGENTS: usize = 20;
-const MAX_OVERVIEW_WAITS: usize = 5;
 const MAX_RESULTS_PER_LIST: usize = 10;
+const MAX_DECISIONS: u16 = 100;
+/// A search runs again with every change, so it can't read a long log to its start.
+const MAX_SEARCHED_DECISIONS: u64 = 3_000;
 
 /// Loads the content of views for one refresh.
 pub(super) struct ContentLoader<'a> {
     pub(super) runner: CommandRunner<'a>,
     pub(super) access: Access,
     /// What needs a person, which all views share.
-    pub(super) inbox: &'a Result<Vec<NeedView>, CliError>,
+    pub(super) inbox: &'a Result<Inbox, CliError>,
     /// Recent events, newest first.
     pub(super) log: &'a [Line],
     pub(super) histories: &'a Histories,
+    pub(super) observed: &'a watch::Receiver<Observed>,
 }
 
 impl ContentLoader<'_> {
@@ -70,7 +71,12 @@ impl ContentLoader<'_> {
 
         Ok(Content {
             heading: Some(format!("Results for “{}”", params.search)),
-            body: html! { (own.body) (elsewhere) @if is_empty { p.faint { "nothing found" } } },
+            body: html! {
+                (own.body)
+                (elsewhere)
+                @if is_empty { p.faint { "nothing found" } }
+                @if *view != View::Log { (log::render_limit()) }
+            },
         })
     }
 
@@ -83,6 +89,12 @@ impl ContentLoader<'_> {
             View::Timeline => self.load_timeline(params).await.map(Content::without_heading),
             View::Graph => self.load_graph(params).await.map(Content::without_heading),
             View::MergeQueue => self.load_merge_queue(params).await.map(Content::without_heading),
+            View::Decisions => {
+                let found = self.find_decisions(params, MAX_DECISIONS).await?;
+                Ok(Content::without_heading(
+                    html! { (render_filters(params)) (render_decisions(&found, params)) },
+                ))
+            }
             View::Log => Ok(Content::without_heading(log::render_log(self.log, params))),
             View::Commits(range) => load_commits(self.runner.context(), range),
             View::Run(branch) => self.runs().load_run(branch).await,
@@ -108,44 +120,6 @@ impl ContentLoader<'_> {
         }
     }
 
-    /// Nothing here reads the event log, so it costs the same however long that is.
-    async fn load_overview(&self, params: &ViewParams) -> Result<Content, CliError> {
-        let inbox = self.load_inbox(&View::Overview, params, MAX_OVERVIEW_NEEDS).await?;
-        if !params.search.is_empty() {
-            return Ok(inbox);
-        }
-
-        let context = self.runner.context();
-        let (progress, waiting) = GraphProgress::read_with_waiting(&context.store().await?).await?;
-        // A run that can't be read mustn't hide the inbox.
-        let runs = self.runs().load_list().await;
-        let progress = narrow_to_current_runs(progress, runs.as_deref().unwrap_or_default());
-        let runs = match runs {
-            Ok(runs) => render_runs(&runs),
-            Err(error) => html! { p.bad { (escape_line(&error.message)) } },
-        };
-        let agents = self.load_overview_agents(params).await?;
-        let expired = summarize_expired(&list_expired(&context.store().await?).await?);
-        let queue = MergeQueue::read(context, None, params).await?;
-
-        Ok(Content {
-            heading: inbox.heading,
-            body: html! {
-                (inbox.body)
-                @if let Some(expired) = expired { p.bad { (escape_line(&expired)) } }
-                (runs)
-                @if progress.total() > 0 {
-                    h2 { a href=(View::Pane(Pane::Tasks).url()) { "Tasks" } }
-                    (render_progress(&progress))
-                    @if !waiting.is_empty() { (render_waiting_tasks(&waiting)) }
-                }
-                // Advice on setting up agents would be out of place after a finished run.
-                @if progress.total() == 0 || agents.is_some() { (agents.unwrap_or_else(render_no_agents)) }
-                (render_queue_summary(&queue))
-            },
-        })
-    }
-
     /// Lists the first matches in each list that the view doesn't show itself.
     async fn search_elsewhere(&self, view: &View, params: &ViewParams) -> Result<Markup, CliError> {
         let mut sections = Vec::new();
@@ -166,8 +140,22 @@ impl ContentLoader<'_> {
                     (table::render_table(grid, shown))
                     (render_more_link(&View::Pane(pane), params, hidden.len()))
                 }
+                @if grid.len() >= MAX_SEARCHED_ROWS {
+                    p.faint { "Only the first " (grid.len()) " " (pane.subcommand()) " were searched in full." }
+                }
             });
         }
+        if *view != View::Decisions {
+            let params = ViewParams {
+                search: params.search.clone(),
+                ..ViewParams::default()
+            };
+            let found = self.find_decisions(&params, MAX_RESULTS_PER_LIST as u16).await?;
+            if !found.items.is_empty() || found.cursor.is_some() {
+                sections.push(html! { h2 { "Decisions" } (render_decisions(&found, &params)) });
+            }
+        }
+
         let events = self
             .log
             .iter()
@@ -183,11 +171,37 @@ impl ContentLoader<'_> {
         })
     }
 
+    async fn find_decisions(&self, params: &ViewParams, limit: u16) -> Result<audit::list::View, CliError> {
+        let search = audit::list::Args {
+            decision_type: Some(params.noun.clone()).filter(|kind| !kind.is_empty()),
+            text: Some(params.search.clone()),
+            cursor: params.before.parse().ok(),
+            limit,
+            max_searched: Some(MAX_SEARCHED_DECISIONS),
+            ..Default::default()
+        };
+        audit::list::run(self.runner.context(), search).await
+    }
+
+    async fn load_step_chart(&self, task: &Task) -> Result<Markup, CliError> {
+        let store = self.runner.context().store().await?;
+        let unsaved = match task.session {
+            Some(_) => store.running_step(task).await?,
+            None => store.call_log(&task.id).await?.failure_site(task).step,
+        };
+        Ok(render_steps(
+            task,
+            &store.saved_steps(&task.id).await?,
+            unsaved.as_deref(),
+        ))
+    }
+
     async fn load_task_page(&self, id: &str) -> Result<Content, CliError> {
         let context = self.runner.context();
         let detail = find_task(context, id).await?;
         let TeamParts { run_link, transcript } = self.runs().load_team_parts(&detail.task).await?;
-        let details = self.load_details("tasks show", id, &transcript).await?;
+        let more = html! { div { (self.load_step_chart(&detail.task).await?) } (transcript) };
+        let details = self.load_details("tasks show", id, &more).await?;
 
         let render = |story: &Story| render_task_story(context, story, &detail);
         let story = self
@@ -211,65 +225,9 @@ impl ContentLoader<'_> {
 
     /// Returns the branch of the run whose review a thread asks for.
     fn find_reviewed_branch(&self, show_command: &str, id: &str) -> Option<&str> {
-        let mut needs = self.inbox.as_ref().ok()?.iter();
+        let mut needs = self.inbox.as_ref().ok()?.requests();
         let need = needs.find(|need| show_command == "board show" && need.id.starts_with(id))?;
         need.branch.as_deref()
-    }
-
-    /// Loads the first `max_rows` things that need a person, and the details of the expanded one.
-    async fn load_inbox(&self, view: &View, params: &ViewParams, max_rows: usize) -> Result<Content, CliError> {
-        let inbox = self.inbox.as_deref().map_err(Clone::clone)?;
-        let details = self.load_expanded_need(inbox, params).await;
-        let heading = match inbox.len() {
-            0 => "Nothing needs you".to_owned(),
-            1 => "1 thing needs you".to_owned(),
-            count => format!("{count} things need you"),
-        };
-
-        let is_match = |need: &&NeedView| {
-            let agent = need.agent.as_deref().unwrap_or_default();
-            let location = need.location.as_deref().unwrap_or_default();
-            params.matches(&[&need.id[..], need.label(), agent, &need.description, location])
-        };
-        let rows: Vec<&NeedView> = inbox.iter().filter(is_match).collect();
-        let (shown, hidden) = rows.split_at(rows.len().min(max_rows));
-
-        Ok(Content {
-            heading: Some(heading),
-            body: html! {
-                @if !shown.is_empty() { (needs::render_needs(shown, view, params, &details)) }
-                (render_more_link(&View::INBOX, params, hidden.len()))
-            },
-        })
-    }
-
-    async fn load_expanded_need(&self, inbox: &[NeedView], params: &ViewParams) -> Markup {
-        let Some(need) = inbox.iter().find(|need| need.id == params.expanded_id) else {
-            return Markup::default();
-        };
-
-        match self
-            .load_details(show_command(need.kind), &need.id, &Markup::default())
-            .await
-        {
-            Ok(details) => details.body,
-            // It may have disappeared since the inbox was read.
-            Err(error) => html! { p.bad { (escape_line(&error.message)) } },
-        }
-    }
-
-    /// Returns `None` if there are no agents.
-    async fn load_overview_agents(&self, params: &ViewParams) -> Result<Option<Markup>, CliError> {
-        let page = output::to_full_page(self.list_rows(Pane::Agents, params).await?.as_ref());
-        let view = View::Pane(Pane::Agents);
-
-        Ok(output::find_grid(&page).filter(|grid| grid.len() > 0).map(|grid| {
-            html! {
-                h2 { a href=(view.url()) { "Agents" } " " b { (grid.len()) } }
-                (lists::render_agents(grid, grid.rows().iter().collect(), MAX_OVERVIEW_AGENTS))
-                (render_more_link(&view, params, grid.len().saturating_sub(MAX_OVERVIEW_AGENTS)))
-            }
-        }))
     }
 
     async fn load_pane(&self, pane: Pane, params: &ViewParams) -> Result<Markup, CliError> {
@@ -360,6 +318,12 @@ impl ContentLoader<'_> {
     }
 
     async fn list_rows(&self, pane: Pane, params: &ViewParams) -> CommandResult {
+        if pane == Pane::Tasks && !params.tag.is_empty() {
+            return self
+                .runner
+                .run(&pane.list_command().args([format!("--tag={}", params.tag)]))
+                .await;
+        }
         let Some(longest_word) = params.search.split_whitespace().max_by_key(|word| word.len()) else {
             return self.runner.run(&pane.list_command()).await;
         };
@@ -405,29 +369,6 @@ fn render_with_search(
             } @else {
                 (output::render_part(part))
             }
-        }
-    }
-}
-
-/// Lists the first few waiting tasks. In the full list, their own subtasks can crowd them out.
-fn render_waiting_tasks(tasks: &[Task]) -> Markup {
-    let shown: Vec<TaskView> = tasks
-        .iter()
-        .take(MAX_OVERVIEW_WAITS)
-        .cloned()
-        .map(TaskView::from)
-        .collect();
-    let grid = build_grid(&shown, true);
-    let rows: Vec<&Row> = grid.rows().iter().collect();
-
-    html! { div.waiting-tasks { (table::render_table(&grid, &rows)) } }
-}
-
-fn render_no_agents() -> Markup {
-    html! {
-        p.faint {
-            "No agents are running. " code.inline { "agentcoord team PLAN.md" } " starts some, and "
-            code.inline { "agentcoord init" } " sets up those that you start yourself."
         }
     }
 }

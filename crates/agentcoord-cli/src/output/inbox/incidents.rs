@@ -1,0 +1,237 @@
+//! Says what's wrong, since when, and what to do about it.
+
+use std::collections::{HashMap, HashSet};
+
+use agentcoord::attention::{FailureGroup, Incident, NeedKind};
+use agentcoord::core::agent::{ANY_TAG, UnservedTasks};
+use agentcoord_system::quote::shell_quote;
+use serde::Serialize;
+
+use crate::clock::Stamp;
+use crate::output::needs::{NeedView, show_command};
+use crate::output::text::{brief_list, count};
+
+/// Any more agents that are hung in the same way share a row.
+const MAX_SEPARATE_AGENTS: usize = 3;
+
+#[derive(Clone, Debug)]
+pub(crate) struct IncidentRow {
+    /// Stays the same for as long as the incident lasts, even if it grows.
+    pub(crate) id: String,
+    pub(crate) label: &'static str,
+    /// Names the agent or task, or counts them.
+    pub(crate) subject: String,
+    pub(crate) what: String,
+    pub(crate) since: Option<Stamp>,
+    pub(crate) advice: String,
+    pub(crate) topic: Topic,
+}
+
+/// What a row is about.
+#[derive(Clone, Debug)]
+pub(crate) enum Topic {
+    One(Box<NeedView>),
+    Failures(FailureGroup),
+    Agents,
+    Workspace,
+}
+
+/// An [`Incident`] in JSON. It has the fields that every need has.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct IncidentView {
+    pub(crate) id: String,
+    kind: &'static str,
+    what: String,
+    agent: Option<String>,
+    /// If nothing has recorded when it began, this is when it was noticed.
+    since: Stamp,
+    expires_at: Option<Stamp>,
+}
+
+impl IncidentRow {
+    pub(crate) fn failures(&self) -> Option<&FailureGroup> {
+        match &self.topic {
+            Topic::Failures(group) => Some(group),
+            _ => None,
+        }
+    }
+
+    /// Returns what a person would act on: the subcommand that shows it, its ID and its state.
+    pub(crate) fn target(&self) -> Option<(&'static str, &str, &'static str)> {
+        let Topic::One(need) = &self.topic else { return None };
+        Some(match need.hung_tasks.first() {
+            Some(task) => ("tasks show", task, "in_progress"),
+            None => (show_command(need.kind), &need.id, need.state),
+        })
+    }
+
+    fn for_need(need: &NeedView, step: Option<&String>) -> Self {
+        Self {
+            id: need.id.clone(),
+            label: need.label(),
+            subject: need.id.clone(),
+            what: with_step(step, &need.description),
+            since: Some(need.since),
+            advice: advise(need),
+            topic: Topic::One(Box::new(need.clone())),
+        }
+    }
+}
+
+fn with_step(step: Option<&String>, text: &str) -> String {
+    step.map_or_else(|| text.to_owned(), |step| format!("in `{step}`: {text}"))
+}
+
+fn advise(need: &NeedView) -> String {
+    let id = shell_quote(&need.id);
+    match (need.kind, need.hung_tasks.first()) {
+        (_, Some(task)) => format!("agentcoord tasks release {task}, or restart the worker"),
+        (NeedKind::Stuck, _) => {
+            format!("agentcoord agents tell {id} TEXT, agents leave {id}, or agents evict {id} --kill -m WHY")
+        }
+        (NeedKind::Silent, _) => format!("agentcoord agents evict {id} --kill -m WHY"),
+        (NeedKind::BlockingTask, _) => format!("agentcoord tasks retry {id}, or cancel the tasks that depend on it"),
+        (NeedKind::OrphanedTask, _) => {
+            format!("agentcoord tasks retry {id} to run it without the deleted task, or tasks cancel {id}")
+        }
+        _ => format!("agentcoord tasks retry {id}, or tasks cancel {id}"),
+    }
+}
+
+pub(super) fn describe(incident: &Incident) -> Option<(IncidentRow, IncidentView)> {
+    let (kind, agent, row) = match incident {
+        Incident::RedisFull => ("redis_full", None, describe_full_redis()),
+        Incident::NoWorker(tasks) => (
+            "no_worker",
+            Some(tasks.vacancy.worker.clone()),
+            describe_unserved(tasks),
+        ),
+        _ => return None,
+    };
+    let view = IncidentView {
+        id: row.id.clone(),
+        kind,
+        what: format!("{}: {}", row.subject, row.what),
+        agent,
+        since: row.since.unwrap_or_else(Stamp::now),
+        expires_at: None,
+    };
+    Some((row, view))
+}
+
+fn describe_full_redis() -> IncidentRow {
+    IncidentRow {
+        id: "redis-full".to_owned(),
+        label: "full",
+        subject: "Redis".to_owned(),
+        what: "it's out of memory, and refuses new work".to_owned(),
+        since: None,
+        // Pruning would also delete the failed tasks that other rows say to retry.
+        advice: "raise its `maxmemory`; `agentcoord doctor` has other options".to_owned(),
+        topic: Topic::Workspace,
+    }
+}
+
+fn describe_unserved(tasks: &UnservedTasks) -> IncidentRow {
+    let lost = &tasks.vacancy;
+    let ready = if lost.tag == ANY_TAG {
+        "ready".to_owned()
+    } else {
+        format!("ready in `{}`", lost.tag)
+    };
+    IncidentRow {
+        id: format!("no-worker:{}:{}", lost.tag, lost.capabilities.join(",")),
+        label: "no worker",
+        subject: if tasks.is_partial {
+            format!("{}+ tasks", tasks.count)
+        } else {
+            count(tasks.count as u64, "task")
+        },
+        what: format!("{ready}, but {} was lost: {}", lost.worker, lost.reason),
+        since: Some(Stamp(tasks.since)),
+        advice: format!("restart {}, which ran on {}", lost.worker, lost.host),
+        topic: Topic::Workspace,
+    }
+}
+
+pub(super) fn list_hung_agents(needs: &[NeedView]) -> Vec<IncidentRow> {
+    let mut rows = Vec::new();
+    for (kind, symptom) in [(NeedKind::Silent, "no heartbeat"), (NeedKind::Stuck, "no progress")] {
+        let hung: Vec<&NeedView> = needs.iter().filter(|need| need.kind == kind).collect();
+        if hung.len() <= MAX_SEPARATE_AGENTS {
+            rows.extend(
+                hung.into_iter()
+                    .map(|need| IncidentRow::for_need(need, need.step.as_ref())),
+            );
+            continue;
+        }
+
+        let names: Vec<&str> = hung.iter().map(|need| need.id.as_str()).collect();
+        let step = hung[0]
+            .step
+            .as_ref()
+            .filter(|_| hung.iter().all(|need| need.step == hung[0].step));
+        rows.push(IncidentRow {
+            id: format!("agents:{}", hung[0].label()),
+            label: hung[0].label(),
+            subject: count(hung.len() as u64, "agent"),
+            what: with_step(step, &format!("{symptom}: {}", brief_list(&names, MAX_SEPARATE_AGENTS))),
+            since: hung.iter().map(|need| need.since).min(),
+            advice: "agentcoord hung lists them, and says what to do".to_owned(),
+            topic: Topic::Agents,
+        });
+    }
+    rows
+}
+
+/// Gives each cause that several tasks share one row, and any other failed or blocking task its own.
+pub(super) fn list_failures(needs: &[NeedView], groups: &[FailureGroup]) -> Vec<IncidentRow> {
+    let mut group_of = HashMap::new();
+    for group in groups {
+        group_of.extend(group.tasks.iter().map(|(id, _)| (id.as_str(), group)));
+    }
+
+    let mut singles = Vec::new();
+    let mut blocked: HashMap<&str, HashSet<&str>> = HashMap::new();
+    let is_task = |need: &&NeedView| {
+        matches!(
+            need.kind,
+            NeedKind::FailedTask | NeedKind::BlockingTask | NeedKind::OrphanedTask
+        )
+    };
+    for need in needs.iter().filter(is_task) {
+        match group_of.get(need.id.as_str()) {
+            Some(group) if group.tasks.len() > 1 => {
+                blocked
+                    .entry(&group.cause)
+                    .or_default()
+                    .extend(need.blocks.iter().map(|task| task.id.as_str()));
+            }
+            group => singles.push(IncidentRow::for_need(
+                need,
+                group.and_then(|group| group.site.step.as_ref()),
+            )),
+        }
+    }
+
+    let shared = groups.iter().filter(|group| group.tasks.len() > 1);
+    let describe =
+        |group: &FailureGroup| describe_group(group, blocked.get(group.cause.as_str()).map_or(0, HashSet::len));
+    shared.map(describe).chain(singles).collect()
+}
+
+fn describe_group(group: &FailureGroup, blocked: usize) -> IncidentRow {
+    let mut what = with_step(group.site.step.as_ref(), &group.error);
+    if blocked > 0 {
+        what += &format!("; they block {}", count(blocked as u64, "other task"));
+    }
+    IncidentRow {
+        id: format!("failures:{}", group.cause),
+        label: "failed",
+        subject: count(group.tasks.len() as u64, "task"),
+        what,
+        since: group.tasks.last().map(|(_, at)| Stamp(*at)),
+        advice: format!("agentcoord tasks retry --error {}", shell_quote(&group.pattern)),
+        topic: Topic::Failures(group.clone()),
+    }
+}

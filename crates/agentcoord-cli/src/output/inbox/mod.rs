@@ -1,0 +1,67 @@
+//! Everything that needs a person, arranged for reading. `inbox`, `status`, `top`, the dashboard and `notify` share it.
+
+mod incidents;
+mod table;
+
+use agentcoord::attention::{FailureGroup, Incident, NeedKind, Omitted};
+
+pub(crate) use self::incidents::{IncidentRow, IncidentView, Topic};
+use super::needs::NeedView;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Inbox {
+    /// In the order that JSON has them in.
+    pub(crate) needs: Vec<NeedView>,
+    pub(crate) omitted: Omitted,
+    /// What JSON has besides the needs.
+    pub(crate) incidents: Vec<IncidentView>,
+    /// Everything that's wrong, most serious first, and with similar things in one row.
+    pub(crate) rows: Vec<IncidentRow>,
+}
+
+impl Inbox {
+    pub(crate) fn new(
+        needs: Vec<NeedView>,
+        omitted: Omitted,
+        incidents: &[Incident],
+        failures: &[FailureGroup],
+    ) -> Self {
+        let (mut rows, incidents): (Vec<_>, Vec<_>) = incidents.iter().filter_map(incidents::describe).unzip();
+        rows.extend(incidents::list_hung_agents(&needs));
+        rows.extend(incidents::list_failures(&needs, failures));
+        Self {
+            needs,
+            omitted,
+            incidents,
+            rows,
+        }
+    }
+
+    /// Lists what's merely waiting for a person, such as approvals and questions.
+    pub(crate) fn requests(&self) -> impl Iterator<Item = &NeedView> {
+        self.needs.iter().filter(|need| {
+            matches!(
+                need.kind,
+                NeedKind::Approval | NeedKind::Question | NeedKind::Prompt | NeedKind::TurnOver
+            )
+        })
+    }
+
+    /// Counts the rows that people see.
+    pub(crate) fn len(&self) -> usize {
+        self.rows.len() + self.requests().count()
+    }
+
+    /// Counts the recent failures that no row stands for.
+    pub(crate) fn count_unlisted_failures(&self) -> usize {
+        let is_need = |id: &str| self.needs.iter().any(|need| need.id == id);
+        let groups = self.rows.iter().filter_map(IncidentRow::failures);
+        let only_in_groups = groups.flat_map(|group| &group.tasks).filter(|(id, _)| !is_need(id));
+        self.omitted.failures.saturating_sub(only_in_groups.count())
+    }
+}
+
+/// Whether nothing was left out of the list.
+pub(crate) fn is_complete(omitted: &Omitted) -> bool {
+    *omitted == Omitted::default()
+}

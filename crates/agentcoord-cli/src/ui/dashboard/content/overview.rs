@@ -1,0 +1,192 @@
+//! Loads the overview and the inbox.
+
+use std::time::Duration;
+
+use agentcoord::core::task::Task;
+use agentcoord::expired::list_expired;
+use agentcoord_plan::GraphProgress;
+use agentcoord_util::escape::escape_line;
+use maud::{Markup, html};
+
+use super::{ContentLoader, render_more_link};
+use crate::commands::agents::view::summarize_expired;
+use crate::commands::tasks::view::{TaskView, build_grid};
+use crate::error::CliError;
+use crate::output::grid::Row;
+use crate::output::inbox::Inbox;
+use crate::output::needs::{NeedView, show_command};
+use crate::output::text::count;
+use crate::ui::dashboard::html::graph::render_progress;
+use crate::ui::dashboard::html::incidents::render_incidents;
+use crate::ui::dashboard::html::layout::Content;
+use crate::ui::dashboard::html::merge_queue::render_queue_summary;
+use crate::ui::dashboard::html::output::{self};
+use crate::ui::dashboard::html::run::render_runs;
+use crate::ui::dashboard::html::service::{render_tags, render_throughput};
+use crate::ui::dashboard::html::{lists, needs, table};
+use crate::ui::dashboard::merge_queue::MergeQueue;
+use crate::ui::dashboard::monitor::catch_up;
+use crate::ui::dashboard::runs::narrow_to_current_runs;
+use crate::ui::dashboard::view::{View, ViewParams};
+use crate::ui::panes::Pane;
+
+/// How many incidents, and how many requests, the overview shows. Any more would push the tasks out of sight.
+const MAX_OVERVIEW_NEEDS: usize = 8;
+const MAX_OVERVIEW_AGENTS: usize = 20;
+const MAX_OVERVIEW_WAITS: usize = 5;
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl ContentLoader<'_> {
+    /// Nothing here reads the event log, so it costs the same however long that is.
+    pub(super) async fn load_overview(&self, params: &ViewParams) -> Result<Content, CliError> {
+        let inbox = self.load_inbox(&View::Overview, params, MAX_OVERVIEW_NEEDS).await?;
+        if !params.search.is_empty() {
+            return Ok(inbox);
+        }
+
+        let context = self.runner.context();
+        let (progress, waiting) = GraphProgress::read_with_waiting(&context.store().await?).await?;
+        // A run that can't be read mustn't hide the inbox.
+        let runs = self.runs().load_list().await;
+        let progress = narrow_to_current_runs(progress, runs.as_deref().unwrap_or_default());
+        let runs = match runs {
+            Ok(runs) => render_runs(&runs),
+            Err(error) => html! { p.bad { (escape_line(&error.message)) } },
+        };
+        let agents = self.load_overview_agents(params).await?;
+        let expired = summarize_expired(&list_expired(&context.store().await?).await?);
+        let queue = MergeQueue::read(context, None, params).await?;
+
+        Ok(Content {
+            heading: inbox.heading,
+            body: html! {
+                (inbox.body)
+                @if let Some(expired) = expired { p.bad { (escape_line(&expired)) } }
+                (runs)
+                @if progress.total() > 0 {
+                    h2 { a href=(View::Pane(Pane::Tasks).url()) { "Tasks" } }
+                    (render_progress(&progress))
+                    (self.load_service().await?)
+                    @if !waiting.is_empty() { (render_waiting_tasks(&waiting)) }
+                }
+                // Advice on setting up agents would be out of place after a finished run.
+                @if progress.total() == 0 || agents.is_some() { (agents.unwrap_or_else(render_no_agents)) }
+                (render_queue_summary(&queue))
+            },
+        })
+    }
+
+    /// Returns `None` if there are no agents.
+    async fn load_overview_agents(&self, params: &ViewParams) -> Result<Option<Markup>, CliError> {
+        let page = output::to_full_page(self.list_rows(Pane::Agents, params).await?.as_ref());
+        let view = View::Pane(Pane::Agents);
+
+        Ok(output::find_grid(&page).filter(|grid| grid.len() > 0).map(|grid| {
+            html! {
+                h2 { a href=(view.url()) { "Agents" } " " b { (grid.len()) } }
+                (lists::render_agents(grid, grid.rows().iter().collect(), MAX_OVERVIEW_AGENTS))
+                (render_more_link(&view, params, grid.len().saturating_sub(MAX_OVERVIEW_AGENTS)))
+            }
+        }))
+    }
+
+    async fn load_service(&self) -> Result<Markup, CliError> {
+        let store = self.runner.context().store().await?;
+        let (state, workers) = tokio::try_join!(store.state(), store.workers())?;
+        catch_up(self.observed, state.csn, CATCH_UP_TIMEOUT).await;
+
+        let queue = &self.observed.borrow().queue;
+        Ok(html! { (render_tags(queue.by_tag(), &workers)) (render_throughput(&queue.last_hour(state.clock.wall))) })
+    }
+
+    /// Loads up to `max_rows` incidents and as many requests, with the details of the expanded one.
+    pub(super) async fn load_inbox(
+        &self,
+        view: &View,
+        params: &ViewParams,
+        max_rows: usize,
+    ) -> Result<Content, CliError> {
+        let inbox = self.inbox.as_ref().map_err(Clone::clone)?;
+        let details = self.load_expanded_row(inbox, params).await;
+
+        let mut incidents = Vec::from_iter(&inbox.rows);
+        incidents.retain(|row| params.matches(&[row.label, &row.subject, &row.what]));
+        let is_match = |need: &&NeedView| {
+            let agent = need.agent.as_deref().unwrap_or_default();
+            let location = need.location.as_deref().unwrap_or_default();
+            params.matches(&[&need.id[..], need.label(), agent, &need.description, location])
+        };
+        let requests: Vec<&NeedView> = inbox.requests().filter(is_match).collect();
+        let (incidents, more_incidents) = incidents.split_at(incidents.len().min(max_rows));
+        let (requests, more_requests) = requests.split_at(requests.len().min(max_rows));
+        let unlisted = inbox.count_unlisted_failures() as u64;
+
+        Ok(Content {
+            heading: Some(summarize(inbox)),
+            // Each list keeps its place, so that a new incident doesn't wipe what's being typed into a request.
+            body: html! {
+                @if incidents.len() + requests.len() > 0 {
+                    div {
+                        @if !incidents.is_empty() { (render_incidents(incidents, view, params, &details, self.access)) }
+                        (render_more_link(&View::INBOX, params, more_incidents.len()))
+                        @if unlisted > 0 { p.more { (count(unlisted, "older failure")) " not shown" } }
+                    }
+                    div {
+                        @if !requests.is_empty() { (needs::render_needs(requests, view, params, &details)) }
+                        (render_more_link(&View::INBOX, params, more_requests.len()))
+                    }
+                }
+            },
+        })
+    }
+
+    async fn load_expanded_row(&self, inbox: &Inbox, params: &ViewParams) -> Markup {
+        let incident = inbox.rows.iter().find(|row| row.id == params.expanded_id);
+        let request = inbox.requests().find(|need| need.id == params.expanded_id);
+        let (command, id) = match (incident.and_then(|row| row.target()), request) {
+            (Some((command, id, _)), _) => (command, id),
+            (None, Some(need)) => (show_command(need.kind), need.id.as_str()),
+            (None, None) => return Markup::default(),
+        };
+
+        match self.load_details(command, id, &Markup::default()).await {
+            Ok(details) => details.body,
+            // It may have disappeared since the inbox was read.
+            Err(error) => html! { p.bad { (escape_line(&error.message)) } },
+        }
+    }
+}
+
+fn summarize(inbox: &Inbox) -> String {
+    let requests = inbox.requests().count() as u64;
+    let things = match (inbox.rows.len() as u64, requests) {
+        (0, 0) => "Nothing".to_owned(),
+        (0, _) => count(requests, "thing"),
+        (incidents, 0) => count(incidents, "incident"),
+        (incidents, _) => format!("{} and {}", count(incidents, "incident"), count(requests, "request")),
+    };
+    format!("{things} {} you", if inbox.len() > 1 { "need" } else { "needs" })
+}
+
+/// Lists the first few waiting tasks. In the full list, their own subtasks can crowd them out.
+fn render_waiting_tasks(tasks: &[Task]) -> Markup {
+    let shown: Vec<TaskView> = tasks
+        .iter()
+        .take(MAX_OVERVIEW_WAITS)
+        .cloned()
+        .map(TaskView::from)
+        .collect();
+    let grid = build_grid(&shown, true);
+    let rows: Vec<&Row> = grid.rows().iter().collect();
+
+    html! { div.waiting-tasks { (table::render_table(&grid, &rows)) } }
+}
+
+fn render_no_agents() -> Markup {
+    html! {
+        p.faint {
+            "No agents are running. " code.inline { "agentcoord team PLAN.md" } " starts some, and "
+            code.inline { "agentcoord init" } " sets up those that you start yourself."
+        }
+    }
+}

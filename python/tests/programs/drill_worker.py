@@ -1,0 +1,40 @@
+"""A worker for the tag that it's given, which misbehaves until there's a file called `fixed`."""
+
+import sys
+import threading
+import uuid
+from pathlib import Path
+
+from agentcoord import CoordinationClient
+
+TAG = sys.argv[1]
+
+
+def call_provider():
+    if not Path("fixed").exists():
+        raise ConnectionError(f"503 overloaded (request {uuid.uuid4()})")
+
+
+def download():
+    if not Path("fixed").exists():
+        threading.Event().wait()
+
+
+def handle(task):
+    task.step("resolve", lambda: task.title)
+    if TAG == "summary":
+        task.step("ask", call_provider)
+    elif TAG == "support":
+        task.approval("send", "Send this reply", payload=task.title)
+    elif TAG != "billing":
+        task.step("download", download)
+
+
+with CoordinationClient.session(TAG, use_settings=True) as coord:
+    # A worker would back off long before this many failures.
+    while TAG == "summary" and not Path("fixed").exists() and (task := coord.claim_task(TAG)):
+        try:
+            handle(task)
+        except ConnectionError as error:
+            task.fail(error)
+    coord.work(handle, TAG, concurrency=2)

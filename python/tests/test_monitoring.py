@@ -1,0 +1,206 @@
+"""A person finds out what's wrong with a service, and fixes it by following the advice."""
+
+import re
+import shlex
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+from agentcoord import CoordinationClient, NewTask
+from clients import PATIENCE
+from operations import Service, data, eventually, on_terminal
+
+
+@pytest.fixture
+def service(home, monkeypatch):
+    with Service(home, monkeypatch.setenv) as service:
+        yield service
+
+
+def create(tag, count):
+    with CoordinationClient.session("web") as coord:
+        return coord.create_tasks([NewTask(f"{tag.title()} {n}", tags=tag, max_attempts=1) for n in range(count)])
+
+
+def count(*filters):
+    return data("tasks", "list", *filters)["total"]
+
+
+def kinds():
+    return [item["kind"] for item in data("inbox")["items"]]
+
+
+def break_everything(service):
+    for tag, number in {"summary": 500, "support": 20, "mail": 7, "crawl": 1, "billing": 1}.items():
+        create(tag, number)
+    workers = {tag: service.start_worker(tag) for tag in ["summary", "support", "mail", "crawl", "billing"]}
+    eventually(lambda: count("--tag=mail", "--status=active") and count("--tag=billing", "--status=done"))
+    workers["mail"].kill()
+    workers["mail"].wait()
+    workers["billing"].send_signal(signal.SIGSTOP)
+
+    eventually(lambda: count("--status=dead") == 500 and count("--status=waiting") == 20 and data("hung")["expired"])
+    service.redis("config", "set", "maxmemory", "1")
+    eventually(lambda: {"no_worker", "stuck"} <= set(kinds()))
+    return workers
+
+
+def take_until(notifications, text):
+    taken = [notifications.get(timeout=PATIENCE)]
+    while text not in taken[-1]:
+        taken.append(notifications.get(timeout=PATIENCE))
+    return taken
+
+
+def test_drill(service, agentcoord):
+    service.start_dashboard()
+    notifications = service.start_notify()
+    workers = break_everything(service)
+
+    status = on_terminal("status")
+    assert len(status.splitlines()) < 24, status
+    incidents = ["full +Redis", "no worker +7 tasks.*mail", "silent +billing", "stuck +crawl.*download"]
+    for line, expected in zip(status.splitlines()[1:6], [*incidents, "failed +500 tasks.*ask.*503"], strict=True):
+        assert re.match(expected, line), status
+    assert kinds() == ["approval"] * 20 + ["failed"] * 50 + ["silent", "stuck", "redis_full", "no_worker"]
+
+    inbox = on_terminal("inbox")
+    assert inbox.count(" approval ") == 20
+    assert re.search("maxmemory.*restart mail", " ".join(inbox.splitlines()[-23:])), inbox
+    eventually(lambda: "5 incidents and 20 requests need you" in service.page("/"))
+    assert "evict agent" in service.page("/?open=billing")
+    [download] = data("tasks", "--tag=crawl")["items"]
+    assert re.search("seems hung.*Steps and waits.*resolve.*download", service.page(f"/tasks/{download['id']}"), re.S)
+    assert "requeue" in service.page("/?open=crawl")
+    assert "takes tasks tagged crawl".split() in map(str.split, agentcoord("agents", "show", "crawl").splitlines())
+
+    Path("fixed").touch()
+    service.redis("config", "set", "maxmemory", "0")
+    service.start_worker("mail")
+    for command in re.findall(r"\): agentcoord ([^,\n]+)", status):
+        on_terminal(*shlex.split(command), answer=lambda: "y")
+
+    assert workers["billing"].wait(PATIENCE) < 0
+    eventually(lambda: count("--status=done") == 509 and kinds() == ["approval"] * 20)
+    assert "billing" not in on_terminal("status")
+
+    data("--as", "web", "approvals", "request", "test", "the last one")
+    sent = take_until(notifications, "the last one")
+    assert [sum(text in one for one in sent) for text in ["503 over", "Send this reply", "no worker"]] == [1, 20, 1]
+
+
+def test_healthy_service_raises_no_incident(service, agentcoord, monkeypatch):
+    Path("fixed").touch()
+    for stop in [signal.SIGKILL, signal.SIGTERM]:
+        [task] = create("mail", 1)
+        worker = service.start_worker("mail")
+        agentcoord("tasks", "wait", task, f"--timeout={PATIENCE}s")
+        worker.send_signal(stop)
+        worker.wait()
+    create("mail", 3)
+    create("never-served", 3)
+    service.start_worker("billing")
+    agentcoord("tasks", "wait", *create("billing", 1), f"--timeout={PATIENCE}s")
+
+    monkeypatch.setenv("AGENTCOORD_STUCK_AFTER", "1ms")
+    assert kinds() == []
+
+
+def test_watching_costs_the_same_however_many_tasks_wait(service):
+    service.start_dashboard()
+    notifications = service.start_notify()
+
+    def scrape():
+        service.page("/metrics")
+
+    def notify():
+        data("--as", "web", "approvals", "request", "test", "one more")
+        take_until(notifications, "one more")
+
+    def cost(watch):
+        before = service.count_reads()
+        watch()
+        return service.count_reads() - before
+
+    costs = []
+    for number in [10, 290]:
+        create("support", number)
+        with CoordinationClient.session("support") as coord:
+            coord.work(lambda task: task.approval("send", "Send it"), limit=number)
+        # The cheapest of a few leaves out whatever else was happening.
+        costs.append([min(cost(watch) for _ in range(4)) for watch in [notify, scrape]])
+
+    assert all(many <= 2 * few for few, many in zip(*costs, strict=True)), costs
+
+
+def test_task_says_where_it_broke(coord):
+    def handle(task):
+        if task.title == "workflow":
+            task.step("fetch", dict)
+            task.step("convert", lambda: {}["currency"])
+        shlex.split("'")
+
+    first_line = handle.__code__.co_firstlineno
+    ids = coord.create_tasks([NewTask(title, max_attempts=1) for title in ["workflow", "plain"]])
+    coord.work(handle, until_empty=True)
+
+    workflow, plain = data("tasks", "show", ids[0])["task"], coord.tasks.get(ids[1])
+    assert (workflow["error"], workflow["error_step"]) == ("KeyError: 'currency'", "convert")
+    assert workflow["error_location"] == f"{__file__}:{first_line + 3}"
+    assert (plain.error_step, plain.error_location) == (None, f"{__file__}:{first_line + 4}")
+
+    coord.redrive_task(ids[0])
+    coord.claim_task().fail("something else")
+    assert coord.tasks.get(ids[0]).error_step is None
+
+
+def test_rejection_is_audited_and_only_returns_if_it_blocks_a_task(coord, agentcoord):
+    def handle(task):
+        task.approval("send", "Send this reply")
+
+    rude, needed, withdrawn = coord.create_tasks([NewTask(title, tags="reply") for title in ["Rude", "Needed", "Late"]])
+    coord.create_task("Follow up", depends_on=[needed])
+    coord.work(handle, limit=3)
+    reason = "The tone is wrong for a customer who has been waiting for three weeks, so please apologize first"
+    *rejected, last = (request.id for request in coord.approvals.list())
+    agentcoord("reject", *rejected, "-m", reason)
+    coord.approvals.cancel(last)
+    coord.work(handle, limit=3)
+
+    assert {item["id"] for item in data("inbox")["items"]} == {needed, withdrawn}
+    assert [task["id"] for task in data("tasks", "retry", "--tag=reply", "--yes")["items"]] == [withdrawn]
+    shown = " ".join(on_terminal("audit", "--type=rejected", "--text=rude APOLOGIZE").replace("|", "").split())
+    assert f"(task {rude}: Rude) {reason}" in shown
+    assert needed not in shown
+
+
+@pytest.mark.parametrize("verb", ["retry", "cancel"])
+def test_bulk_change_only_acts_on_what_it_counted(coord, verb):
+    def fail(error, tag="mail"):
+        task = coord.create_task("Send", tags=tag)
+        coord.claim_task_by_id(task).fail(error, retry=False)
+        return task
+
+    counted, changed = fail("Timeout after 31 s"), fail("Timeout after 45 s")
+    spared = [changed, fail("KeyError"), fail("Timeout after 9 s", "other")]
+    selection = ["--error", "timeout after * s", "--tag", "mail"]
+    assert count(*selection) == 2
+    assert "KeyError" in on_terminal("tasks")
+
+    unasked = subprocess.run(["agentcoord", "tasks", verb, *selection], input="", capture_output=True, text=True)
+    assert unasked.returncode == 2
+    assert "2 tasks" in unasked.stderr
+    assert subprocess.run(["agentcoord", "tasks", verb, "--error", "", "--yes"]).returncode == 2
+    on_terminal("tasks", verb, *selection, answer=lambda: "n")
+    assert count("--status=failed") == 4
+
+    def agree_slowly():
+        spared.append(fail("Timeout after 60 s"))
+        coord.redrive_task(changed)
+        coord.claim_task_by_id(changed).fail("KeyError", retry=False)
+        return "y"
+
+    on_terminal("tasks", verb, *selection, answer=agree_slowly)
+    assert {task.id for task in coord.tasks.list(status="failed")} == set(spared)
+    assert coord.tasks.get(counted).status == {"retry": "pending", "cancel": "cancelled"}[verb]
