@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import reprlib
 from decimal import Decimal
-from typing import Any, NoReturn
+from typing import Any
 
 from .errors import InvalidInput
 
@@ -33,29 +33,42 @@ def _parse_float(digits: str) -> float:
     return number if repr(number) == digits else ExactFloat(digits)
 
 
-def _refuse(value: object) -> NoReturn:
-    advice = '; convert it with model_dump(mode="json")' if hasattr(value, "model_dump") else ""
-    raise TypeError(f"Object of type {type(value).__name__} is not JSON serializable{advice}")
+SCALARS = {str, int, float, bool, type(None)}
 
-
-_SCALARS = {str, int, float, bool, type(None)}
+_LABEL_KEY = "$agentcoord.type"
 
 _decode = json.JSONDecoder(parse_float=_parse_float).decode
 # By default, Python writes NaN and Infinity, which aren't JSON, and escapes text to as much as three times its size.
-_encode = json.JSONEncoder(allow_nan=False, ensure_ascii=False, default=_refuse).encode
+_encode = json.JSONEncoder(allow_nan=False, ensure_ascii=False).encode
 
 
 def decode(text: str | None) -> Any:
     return None if text is None else _decode(text)
 
 
-def encode(name: str, value: object) -> str | None:
-    """Returns the argument called `name` as JSON text. `None` stays `None`."""
+def decode_as(cls: object, name: str, text: str | None) -> Any:
+    """Reads JSON text as a type. Raises `InvalidInput` if it doesn't fit, or `TypeError` if nothing could."""
+    from ._typed.decoding import read_as
+
+    return read_as(cls, name, decode(text))
+
+
+def encode(name: str, value: object, *, label: str | None = None) -> str | None:
+    """Returns the argument called `name` as JSON text. `None` stays `None`.
+
+    A value that JSON can't represent, such as a dataclass, is converted first, and gets the `label` if there is one.
+    """
     if value is None:
         return None
 
     try:
-        text = _encode_exactly(value) if _has_exact_numbers(value) else _encode(value)
+        try:
+            text = _encode_plain(value)
+        except TypeError:
+            from ._typed.encoding import to_plain
+
+            plain = to_plain(value)
+            text = _encode_plain(plain if label is None else {_LABEL_KEY: label, "value": plain})
     except TypeError as error:
         raise TypeError(f"{name} isn't JSON: {error}") from None
     except (ValueError, RecursionError) as error:
@@ -65,6 +78,21 @@ def encode(name: str, value: object) -> str | None:
 
     # UTF-8 can't represent a lone surrogate, but JSON can escape it.
     return text.encode(errors="backslashreplace").decode()
+
+
+def has_label(text: str) -> bool:
+    return text.startswith(f'{{"{_LABEL_KEY}"')
+
+
+def split_label(decoded: Any) -> tuple[str | None, Any]:
+    """Returns the label that `encode` added, if any, and the value without it."""
+    if isinstance(decoded, dict) and decoded.keys() == {_LABEL_KEY, "value"}:
+        return decoded[_LABEL_KEY], decoded["value"]
+    return None, decoded
+
+
+def _encode_plain(value: object) -> str:
+    return _encode_exactly(value) if _has_exact_numbers(value) else _encode(value)
 
 
 def _has_exact_numbers(value: object) -> bool:
@@ -77,7 +105,7 @@ def _has_exact_numbers(value: object) -> bool:
         types = set(map(type, group))
         if ExactFloat in types or Decimal in types:
             return True
-        if types <= _SCALARS:
+        if types <= SCALARS:
             continue
 
         for item in group:

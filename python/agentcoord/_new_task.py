@@ -24,7 +24,7 @@ class NewTask:
     priority: Priority = 3
     """From 1 to 5, where 5 is claimed first. `"low"`, `"normal"` and `"high"` stand for 1, 3 and 5."""
     payload: object = None
-    """Data for the worker: any JSON value of up to 1 MiB."""
+    """Data for the worker: a JSON value, or a typed one such as a model or a dataclass, of up to 1 MiB."""
     depends_on: Words = ()
     """The IDs of up to 256 tasks that have to complete first."""
     key: str | None = None

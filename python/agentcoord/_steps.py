@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import functools
-import inspect
 import sys
 from collections.abc import Generator
 from contextlib import closing, contextmanager
 from contextvars import ContextVar
 
-from . import _json, _native
+from . import _native
 from . import _parse as parse
 from ._endings import is_interruption
 from ._failures.causes import find_causes, is_cancellation, mark, mark_timeout
@@ -80,15 +79,3 @@ def replay_failure(task: _native.Task, step: _native.Step, name: str, saved: str
     finally:
         # Its traceback includes this frame. That cycle would keep the handler's locals alive.
         del error
-
-
-def encode_result(step: _native.Step, result: object) -> str:
-    """Returns a step's result as JSON text, or fails the task."""
-    if inspect.iscoroutine(result):
-        result.close()
-        step.fail_task("its function returned a coroutine; await it, in a handler that uses agentcoord.aio")
-
-    try:
-        return _json.encode("its result", result) or "null"
-    except (TypeError, InvalidInput) as error:
-        step.fail_task(str(error))

@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import suppress
 from datetime import datetime
 from types import TracebackType
-from typing import Any, Literal, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, cast
 
 from . import _json, _native, _sigterm
 from . import _parse as parse
@@ -29,6 +29,9 @@ from ._task_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, check_argume
 from ._unused import WarnsIfUnused
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, Snooze, TaskFailed
 from .records import LockInfo, TaskInfo, TaskOutcome, Worked
+
+if TYPE_CHECKING:
+    from typing_extensions import TypeForm
 
 __all__ = [
     "AgentRegistry",
@@ -237,7 +240,7 @@ class CoordinationClient:
     ) -> str:
         """Creates a task and returns its ID. Tasks with priority 5 are claimed first, and tasks with priority 1 last.
 
-        `payload` can be any JSON-serializable value. `depends_on` lists the tasks that must complete before this one
+        `payload` can be JSON, a model or a dataclass. `depends_on` lists the tasks that must complete before this one
         can be claimed. Repeating a call with the same `key` doesn't create a second task. `touches` lists the paths
         that you expect the task to change. AgentCoord tries not to have two agents working on the same paths at once.
         `NewTask` describes the other options.
@@ -600,12 +603,19 @@ class Task(WorkflowMethods):
         """Whether the claim has been taken away, for example because the task was cancelled or its lease expired."""
         return self._task.is_lost
 
+    def payload_as(self, cls: TypeForm[T], /) -> T:
+        """Returns the payload as `cls`, which can be any type that pydantic supports. Raises `Fatal` if it doesn't fit."""
+        try:
+            return cast(T, _json.decode_as(cls, "the payload", self._task.payload))
+        except InvalidInput as error:
+            raise Fatal(f"{error}; make the type accept it and retry the task, or create a new one") from None
+
     async def dependency_results(self) -> list[TaskOutcome]:
         """Returns the outcomes of the tasks that this one depends on, in the order they were created."""
         return await run(self._task.dependency_results())
 
     async def complete(self, result: object = None) -> None:
-        """Completes the task with a JSON-serializable result. Raises `LeaseLost` if you no longer hold the claim."""
+        """Completes the task with an optional result. Raises `LeaseLost` if you no longer hold the claim."""
         await run(self._task.end(Ending.complete(_json.encode("result", result))))
 
     async def fail(self, reason: str | BaseException, *, retry: bool = True) -> None:

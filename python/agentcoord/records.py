@@ -4,10 +4,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
-from ._json import decode
+from ._json import decode, split_label
 from .errors import TaskFailed
+
+if TYPE_CHECKING:
+    from typing_extensions import TypeForm
+
+T = TypeVar("T")
 
 TaskStatus = Literal[
     "blocked", "scheduled", "pending", "claimed", "in_progress", "completed", "failed", "cancelled", "dead"
@@ -61,6 +66,12 @@ class TaskOutcome:
         summary = f"task {self.id} failed" if self.status == "failed" else f"task {self.id} has no result"
         raise TaskFailed(f"{summary}: {self.reason}", id=self.id, status=self.status, reason=self.reason)
 
+    def result_as(self, cls: TypeForm[T], /) -> T:
+        """Like `result`, but returns any type that pydantic supports. Raises `InvalidInput` if it doesn't fit."""
+        from ._typed.decoding import read_as
+
+        return cast(T, read_as(cls, f"the result of task {self.id}", self.result()))
+
 
 @dataclass(frozen=True)
 class Worked:
@@ -98,9 +109,12 @@ class SavedStep:
     saved_at: datetime
     """When it finished or, if it hasn't, when it began."""
     result: Any
-    """What the step's function returned. A wait has no result."""
+    """What the step's function returned, as decoded JSON. A wait has no result."""
     approval_id: str | None
     subtask_ids: list[str]
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "result", split_label(self.result)[1])
 
 
 @dataclass(frozen=True)

@@ -211,7 +211,7 @@ def test_wrong_types_and_values_are_refused_by_name(workspace: Path) -> None:
         with pytest.raises(TypeError, match="wait"):
             coord.lock_file("a", wait="long")  # type: ignore[arg-type]
         with pytest.raises(TypeError):
-            coord.create_task("x", payload={1, 2})
+            coord.create_task("x", payload=object())
         with pytest.raises(ValueError, match="priority") as refused:
             coord.create_task("x", priority=9)
         assert isinstance(refused.value, InvalidInput)

@@ -16,8 +16,8 @@ INTRODUCTION = """\
 # Python reference
 
 Everything here can be imported from `agentcoord`. For asyncio, use the classes in `agentcoord.aio`, and await every
-method except `locks`, `semaphore`, `watch_task` and `EventStream.close`. `FileLock` is another name for `Lock`. The
-[guide](../guides/python.md) has examples.
+method except `locks`, `semaphore`, `watch_task`, `payload_as` and `EventStream.close`. `FileLock` is another name for
+`Lock`. The [guide](../guides/python.md) has examples.
 
 A `Duration` is a number of seconds or a `timedelta`. A `timeout`, `wait` or `grace` can also be `None`, which means no
 limit. `Words` and `Paths` are one string or path, or an iterable of them.
@@ -39,7 +39,7 @@ def one_line(text):
 def signature(function):
     """Formats a method without its parameters' types, which would triple its length."""
     arguments = function.args
-    arguments.args = arguments.args[1:]
+    del (arguments.posonlyargs or arguments.args)[0]
     for argument in ast.walk(arguments):
         if isinstance(argument, ast.arg):
             argument.annotation = None

@@ -54,7 +54,7 @@ def test_failures_that_a_retry_would_not_fix_are_final(coord, client):
 
     handlers = {
         "bad input": fatal,
-        "isn't JSON: Object of type set": lambda: {1},
+        "isn't JSON: Object of type object": object,
         "isn't JSON: Out of range": lambda: math.nan,
         "delay": snooze_for_a_century,
     }

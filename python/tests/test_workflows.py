@@ -13,7 +13,6 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import anyio
-import pydantic
 import pytest
 from agentcoord import CoordinationClient, Denied, Fatal, InvalidInput, LeaseLost, NewTask, Refused, Snooze, aio
 from clients import PATIENCE, async_test, work_until_empty
@@ -136,10 +135,6 @@ def test_the_task_waits_whatever_becomes_of_the_exception(coord, style, caplog):
     assert not [record for record in caplog.records if record.levelno >= logging.ERROR]
 
 
-class Answer(pydantic.BaseModel):
-    text: str
-
-
 def wait_under_lock(task):
     with task.lock_file("page.md"):
         task.sleep("pause", 60)
@@ -148,7 +143,7 @@ def wait_under_lock(task):
 def test_a_mistake_is_fatal_even_if_it_is_caught_and_loses_no_step(coord):
     mistakes = {
         "used twice": lambda task: task.step("paid", new_text),
-        'model_dump(mode="json")': lambda task: task.step("bad", Answer, text="hello"),
+        "result isn't JSON": lambda task: task.step("bad", object),
         "NaN": lambda task: task.step("bad", float, "nan"),
         "return a reference": lambda task: task.step("bad", lambda: "x" * 2**23),
         "number your calls": lambda task: task.step("x" * 129, new_text),
@@ -156,7 +151,7 @@ def test_a_mistake_is_fatal_even_if_it_is_caught_and_loses_no_step(coord):
         "agentcoord.aio": lambda task: task.step("bad", asyncio.sleep, 0),
         "inside step `outer`": lambda task: task.step("outer", task.sleep, "pause", 60),
         "lock on page.md": wait_under_lock,
-        "payload isn't JSON": lambda task: task.approval("bad", "Publish it", payload={1}),
+        "payload isn't JSON": lambda task: task.approval("bad", "Publish it", payload=object()),
         "no key": lambda task: task.subtasks("bad", [NewTask("part", key="part")]),
         "step name": lambda task: task.sleep("", 60),
     }

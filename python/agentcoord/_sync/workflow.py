@@ -4,16 +4,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import ParamSpec, TypeVar, cast
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 
 from .. import _json, _native
 from .. import _parse as parse
 from .._waiting import lane, resolve, run
 from .._new_task import NewTask, encode
 from .._parse import Duration, Timeout
-from .._steps import encode_result, open_step, open_wait, record_failure, replay_failure
+from .._steps import open_step, open_wait, record_failure, replay_failure
 from ..errors import Denied
 from ..records import ApprovalOutcome, TaskOutcome
+
+if TYPE_CHECKING:
+    from typing_extensions import TypeForm
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -29,32 +32,53 @@ class WorkflowMethods:
     def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls `function` and saves its result, unless the task has already saved a step with this name.
 
-        After a wait, a retry or a crash, the handler starts from the top, and saved steps return at once. You always
-        get the result as decoded from JSON, so a tuple comes back as a list.
+        After a wait, a retry or a crash, the handler starts from the top, and saved steps return at once.
+
+        A result that JSON can represent comes back as decoded JSON, so a tuple becomes a list. Any other result, such
+        as a model, a dataclass or a date, comes back as the function's return type, which needs pydantic.
 
         If the step fails and the handler carries on, later runs get the same exception. If the exception ends the
         handler, the next attempt calls `function` again, and the task gets its attempts back once that succeeds.
 
-        Raises `Fatal` if this run has already used the name, or if the result isn't JSON or exceeds 8 MiB. Raises
-        `LeaseLost` instead of calling `function` if you no longer hold the claim.
+        Raises `Fatal` if this run has already used the name, or if the result can't be stored, exceeds 8 MiB or doesn't
+        fit its type. Raises `LeaseLost` instead of calling `function` if you no longer hold the claim.
         """
+        return cast(T, self._run_step(None, name, function, args, kwargs))
+
+    def step_as(
+        self, cls: TypeForm[T], name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs
+    ) -> T:
+        """Like `step`, but always reads the result as `cls`, which can be any type that pydantic supports.
+
+        Use it for a lambda, or for values that JSON would change, such as integer keys, string enums and decimals.
+        """
+        return cast(T, self._run_step(cls, name, function, args, kwargs))
+
+    def _run_step(
+        self, cls: object, name: str, function: Callable[..., Any], args: tuple[object, ...], kwargs: dict[str, object]
+    ) -> object:
+        from .._typed.results import ResultCodec
+
         with open_step(self._task, name, lane() == self._main_lane) as step:
-            result, failure = run(step.replay())
+            codec = ResultCodec(step, name, cls, function, args, kwargs)
+            saved, failure = run(step.replay())
             while failure is not None:
                 replay_failure(self._task, step, name, failure)
-                result, failure = run(step.replay())
+                saved, failure = run(step.replay())
+            if saved is not None:
+                return codec.decode(saved)
 
-            if result is None:
-                if not callable(function):
-                    step.fail_task("pass the function and then its arguments, instead of calling it")
-                try:
-                    value = resolve(function(*args, **kwargs))
-                except BaseException as error:
-                    record_failure(step, error)
-                    raise
-                result = encode_result(step, value)
-                run(step.save(result))
-        return cast(T, _json.decode(result))
+            codec.check_call()
+            try:
+                result = resolve(function(*args, **kwargs))
+            except BaseException as error:
+                record_failure(step, error)
+                raise
+
+            # Saving comes first, so that a mistake in the type doesn't lose the result.
+            saved = codec.encode(result)
+            run(step.save(saved))
+            return codec.read_back(saved, result)
 
     def approval(
         self,

@@ -1,0 +1,70 @@
+"""Works out which type a call returns, without making it."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+from collections.abc import Awaitable, Coroutine, Sequence
+from types import SimpleNamespace, UnionType
+from typing import Any, TypeVar, Union, get_args, get_origin, get_type_hints
+
+
+def find_return_type(function: Any, arguments: Sequence[object]) -> object:
+    """Returns `Any` if the function doesn't declare a type, or if that type can't be resolved at run time."""
+    if isinstance(function, functools.partial):
+        return find_return_type(function.func, [*function.args, *function.keywords.values(), *arguments])
+    if _is_type(function):
+        return function
+
+    try:
+        declared = _evaluate_annotation(function)
+        if get_origin(declared) in (Awaitable, Coroutine):
+            declared = get_args(declared)[-1]
+        return _fill_in_type_variable(declared, arguments)
+    except Exception:
+        # An annotation can be any expression, and its names may only be imported for type checkers.
+        return Any
+
+
+def list_members(cls: object) -> tuple[object, ...]:
+    """Returns the members of a union, or else the type itself."""
+    return get_args(cls) if get_origin(cls) in (Union, UnionType) else (cls,)
+
+
+def _is_type(value: object) -> bool:
+    return isinstance(value, type) or get_origin(value) is not None
+
+
+def _evaluate_annotation(function: Any) -> object:
+    owner = getattr(function, "__self__", function)
+    function = inspect.unwrap(function)
+    if not inspect.isroutine(function):
+        function = inspect.unwrap(function.__call__)
+
+    # If the function creates an instance of a local class, that class is in its closure.
+    names = {variable.__name__: variable for variable in getattr(function, "__type_params__", ())}
+    names.update(inspect.getclosurevars(function).nonlocals)
+
+    # The parameters' annotations are left out, so it doesn't matter whether they can be resolved.
+    only_return = SimpleNamespace(__annotations__={"return": function.__annotations__["return"]})
+    declared = get_type_hints(only_return, getattr(function, "__globals__", {}), names, include_extras=True)["return"]
+    if repr(declared) in ("typing.Self", "typing_extensions.Self"):
+        return owner if isinstance(owner, type) else type(owner)
+    return declared
+
+
+def _fill_in_type_variable(declared: Any, arguments: Sequence[object]) -> object:
+    """Handles functions like `ask(prompt, format: type[T]) -> Reply[T]`, if exactly one argument is a type."""
+    types = list(filter(_is_type, arguments))
+    if isinstance(declared, TypeVar):
+        return types[0] if len(types) == 1 else Any
+    if len(types) != 1:
+        return declared
+
+    # OpenAI's `responses.parse` only has the variable in its overloads, and `Any` in its implementation.
+    generic = getattr(declared, "__pydantic_generic_metadata__", {})
+    if generic.get("args") == (Any,):
+        return generic["origin"][types[0]]
+
+    variables = generic.get("parameters", getattr(declared, "__parameters__", ()))
+    return declared[types[0]] if len(variables) == 1 else declared

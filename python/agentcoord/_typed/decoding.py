@@ -1,0 +1,97 @@
+"""Reads plain values as the type that the program asks for, using pydantic."""
+
+from __future__ import annotations
+
+import base64
+import functools
+from typing import TYPE_CHECKING, Any, get_origin
+
+from ..errors import InvalidInput
+from . import providers
+from .encoding import BYTES_KEY
+
+if TYPE_CHECKING:
+    from pydantic import TypeAdapter
+
+_MIN_PYDANTIC = (2, 11)
+_MAX_PROBLEMS = 3
+
+
+def check_type(cls: object) -> None:
+    """Raises `TypeError` if nothing can be read as `cls`. Call this before doing any work to get a value."""
+    if not providers.is_model(cls):
+        _get_adapter(cls)
+
+
+def read_as(cls: object, name: str, plain: object) -> Any:
+    """Converts decoded JSON, which errors refer to as `name`. Raises `InvalidInput` if it doesn't fit."""
+    if providers.can_rebuild(cls, plain):
+        return providers.rebuild(cls, plain, lambda output_type, output: read_as(output_type, name, output))
+
+    adapter = _get_adapter(cls)
+    try:
+        return adapter.validate_python(_restore_bytes(plain), strict=False, by_alias=True, by_name=True)
+    except Exception as error:
+        allowed = _describe_type(cls)
+        message = f"{name} doesn't fit {allowed} ({_describe_problems(error)})"
+        raise InvalidInput(message, field=name, given=type(plain).__name__, allowed=allowed) from None
+
+
+def _get_adapter(cls: Any) -> TypeAdapter[Any]:
+    try:
+        hash(cls)
+    except TypeError:
+        return _build_adapter.__wrapped__(cls, _describe_type(cls))
+    return _build_adapter(cls, _describe_type(cls))
+
+
+# The description is part of the key because `A | B` equals `B | A`, but pydantic prefers the first member.
+@functools.lru_cache(maxsize=256)
+def _build_adapter(cls: Any, description: str) -> TypeAdapter[Any]:
+    if isinstance(cls, str):
+        raise TypeError(f"expected a type, such as a dataclass, not the string {description}")
+    if not _has_pydantic():
+        raise TypeError(f"reading {description} needs pydantic 2.11 or later; run `pip install --upgrade pydantic`")
+
+    from pydantic import TypeAdapter
+
+    try:
+        adapter: TypeAdapter[Any] = TypeAdapter(cls)
+        # An undefined name in an annotation would otherwise go unnoticed until the first value.
+        adapter.rebuild()
+    except Exception as error:
+        reason = str(error).partition("\n")[0].partition(". ")[0]
+        raise TypeError(f"can't read {description} ({reason}); use a type that pydantic supports") from None
+    return adapter
+
+
+def _has_pydantic() -> bool:
+    try:
+        from pydantic import VERSION
+    except ImportError:
+        return False
+    return tuple(map(int, VERSION.split(".")[:2])) >= _MIN_PYDANTIC
+
+
+def _restore_bytes(plain: object) -> object:
+    if isinstance(plain, list):
+        return [_restore_bytes(item) for item in plain]
+    if not isinstance(plain, dict):
+        return plain
+    if plain.keys() == {BYTES_KEY}:
+        return base64.b64decode(plain[BYTES_KEY])
+    return {key: _restore_bytes(item) for key, item in plain.items()}
+
+
+def _describe_type(cls: object) -> str:
+    return cls.__name__ if isinstance(cls, type) and not get_origin(cls) else repr(cls)
+
+
+def _describe_problems(error: Exception) -> str:
+    """Leaves out the values that pydantic would quote, because the audit log keeps a task's error forever."""
+    from pydantic import ValidationError
+
+    if not isinstance(error, ValidationError):
+        return repr(error)
+    problems = [(".".join(map(str, problem["loc"])), problem["msg"]) for problem in error.errors()[:_MAX_PROBLEMS]]
+    return "; ".join(f"{place}: {message}" if place else message for place, message in problems)

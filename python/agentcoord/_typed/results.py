@@ -1,0 +1,104 @@
+"""Decides how a step's result is saved, and which type it comes back as.
+
+A plain result is saved as it is, and comes back as decoded JSON, whatever its function declares. Any other result is
+labelled with the name of its class, so that a replay can tell the two apart. A label only ever selects one of the types
+that the program has declared, or one of `_STANDARD_TYPES`.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import date, datetime, time, timedelta
+from typing import Any, get_origin
+from uuid import UUID
+
+from .. import _json, _native
+from ..errors import InvalidInput
+from . import providers
+from .annotations import find_return_type, list_members
+from .changes import warn_if_changed
+from .decoding import check_type, read_as
+
+# Functions such as `datetime.now` and `uuid4` have no annotations at run time.
+_STANDARD_TYPES = (bytes, date, datetime, time, timedelta, UUID)
+
+
+@dataclass
+class ResultCodec:
+    """Encodes and decodes the result of one step. Any problem fails the task, since a retry would only repeat it."""
+
+    step: _native.Step
+    name: str
+    cls: object
+    """The type that was passed to `step_as`, or `None`."""
+    function: object
+    args: Sequence[object]
+    kwargs: Mapping[str, object]
+
+    def check_call(self) -> None:
+        """Refuses a call whose result is sure to be unusable, before it's paid for."""
+        if not callable(self.function):
+            self.step.fail_task("pass the function and then its arguments, instead of calling it")
+        if providers.will_stream(self.function, self.kwargs):
+            self.step.fail_task("a stream can't be saved; pass a function that reads it and returns the whole answer")
+        if self.cls is not None:
+            try:
+                check_type(self.cls)
+            except TypeError as error:
+                self.step.fail_task(str(error))
+
+    def encode(self, result: object) -> str:
+        if inspect.iscoroutine(result):
+            result.close()
+            self.step.fail_task("its function returned a coroutine; await it, in a handler that uses agentcoord.aio")
+
+        try:
+            return _json.encode("its result", result, label=_get_label(type(result))) or "null"
+        except Exception as error:
+            self.step.fail_task(str(error))
+
+    def decode(self, text: str) -> Any:
+        label, plain = _json.split_label(_json.decode(text))
+        if label is None and self.cls is None:
+            return plain
+
+        try:
+            return read_as(self._choose_type(label), "its saved result", plain)
+        except TypeError as error:
+            self.step.fail_task(f"{error}. Its result is saved, so retrying the task won't repeat the call")
+        except InvalidInput as error:
+            self.step.fail_task(
+                f"{error}; make the type accept it and retry the task, "
+                "or repeat the call with `agentcoord tasks retry --from-step`"
+            )
+
+    def read_back(self, text: str, original: object) -> Any:
+        """Decodes a result that has just been saved, so that the first run gets the same value as a replay."""
+        result = self.decode(text)
+        # `step_as` is meant to convert plain values, such as a dict to a model.
+        if self.cls is None or _json.has_label(text):
+            warn_if_changed(self.name, original, result)
+        return result
+
+    def _choose_type(self, label: str | None) -> object:
+        declared = self.cls
+        if declared is None:
+            declared = find_return_type(self.function, [*self.args, *self.kwargs.values()])
+        is_unknown = self.cls is None and declared in (Any, object)
+
+        candidates = _STANDARD_TYPES if is_unknown else list_members(declared)
+        matches = [cls for cls in candidates if _get_label(cls) == label]
+        if len(matches) == 1:
+            return matches[0]
+        if is_unknown:
+            raise TypeError(
+                f"its function returned {label}, but has no return type that can be resolved at run time; "
+                "annotate it, or name the type with task.step_as"
+            )
+        return declared
+
+
+def _get_label(cls: object) -> str:
+    return getattr(get_origin(cls) or cls, "__name__", "").partition("[")[0]

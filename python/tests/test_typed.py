@@ -1,0 +1,289 @@
+"""Steps, payloads and results that have types."""
+
+from __future__ import annotations
+
+import functools
+import subprocess
+import sys
+import threading
+from collections.abc import Awaitable
+from dataclasses import dataclass, make_dataclass
+from datetime import date, datetime, timedelta, timezone
+from decimal import Decimal
+from enum import Enum
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Generic, NamedTuple, TypeVar
+from uuid import UUID, uuid4
+
+import pytest
+from agentcoord import Fatal, InvalidInput, aio
+from clients import async_test
+from pydantic import BaseModel, Field, HttpUrl, PlainSerializer, RootModel, SecretStr, computed_field
+
+if TYPE_CHECKING:
+    from sqlite3 import Connection
+
+T = TypeVar("T")
+PNG = b"\x89PNG\xff\0"
+NOON = datetime(2030, 1, 2, 12, tzinfo=timezone.utc)
+
+
+class Risk(str, Enum):
+    HIGH = "high"
+
+
+class Pair(NamedTuple):
+    left: int
+    right: int
+
+
+@dataclass
+class Cat:
+    name: str
+
+
+@dataclass
+class Dog:
+    name: str
+
+
+@dataclass
+class Puppy(Dog):
+    weeks: int
+
+
+class Page(BaseModel, Generic[T]):
+    items: list[T]
+
+
+class Order(BaseModel, strict=True, extra="forbid"):
+    id: UUID = Field(default_factory=uuid4)
+    sender: str = Field(validation_alias="from", serialization_alias="sentBy")
+    prices: dict[int, Decimal] = {7: Decimal("19.90"), 8: Decimal("0.12345678901234567890123")}
+    risk: Risk = Risk.HIGH
+    photo: bytes = PNG
+    window: tuple[datetime, timedelta] = (NOON, timedelta(days=1.5))
+    link: HttpUrl = HttpUrl("https://example.org/")
+
+    @computed_field
+    def count(self) -> int:
+        return len(self.prices)
+
+
+class Login(BaseModel):
+    password: SecretStr
+
+
+class SharedLogin(BaseModel):
+    password: Annotated[SecretStr, PlainSerializer(SecretStr.get_secret_value, when_used="json")]
+
+
+VALUES = [
+    (Order, Order(**{"from": "ada"})),
+    (Page[Cat], Page[Cat](items=[Cat("Tom")])),
+    (RootModel[list[date]], RootModel[list[date]]([NOON.date()])),
+    (dict[UUID, list[Cat | None]], {uuid4(): [Cat("Tom"), None]}),
+    (tuple[bytes, Path, set[int]], (PNG, Path("a/b"), {1, 2})),
+    (Annotated[Cat, {"unhashable": True}], Cat("Tom")),
+    (SharedLogin, SharedLogin(password="public")),
+]
+
+
+def returning(cls, value):
+    def function():
+        return value
+
+    function.__annotations__["return"] = cls
+    return function
+
+
+def new_task(coord, **options):
+    return coord.claim_task_by_id(coord.create_task("typed", **options))
+
+
+def restart(coord, task):
+    task.release()
+    return coord.claim_task_by_id(task.id)
+
+
+def run_twice(coord, call):
+    """Returns what a call returns, after checking that a replay returns the same."""
+    task = new_task(coord)
+    first = call(task)
+    assert repr(call(restart(coord, task))) == repr(first)
+    return first
+
+
+@pytest.mark.parametrize(("cls", "value"), [*VALUES, (Cat | Dog, Dog("Rex")), (str | datetime, datetime(2030, 1, 2))])
+def test_a_step_returns_the_type_that_it_declares(coord, caplog, cls, value):
+    assert run_twice(coord, lambda task: task.step("get", returning(cls, value))) == value
+    assert run_twice(coord, lambda task: task.step_as(cls, "get", lambda: value)) == value
+    assert not caplog.messages
+
+
+@pytest.mark.parametrize(("cls", "value"), VALUES)
+def test_payloads_and_results_take_the_same_values(coord, cls, value):
+    task_id = coord.create_task("echo", payload=value)
+    coord.work(lambda task: task.payload_as(cls), until_empty=True)
+    assert coord.wait_task(task_id).result_as(cls) == value
+
+
+def test_the_type_is_found_for_any_kind_of_function(coord):
+    @dataclass
+    class Local:
+        name: str
+
+    class Shelter:
+        def __call__(self, database: Connection | None = None) -> Cat:
+            return Cat("Tom")
+
+    def create_local(name) -> Local:
+        return Local(name)
+
+    def create(cls: type[T]) -> T:
+        return cls("Tom")
+
+    def create_several(cls: type[T]) -> list[T]:
+        return [cls("Tom")]
+
+    def check(function, *args):
+        assert run_twice(coord, lambda task: task.step("get", function, *args)) == function(*args)
+
+    check(Cat, "Tom")
+    check(Shelter())
+    check(Shelter().__call__)
+    check(functools.cache(create_local), "Tom")
+    check(functools.partial(create, cls=Local))
+    check(create_several, Dog)
+    check(Page[int].model_validate_json, '{"items": [1]}')
+    assert isinstance(run_twice(coord, lambda task: task.step("now", datetime.now)), datetime)
+    assert isinstance(run_twice(coord, lambda task: task.step("id", uuid4)), UUID)
+
+
+@async_test
+async def test_asynchronous_functions_have_types_too(workspace):
+    async def adopt() -> Cat:
+        return Cat("Tom")
+
+    def start() -> Awaitable[Cat]:
+        return adopt()
+
+    async with aio.CoordinationClient.session("amber") as coord:
+        task = await coord.claim_task_by_id(await coord.create_task("adopt", payload=Cat("Tom")))
+        cats = [await task.step("a", adopt), await task.step("b", start), await task.step_as(Cat, "c", lambda: adopt())]
+        assert cats == [task.payload_as(Cat)] * 3
+
+
+@pytest.mark.parametrize(
+    ("cls", "value", "returned", "warning"),
+    [
+        (dict[int, str], {7: "a"}, {"7": "a"}, "a key of type int comes back as str"),
+        (list[Risk], [Risk.HIGH], ["high"], "Risk comes back as str"),
+        (Decimal, Decimal("19.99"), 19.99, "Decimal comes back as float"),
+        (Pair, Pair(1, 2), [1, 2], "Pair comes back as list"),
+    ],
+)
+def test_json_still_changes_a_plain_result_with_one_warning(coord, caplog, monkeypatch, cls, value, returned, warning):
+    monkeypatch.setattr("agentcoord._typed.changes._reported", set())
+    task = new_task(coord)
+    for name in "ab":
+        assert repr(task.step(name, returning(cls, value))) == repr(returned)
+
+    task = restart(coord, task)
+    for name in "ac":
+        assert repr(task.step_as(cls, name, lambda: value)) == repr(value)
+    [message] = caplog.messages
+    assert warning in message and __file__ in message
+
+
+@pytest.mark.parametrize("cls", [Cat, Cat | dict, "Undefined", threading.Thread])
+def test_a_plain_result_ignores_its_annotation(coord, caplog, cls):
+    function = returning(cls, {"name": "Tom", "toys": (1, 2)})
+    assert run_twice(coord, lambda task: task.step("get", function)) == {"name": "Tom", "toys": [1, 2]}
+    assert not caplog.messages
+
+
+def test_a_type_that_is_too_vague_causes_a_warning(coord, caplog, monkeypatch):
+    monkeypatch.setattr("agentcoord._typed.changes._reported", set())
+    assert run_twice(coord, lambda task: task.step_as(Dog, "get", Puppy, "Rex", 9)) == Dog("Rex")
+    assert run_twice(coord, lambda task: task.step("get", returning(list, [Cat("Tom")]))) == [{"name": "Tom"}]
+    assert "Puppy comes back as Dog" in caplog.text and "Cat comes back as dict" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("function", "advice"),
+    [
+        (lambda: Dog("Rex"), "task.step_as"),
+        (returning("Connection", Dog("Rex")), "task.step_as"),
+        (returning(Puppy, Dog("Rex")), "doesn't fit Puppy (weeks: Field required); make the type accept it"),
+    ],
+)
+def test_a_result_survives_a_mistake_in_its_type(coord, function, advice):
+    task_id = coord.create_task("adopt")
+    for _ in range(2):
+        assert coord.work(lambda task: task.step("get", function), until_empty=True).failed == 1
+        error = coord.tasks.get(task_id).error
+        assert advice in error and "Rex" not in error
+        coord.redrive_task(task_id)
+
+    assert coord.tasks.steps(task_id)[0].result == {"name": "Rex"}
+    assert coord.claim_task().step_as(Dog, "get", pytest.fail) == Dog("Rex")
+
+
+@pytest.mark.parametrize("cls", [threading.Thread, make_dataclass("Broken", [("part", "Undefined")]), "Cat"])
+def test_an_unusable_type_is_refused_before_the_call(coord, cls):
+    with pytest.raises(Fatal, match="a type"):
+        new_task(coord).step_as(cls, "get", pytest.fail)
+
+
+def test_a_payload_or_result_that_does_not_fit_says_why(coord):
+    task = new_task(coord, payload={"name": 7})
+    with pytest.raises(Fatal, match=r"the payload doesn't fit Cat \(name: "):
+        task.payload_as(Cat)
+
+    task.complete()
+    assert coord.wait_task(task.id).result_as(Cat | None) is None
+    with pytest.raises(InvalidInput, match="doesn't fit Cat"):
+        coord.wait_task(task.id).result_as(Cat)
+
+
+def test_other_programs_see_ordinary_json(coord):
+    stored = new_task(coord, payload=[Cat("Tom"), NOON, set("fedcba"), b"\xff"]).payload
+    assert stored == [{"name": "Tom"}, "2030-01-02T12:00:00+00:00", list("abcdef"), {"$base64": "/w=="}]
+
+
+@pytest.mark.parametrize(("value", "advice"), [(Login(password="hunter2"), "leave it out"), (iter([1]), "in a list")])
+def test_secrets_and_iterators_are_refused(coord, value, advice):
+    with pytest.raises(TypeError, match=advice):
+        coord.create_task("refused", payload=[value])
+
+
+def test_a_result_is_kept_until_pydantic_is_installed(coord):
+    task_id = coord.create_task("adopt")
+    program = """if True:
+        import dataclasses, sys
+        sys.modules["pydantic"] = sys.modules["pydantic_core"] = None
+        from agentcoord import CoordinationClient
+
+        Cat = dataclasses.make_dataclass("Cat", ["name"])
+        with CoordinationClient.session("bare") as coord:
+            coord.work(lambda task: task.step("get", Cat, "Tom"), until_empty=True)
+    """
+    subprocess.run([sys.executable, "-c", program], check=True)
+    assert "pip install" in coord.tasks.get(task_id).error
+
+    coord.redrive_task(task_id)
+    assert coord.claim_task().step("get", Cat, "another") == Cat("Tom")
+
+
+def test_optional_packages_are_only_loaded_on_demand(home):
+    program = """if True:
+        import sys, agentcoord
+        assert not {"agentcoord._typed", "asyncio", "base64", "uuid"} & sys.modules.keys()
+
+        with agentcoord.TempWorkspace().session("plain") as coord:
+            coord.create_task("plain", payload=[1])
+            assert coord.work(lambda task: task.step("copy", list, task.payload), until_empty=True).completed
+        assert not {"anthropic", "openai", "opentelemetry", "pydantic_core", "typing_extensions"} & sys.modules.keys()
+    """
+    subprocess.run([sys.executable, "-c", program], check=True)
