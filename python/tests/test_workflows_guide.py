@@ -8,6 +8,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from dataclasses import make_dataclass
 from datetime import datetime, timedelta, timezone
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
@@ -132,6 +133,12 @@ def test_the_tool_loop_pays_for_each_turn_once(coord, provider):
 
     assert coord.wait_task(task_id).result() == "Refunded A; Not allowed: it was delivered"
     assert provider.statuses == [200, 429, 200]
+
+
+def test_a_quote_keeps_its_integer_keys(coord):
+    Order = make_dataclass("Order", [("item", int)])
+    quote = load("quote", Order=Order, fetch_prices=lambda order: {order.item: 1.5})
+    assert finish(coord, quote, coord.create_task("quote", payload=Order(7))).result == 1.5
 
 
 def test_callers_share_one_quota(coord):
