@@ -47,9 +47,14 @@ def call_site() -> str:
     return f"{frame.f_code.co_filename}:{frame.f_lineno}"
 
 
+def escape_controls(text: str) -> str:
+    """Keeps a user's text from forging a log line or controlling a terminal."""
+    return "".join(character if character.isprintable() else repr(character)[1:-1] for character in text)
+
+
 def log_warnings() -> None:
     while (warning := _native.next_warning()) is not None:
-        logger.warning("%s", warning)
+        logger.warning("%s", escape_controls(warning))
 
 
 def run_signal_handlers() -> None:

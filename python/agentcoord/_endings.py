@@ -9,7 +9,7 @@ from itertools import pairwise
 
 from . import _json
 from . import _parse as parse
-from ._calls import logger
+from ._calls import escape_controls, logger
 from ._failures.causes import find_causes, group_members
 from ._failures.credentials import find_credentials, redact
 from ._failures.location import locate
@@ -72,7 +72,8 @@ def after_raise(task: Task, error: BaseException) -> Ending:
 
     inner = unwrap(error)
     if _is_fatal(inner):
-        logger.error("task %s failed and won't be retried: %s", task.id, inner, exc_info=inner.__cause__)
+        reason = escape_controls(str(inner))
+        logger.error("task %s failed and won't be retried: %s", task.id, reason, exc_info=inner.__cause__)
     elif not isinstance(inner, Snooze):
         logger.error("the handler of task %s raised an exception", task.id, exc_info=error)
     return _from_exception(inner).caused_by(find_causes(error))

@@ -14,6 +14,7 @@ from ._endings import is_interruption
 from ._failures.causes import find_causes, is_cancellation, mark, mark_timeout
 from ._failures.rebuilding import CannotRebuild, rebuild
 from ._failures.saving import save
+from ._telemetry import report_wait
 from .errors import InvalidInput, Suspended
 from .records import StepKind
 
@@ -54,6 +55,9 @@ def open_wait(task: _native.Task, kind: StepKind, name: str) -> Generator[_nativ
     with _open(task, kind, name) as step:
         try:
             yield step
+        except Suspended:
+            report_wait(task, kind, name)
+            raise
         except (TypeError, InvalidInput) as error:
             step.fail_task(str(error))
 

@@ -15,6 +15,7 @@ from ._calls import log_warnings
 from ._endings import after_raise, after_return, is_interruption
 from ._exits import fail_exiting_handlers, on_event_loops
 from ._handling import handling
+from ._telemetry import report_run
 from .records import Worked
 
 T = TypeVar("T")
@@ -106,7 +107,7 @@ class Pool(Generic[T]):
 
     async def _handle(self, task: _native.Task) -> _native.Ending:
         try:
-            with handling(task):
+            with handling(task), report_run(task):
                 return after_return(task, await self._handler(self._wrap(task)))
         except SystemExit as error:
             # Letting this out stops the event loop, which is also right in a child that the handler has forked.

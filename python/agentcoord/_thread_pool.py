@@ -15,6 +15,7 @@ from . import _native
 from ._calls import CHECK_INTERVAL, log_warnings, run, run_signal_handlers, wait
 from ._endings import after_raise, after_return, is_interruption
 from ._handling import handling
+from ._telemetry import report_run
 from .errors import LeaseLost, SessionEnded
 from .records import Worked
 
@@ -164,7 +165,7 @@ class Pool(Generic[T]):
         return after_return(task, result)
 
     def _call_handler(self, task: _native.Task) -> object:
-        with handling(task):
+        with handling(task), report_run(task):
             return self._handler(self._wrap(task))
 
     def _abort(self, error: BaseException) -> _native.Ending:

@@ -11,6 +11,7 @@ from .._awaiting import lane, resolve, run
 from .._new_task import NewTask, encode
 from .._parse import Duration, Timeout
 from .._steps import open_step, open_wait, record_failure, replay_failure
+from .._telemetry import report_step
 from ..errors import Denied
 from ..records import ApprovalOutcome, TaskOutcome
 
@@ -73,17 +74,18 @@ class WorkflowMethods:
             if saved is not None:
                 return codec.decode(saved)
 
-            codec.check_call()
-            try:
-                result = await resolve(function(*args, **kwargs))
-            except BaseException as error:
-                record_failure(step, error)
-                raise
+            with report_step(self._task, name):
+                codec.check_call()
+                try:
+                    result = await resolve(function(*args, **kwargs))
+                except BaseException as error:
+                    record_failure(step, error)
+                    raise
 
-            # Saving comes first, so that a mistake in the type doesn't lose the result.
-            saved = codec.encode(result)
-            await run(step.save(saved))
-            return codec.read_back(saved, result)
+                # Saving comes first, so that a mistake in the type doesn't lose the result.
+                saved = codec.encode(result)
+                await run(step.save(saved))
+                return codec.read_back(saved, result)
 
     async def approval(
         self,

@@ -12,6 +12,7 @@ from .._waiting import lane, resolve, run
 from .._new_task import NewTask, encode
 from .._parse import Duration, Timeout
 from .._steps import open_step, open_wait, record_failure, replay_failure
+from .._telemetry import report_step
 from ..errors import Denied
 from ..records import ApprovalOutcome, TaskOutcome
 
@@ -68,17 +69,18 @@ class WorkflowMethods:
             if saved is not None:
                 return codec.decode(saved)
 
-            codec.check_call()
-            try:
-                result = resolve(function(*args, **kwargs))
-            except BaseException as error:
-                record_failure(step, error)
-                raise
+            with report_step(self._task, name):
+                codec.check_call()
+                try:
+                    result = resolve(function(*args, **kwargs))
+                except BaseException as error:
+                    record_failure(step, error)
+                    raise
 
-            # Saving comes first, so that a mistake in the type doesn't lose the result.
-            saved = codec.encode(result)
-            run(step.save(saved))
-            return codec.read_back(saved, result)
+                # Saving comes first, so that a mistake in the type doesn't lose the result.
+                saved = codec.encode(result)
+                run(step.save(saved))
+                return codec.read_back(saved, result)
 
     def approval(
         self,
