@@ -35,7 +35,7 @@ ODD_VALUES = [
 ]
 TIMEOUTS = {"wait", "timeout", "grace"}
 DURATIONS = TIMEOUTS | {"seconds", "ttl", "lease", "backoff", "delay", "expires_in", "threshold", "duration"}
-WORKFLOW_METHODS = {"step", "approval", "subtasks", "sleep"}
+WORKFLOW_METHODS = {"step", "step_as", "approval", "subtasks", "sleep"}
 # What PyO3's own errors say, or leave in their notes.
 PYO3 = re.compile("extract|while processing|argument '|not an instance of|cannot be (cast|converted|interpreted)")
 
@@ -108,6 +108,8 @@ class Api:
             held.append(coord.lock_file("outer"))
         elif cls == "Task":
             held.append(coord.claim_task_by_id(coord.create_task("claimed")))
+        elif cls == "TaskOutcome":
+            return coord.wait_task(self.task_id)
         elif cls == "EventStream":
             held.append(coord.events(since=0))
         elif cls == "TempWorkspace":
@@ -128,6 +130,7 @@ class Api:
             "tasks": "title",
             "new_tasks": "title",
             "function": lambda: None,
+            "cls": object,
             "verdict": "approve",
             "task_id": self.task_id,
             "task_ids": self.task_id,

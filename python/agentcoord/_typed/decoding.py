@@ -6,6 +6,7 @@ import base64
 import functools
 from typing import TYPE_CHECKING, Any, get_origin
 
+from .._parse import wrong_type
 from ..errors import InvalidInput
 from . import providers
 from .encoding import BYTES_KEY
@@ -48,8 +49,9 @@ def _get_adapter(cls: Any) -> TypeAdapter[Any]:
 # The description is part of the key because `A | B` equals `B | A`, but pydantic prefers the first member.
 @functools.lru_cache(maxsize=256)
 def _build_adapter(cls: Any, description: str) -> TypeAdapter[Any]:
-    if isinstance(cls, str):
-        raise TypeError(f"expected a type, such as a dataclass, not the string {description}")
+    if isinstance(cls, str | dict):
+        # pydantic would take these for a forward reference and a schema.
+        raise wrong_type("cls", cls, "a type, such as a dataclass")
     if not _has_pydantic():
         raise TypeError(f"reading {description} needs pydantic 2.11 or later; run `pip install --upgrade pydantic`")
 
@@ -61,7 +63,7 @@ def _build_adapter(cls: Any, description: str) -> TypeAdapter[Any]:
         adapter.rebuild()
     except Exception as error:
         reason = str(error).partition("\n")[0].partition(". ")[0]
-        raise TypeError(f"can't read {description} ({reason}); use a type that pydantic supports") from None
+        raise TypeError(f"cls must be a type that pydantic supports, not {description} ({reason})") from None
     return adapter
 
 
