@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from decimal import Decimal
 from enum import Enum
+from itertools import chain
 from typing import Any
 
 from .._calls import call_site, logger
@@ -31,6 +32,9 @@ def warn_if_changed(step: str, before: object, after: object) -> None:
 
 
 def _find_changes(before: Any, after: Any) -> Iterator[str]:
+    if type(before) in (dict, list) and before == after and _is_pure_json(before):
+        return
+
     # The name of a generic model includes its type arguments, which make no difference here.
     old, new = (type(value).__name__.partition("[")[0] for value in (before, after))
     fields = _list_fields(before)
@@ -45,13 +49,22 @@ def _find_changes(before: Any, after: Any) -> Iterator[str]:
         yield from (f"a key of type {change}" for change in _find_changes(list(before), list(after)))
         yield from _find_changes(list(before.values()), list(after.values()))
     elif isinstance(before, list | tuple) and isinstance(after, list | tuple) and len(before) == len(after):
-        # This shortcut matters for long lists of numbers, such as embeddings.
-        if set(map(type, before)) <= SCALARS and before == after:
-            return
         for pair in zip(before, after, strict=True):
             yield from _find_changes(*pair)
     elif before != after:
         yield f"{old} comes back with another value" if old == new else f"{old} comes back as {new}"
+
+
+def _is_pure_json(value: object) -> bool:
+    """Checks a whole level at a time, which is much faster than comparing a large result item by item."""
+    level: list[Any] = [value]
+    while types := set(map(type, level)) - SCALARS:
+        if not types <= {dict, list}:
+            return False
+        dicts = [item for item in level if type(item) is dict]
+        lists = [item for item in level if type(item) is list]
+        level = list(chain(*lists, *dicts, *map(dict.values, dicts)))
+    return True
 
 
 def _list_fields(value: object) -> list[str]:
