@@ -106,4 +106,11 @@ def _get_tracer() -> Tracer:
 
 
 def _describe_task(task: Task) -> _Attributes:
-    return {"agentcoord.task.id": task.id, "agentcoord.task.attempt": task.attempt, "agentcoord.task.tags": task.tags}
+    attributes: _Attributes = {
+        "agentcoord.task.id": task.id,
+        "agentcoord.task.attempt": task.attempt,
+        "agentcoord.task.tags": task.tags,
+    }
+    if task.parent_id is not None:
+        attributes["agentcoord.task.parent_id"] = task.parent_id
+    return attributes

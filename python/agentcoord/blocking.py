@@ -583,6 +583,8 @@ class Task(WorkflowMethods):
         self._task = task
         self._main_lane = lane()
         self.id = task.id
+        self.parent_id = task.parent_id
+        """The ID of the task that this is a subtask of, or `None`."""
         self.title = task.title
         self.description = task.description
         self.payload: Any = _json.decode(task.payload)

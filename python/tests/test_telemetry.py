@@ -95,6 +95,14 @@ def test_only_a_failure_is_an_error_and_its_text_is_left_out(coord, spans, error
     assert not any("private" in span.to_json() for span in spans())
 
 
+def test_a_subtask_and_its_span_know_their_parent(coord, spans):
+    parent = coord.create_task("parent")
+    coord.work(lambda task: task.parent_id or task.subtasks("parts", ["child"])[0].result(), until_empty=True)
+
+    assert coord.wait_task(parent).result() == parent
+    assert [span.attributes.get("agentcoord.task.parent_id") for span in spans()] == [None, parent, None]
+
+
 @async_test
 async def test_the_programs_own_spans_nest_in_concurrent_steps(workspace, spans):
     started = {name: asyncio.Event() for name in "ab"}

@@ -175,6 +175,8 @@ pub(crate) struct Task {
     #[pyo3(get)]
     id: String,
     #[pyo3(get)]
+    parent_id: Option<String>,
+    #[pyo3(get)]
     title: String,
     #[pyo3(get)]
     description: Option<String>,
@@ -218,6 +220,7 @@ impl Task {
         let detail = task.detail();
         Self {
             id: task.id().to_owned(),
+            parent_id: detail.task.facts().origin().map(|origin| origin.task.to_owned()),
             title: task.title().to_owned(),
             description: detail.description.clone(),
             payload: detail.payload.clone(),
