@@ -1,0 +1,136 @@
+"""Runs an agent to its final output, through handoffs and approvals."""
+
+from __future__ import annotations
+
+import copy
+import json
+from contextlib import closing
+from dataclasses import replace
+from typing import Any
+
+from agents import (
+    Agent,
+    Handoff,
+    RunConfig,
+    RunContextWrapper,
+    Runner,
+    RunResult,
+    RunState,
+    Tool,
+    TResponseInputItem,
+    UserError,
+)
+
+from ..._parse import Duration
+from ...aio import Task
+from ...errors import Fatal
+from .._steps import AgentSteps
+from ._models import DurableProvider, wrap_model
+from ._tools import is_for_worker, wrap_tool
+
+
+async def run_durably(
+    task: Task,
+    name: str,
+    agent: Agent[Any],
+    input: str | list[TResponseInputItem],
+    *,
+    approval_expires_in: Duration | None = None,
+    run_config: RunConfig | dict[str, Any] | None = None,
+    **options: Any,
+) -> RunResult:
+    """Like `Runner.run`, but saves model and tool calls as steps, and asks people about tools that need approval.
+
+        result = await run_durably(task, "support", agent, prompt)
+
+    Give each run in a task its own `name`. Other options are passed on to `Runner.run`. Raises `Fatal` if the agent
+    uses a feature that can't be replayed.
+    """
+    config = run_config if isinstance(run_config, RunConfig) else RunConfig(**(run_config or {}))
+    _require_replayable(config, options)
+
+    steps = AgentSteps(task, name, approval_expires_in)
+    provider = DurableProvider(steps, config.model_provider)
+    config = replace(config, model=wrap_model(steps, config.model), model_provider=provider)
+
+    with closing(_DurableAgents(steps)) as agents:
+        agent = agents.wrap(agent)
+        try:
+            result = await Runner.run(agent, input, run_config=config, **options)
+            while result.interruptions:
+                state = await _ask_approvals(steps, result)
+                result = await Runner.run(agent, state, run_config=config, **options)
+            return result
+        except UserError as error:
+            # The SDK wraps any exception that escapes from a tool.
+            cause = error.__cause__
+            if cause is None or not is_for_worker(cause):
+                raise
+        raise cause
+
+
+def _require_replayable(config: RunConfig, options: dict[str, Any]) -> None:
+    if options.get("session") is not None:
+        raise Fatal(
+            "a durable run can't use `session`, because each replay would add its messages again; "
+            "start the input with the previous result's `to_input_list()` instead"
+        )
+    for setting in ("sandbox", "input_queue"):
+        if getattr(config, setting) is not None:
+            raise Fatal(f"a durable run can't replay `{setting}`; remove it, or call `Runner.run` inside one step")
+
+
+async def _ask_approvals(steps: AgentSteps, result: RunResult) -> RunState[Any]:
+    state = result.to_state()
+    for call in result.interruptions:
+        try:
+            arguments = json.loads(call.arguments or "{}")
+        except ValueError:
+            arguments = call.arguments
+
+        if denial := await steps.ask_approval(call.qualified_name or "tool", arguments, call.call_id):
+            state.reject(call, rejection_message=denial)
+        else:
+            state.approve(call)
+    return state
+
+
+class _DurableAgents:
+    """Durable copies of the agents in one run. The originals are left alone, since other runs share them."""
+
+    def __init__(self, steps: AgentSteps) -> None:
+        self._steps = steps
+        self._copies: list[tuple[Agent[Any], Agent[Any]]] = []
+
+    def wrap(self, agent: Agent[Any]) -> Agent[Any]:
+        # Agents can hand off to each other in a cycle.
+        for original, durable in self._copies:
+            if agent is original or agent is durable:
+                return durable
+
+        async def get_mcp_tools(run_context: RunContextWrapper[Any]) -> list[Tool]:
+            return [wrap_tool(self._steps, tool) for tool in await agent.get_mcp_tools(run_context)]
+
+        durable = copy.copy(agent)
+        self._copies.append((agent, durable))
+        durable.model = wrap_model(self._steps, agent.model)
+        durable.tools = [wrap_tool(self._steps, tool) for tool in agent.tools]
+        durable.handoffs = [self._wrap_handoff(handoff) for handoff in agent.handoffs]
+        durable.get_mcp_tools = get_mcp_tools  # type: ignore[method-assign]
+        return durable
+
+    def _wrap_handoff(self, handoff: Agent[Any] | Handoff[Any, Any]) -> Agent[Any] | Handoff[Any, Any]:
+        if isinstance(handoff, Agent):
+            return self.wrap(handoff)
+
+        async def invoke(context: RunContextWrapper[Any], arguments: str) -> Agent[Any]:
+            return self.wrap(await handoff.on_invoke_handoff(context, arguments))
+
+        durable = copy.copy(handoff)
+        durable.on_invoke_handoff = invoke
+        return durable
+
+    def close(self) -> None:
+        """Turns the copies back into ordinary agents, so that a result's `last_agent` can start another run."""
+        for original, durable in self._copies:
+            durable.__dict__ = vars(original).copy()
