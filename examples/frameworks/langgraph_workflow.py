@@ -1,0 +1,73 @@
+"""A durable graph that revises a post until you approve it: `python langgraph_workflow.py TOPIC`.
+
+Review each draft with `agentcoord approve`. You can kill the program and start it again without losing a draft.
+It needs no checkpointer, because the graph runs again from the start, and saved steps return at once.
+"""
+
+import asyncio
+import sys
+from dataclasses import dataclass, replace
+
+from agentcoord import Denied
+from agentcoord.aio import CoordinationClient, Task
+from langchain_openai import ChatOpenAI
+from langgraph.graph import END, START, StateGraph
+from langgraph.runtime import Runtime
+
+model = ChatOpenAI(model="gpt-6.1-sol")
+
+
+@dataclass
+class Context:
+    task: Task
+
+
+@dataclass
+class Post:
+    prompt: str
+    draft: str = ""
+    revision: int = 1
+    is_approved: bool = False
+
+
+async def ask_model(prompt: str) -> str:
+    return str((await model.ainvoke(prompt)).text)
+
+
+async def write(state: Post, runtime: Runtime[Context]) -> Post:
+    # A node in a loop needs a new name for its step each time.
+    draft = await runtime.context.task.step(f"draft-{state.revision}", ask_model, state.prompt)
+    return replace(state, draft=draft)
+
+
+async def review(state: Post, runtime: Runtime[Context]) -> Post:
+    try:
+        await runtime.context.task.approval(f"review-{state.revision}", "Publish the post", payload=state.draft)
+    except Denied as denied:
+        if denied.status != "rejected":
+            raise
+        return Post(f"Revise this post. {denied.note}\n\n{state.draft}", revision=state.revision + 1)
+    return replace(state, is_approved=True)
+
+
+builder = StateGraph(Post, context_schema=Context)
+builder.add_node(write).add_node(review)
+builder.add_edge(START, "write").add_edge("write", "review")
+builder.add_conditional_edges("review", lambda state: END if state.is_approved else "write")
+graph = builder.compile()
+
+
+async def write_post(task: Task) -> str:
+    post = await graph.ainvoke(Post(f"Write a post about {task.title}"), context=Context(task))
+    return str(post["draft"])
+
+
+async def main(topic: str) -> None:
+    async with CoordinationClient.session("writer", use_settings=True) as coord:
+        post = await coord.create_task(topic, tags="post", key=topic)
+        await coord.work(write_post, "post", until_done=True, strict=True)
+        print((await coord.wait_task(post)).result())
+
+
+if __name__ == "__main__":
+    asyncio.run(main(sys.argv[1]))
