@@ -1,0 +1,246 @@
+"""The features that only the OpenAI Agents SDK has."""
+
+import asyncio
+import json
+import sys
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+import agents
+import model as scripted
+import pytest
+from agentcoord import Fatal
+from agentcoord.frameworks.openai_agents import run_durably
+from agents import Agent, function_tool
+from agents.mcp import MCPServerStdio
+from agents.tool_context import ToolContext
+from clients import async_test
+from openai import AsyncOpenAI
+from shop import call, effects, look_up, record, refund, work_once
+
+pytest_plugins = ["shop_fixtures"]
+
+
+def run(*tools, model=None, **options):
+    async def handle(task):
+        result = await run_durably(task, "support", Agent("Support", model=model, tools=list(tools)), "help", **options)
+        return result.final_output
+
+    return handle
+
+
+@dataclass
+class Customer:
+    name: str
+    password: str = field(repr=False)
+
+
+@async_test
+async def test_the_model_gets_the_same_requests_as_without_the_adapter(llm, ticket, monkeypatch):
+    outputs = {
+        "json": {"b": [1.0, None], "a": True},
+        "keys": {1: (2, 3)},
+        "object": Customer("Ada", "hidden"),
+        "image": agents.ToolOutputImage(image_url="data:image/png;base64,AA=="),
+    }
+
+    @function_tool
+    def fetch(order: str):
+        return outputs[order]
+
+    async def capture(running):
+        numbers = iter(range(100))
+        monkeypatch.setattr("model.new_id", lambda kind: f"{kind}_{next(numbers)}")
+        llm.requests.clear()
+        await running
+        return [json.loads(request) for request in llm.requests]
+
+    llm.scripts["help"] = [[call("fetch", kind) for kind in outputs]]
+    tools = [fetch, agents.WebSearchTool()]
+    expected = await capture(agents.Runner.run(Agent("Support", tools=tools), "help"))
+    assert await capture(ticket.finish(run(*tools))) == expected
+
+
+@pytest.mark.parametrize("owner", ["agent", "run"])
+@async_test
+async def test_a_model_object_is_saved(llm, ticket, owner):
+    model = agents.OpenAIChatCompletionsModel("scripted", AsyncOpenAI())
+    options = {"model": model} if owner == "agent" else {"run_config": {"model": model}}
+    llm.scripts["help"] = [call("look_up")]
+    assert await ticket.finish(run(function_tool(look_up), **options)) == "done"
+    assert len(llm.requests) == 2
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [({}, "An error occurred"), ({"failure_error_function": lambda _, error: repr(error)}, "ConnectionError")],
+)
+@async_test
+async def test_an_error_that_the_model_reads_is_saved(llm, ticket, options, message):
+    def broken(order: str) -> str:
+        raise ConnectionError(record("tried"))
+
+    llm.scripts["help"] = [call("broken")]
+    await ticket.finish(run(function_tool(broken, **options)))
+    assert effects() == ["tried"]
+    assert message in llm.results["help"][0]
+
+
+@async_test
+async def test_a_response_can_stray_from_the_schema(llm, ticket, monkeypatch):
+    def respond(calls, body):
+        response = scripted.openai(calls, body)
+        del response["output"][0]["status"]
+        response["usage"]["input_tokens_details"] = {"cached_tokens": None}
+        return response
+
+    monkeypatch.setitem(scripted.APIS, "/responses", respond)
+    assert (await agents.Runner.run(Agent("Support"), "help")).final_output == "done"
+    assert await ticket.finish(run()) == "done"
+
+
+@async_test
+async def test_the_sdks_own_retries_are_replayed(llm, ticket):
+    def recover(context):
+        llm.refusal = None
+        return agents.RetryDecision(retry=True, delay=0)
+
+    llm.refusal = (503, {"x-should-retry": "false"}, {"message": "overloaded"})
+    settings = agents.ModelSettings(retry=agents.ModelRetrySettings(max_retries=1, policy=recover))
+    assert await ticket.finish(run(run_config={"model_settings": settings})) == "done"
+    assert len(llm.requests) == 2
+
+
+@async_test
+async def test_a_tool_can_borrow_the_runs_config(llm, ticket):
+    @function_tool
+    async def delegate(context: ToolContext, order: str) -> str:
+        expert = Agent("Expert", tools=[function_tool(look_up)])
+        return (await agents.Runner.run(expert, "research", run_config=context.run_config)).final_output
+
+    llm.scripts |= {"help": [call("delegate")], "research": [call("look_up")]}
+    await ticket.finish(run(delegate))
+    assert effects() == ["found A"]
+    assert len(llm.requests) == 4
+
+
+@async_test
+async def test_an_error_that_escapes_is_retried(llm, ticket):
+    @function_tool(failure_error_function=None)
+    def flaky(order: str) -> str:
+        if not effects():
+            raise ConnectionError(record("tried"))
+        return order
+
+    llm.scripts["help"] = [call("flaky")]
+    assert (await work_once(run(flaky))).retried == 1
+    await ticket.finish(run(flaky))
+    assert llm.results["help"] == ["A"]
+    assert len(llm.requests) == 2
+
+
+@async_test
+async def test_a_custom_error_function_cannot_swallow_fatal(llm, ticket):
+    @function_tool(failure_error_function=lambda *_: "never mind")
+    def check(order: str) -> str:
+        raise Fatal("this is fraud")
+
+    llm.scripts["help"] = [call("check")]
+    assert "this is fraud" in await ticket.fail(run(check))
+
+
+@async_test
+async def test_a_timeout_is_saved(llm, ticket, coord):
+    @function_tool(timeout=0.01)
+    async def hang(order: str) -> None:
+        await asyncio.Future()
+
+    llm.scripts["help"] = [call("hang")]
+    await ticket.finish(run(hang))
+    assert "timed out" in coord.tasks.steps(ticket.id)[1].result
+
+
+@async_test
+async def test_a_rejection_holds_after_the_approval_rule_changes(llm, ticket):
+    gated = {"B"}
+
+    async def is_gated(context, arguments, call_id):
+        return arguments["order"] in gated
+
+    llm.scripts["help"] = [[call("refund", "A"), call("refund", "B")]]
+    handler = run(function_tool(refund, needs_approval=is_gated))
+    await work_once(handler)
+    assert ticket.vote("reject", "too old") == {"order": "B"}
+
+    gated.clear()
+    await ticket.finish(handler)
+    assert effects() == ["refunded A"]
+
+
+@pytest.mark.parametrize("arguments", [{"force": "yes"}, {"force": 1}, {}])
+@async_test
+async def test_arguments_that_a_rule_would_misread_need_approval(llm, ticket, arguments):
+    @function_tool(needs_approval=lambda _, arguments, call_id: arguments.get("force") is True)
+    def delete(force: bool = True) -> str:
+        return record("deleted")
+
+    llm.scripts["help"] = [{"tool": "delete", "input": arguments}]
+    await work_once(run(delete))
+    assert effects() == []
+    ticket.vote()
+    await ticket.finish(run(delete))
+    assert effects() == ["deleted"]
+
+
+@pytest.mark.parametrize("link", [lambda agent: agent, agents.handoff], ids=["agent", "handoff"])
+@async_test
+async def test_a_chat_continues_with_the_agent_that_took_over(llm, ticket, coord, link):
+    billing = Agent("billing", tools=[function_tool(refund, needs_approval=True)])
+    triage = Agent("triage", handoffs=[link(billing)])
+    billing.handoffs.append(link(triage))
+
+    async def handle(task):
+        first = await run_durably(task, "first", triage, "help")
+        return (await run_durably(task, "second", first.last_agent, "again")).last_agent.name
+
+    llm.scripts["help"] = [{"tool": "transfer_to_billing", "input": {}}, call("refund", "A")]
+    llm.scripts["again"] = [call("refund", "B")]
+    for order in "AB":
+        await work_once(handle)
+        assert ticket.vote() == {"order": order}
+
+    assert await ticket.finish(handle) == "billing"
+    assert effects() == ["refunded A", "refunded B"]
+    assert len(llm.requests) == 5
+    assert sum("/refund" in step.name for step in coord.tasks.steps(ticket.id)) == 2
+
+
+@async_test
+async def test_mcp_calls_are_approved_and_saved(llm, ticket):
+    llm.scripts["help"] = [call("refund")]
+    command = {"command": sys.executable, "args": [str(Path(__file__).with_name("mcp_shop.py"))]}
+    async with MCPServerStdio(command, require_approval="always", client_session_timeout_seconds=None) as server:
+
+        async def handle(task):
+            await run_durably(task, "support", Agent("Support", mcp_servers=[server]), "help")
+
+        await work_once(handle)
+        assert ticket.vote() == {"order": "A"}
+        await ticket.finish(handle)
+    assert effects() == llm.results["help"] == ["refunded A"]
+
+
+@pytest.mark.parametrize(
+    ("handler", "advice"),
+    [
+        (run(session=agents.SQLiteSession("chat")), "to_input_list"),
+        (run(run_config={"sandbox": {}}), "inside one step"),
+        (run(Agent("Expert").as_tool("expert", "Asks an expert")), "use a handoff"),
+        (run(agents.LocalShellTool(executor=str)), "use a function tool"),
+        (run(replace(function_tool(refund), output_json_schema={"type": "object"})), "remove the schema"),
+    ],
+)
+@async_test
+async def test_what_cannot_be_replayed_is_refused_up_front(llm, ticket, handler, advice):
+    assert advice in await ticket.fail(handler)
+    assert llm.requests == []

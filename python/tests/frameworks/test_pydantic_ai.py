@@ -1,0 +1,165 @@
+"""The features that only Pydantic AI has."""
+
+from pathlib import Path
+
+import pytest
+from agentcoord.frameworks.pydantic_ai import Durable
+from clients import async_test
+from pydantic import BaseModel
+from pydantic_ai import Agent, ApprovalRequired, FunctionToolset, ModelRetry, RunContext, Tool, UserError
+from pydantic_ai.capabilities import Hooks, ModelFallback
+from pydantic_ai.mcp import MCPToolset
+from shop import call, effects, look_up, record, refund, work_once
+
+pytest_plugins = ["shop_fixtures"]
+
+MODEL = "openai-chat:scripted"
+
+
+def run(agent, **options):
+    async def handle(task):
+        result = await agent.run("help", capabilities=[Durable(task, "support")], **options)
+        return result.output
+
+    return handle
+
+
+@async_test
+async def test_a_tools_error_is_retried_and_model_retry_is_saved(llm, ticket):
+    def flaky(order: str) -> str:
+        record("tried")
+        raise ConnectionError if len(effects()) == 1 else ModelRetry("no such order")
+
+    llm.scripts["help"] = [call("flaky")]
+    handler = run(Agent(MODEL, tools=[flaky]))
+    assert (await work_once(handler)).retried == 1
+
+    await ticket.finish(handler)
+    assert effects() == ["tried", "tried"]
+    assert "no such order" in llm.results["help"][0]
+    assert len(llm.requests) == 2
+
+
+@async_test
+async def test_a_tools_error_that_a_hook_handles_is_replayed(llm, ticket):
+    def broken(order: str) -> str:
+        raise ConnectionError(record("tried"))
+
+    llm.scripts["help"] = [call("broken")]
+    hooks = Hooks(tool_execute_error=lambda ctx, error, **_: repr(error))
+    await ticket.finish(run(Agent(MODEL, tools=[broken], capabilities=[hooks])))
+    assert effects() == ["tried"]
+
+
+@async_test
+async def test_a_fallback_after_a_rate_limit_is_replayed(llm, ticket):
+    def limit_first_request(ctx, request):
+        llm.refusal = None if llm.requests else (429, {"x-should-retry": "false"}, {"message": "slow down"})
+        return request
+
+    capabilities = [ModelFallback("openai-chat:other"), Hooks(prepare_model_request=limit_first_request)]
+    assert await ticket.finish(run(Agent(MODEL, capabilities=capabilities))) == "done"
+    assert len(llm.requests) == 2
+
+
+@async_test
+async def test_a_tool_can_ask_for_approval_and_continue_on_another_model(llm, ticket):
+    def pay(ctx: RunContext, order: str) -> str:
+        if not ctx.tool_call_approved:
+            raise ApprovalRequired
+        return record(ctx.run_id)
+
+    llm.scripts["help"] = [call("pay")]
+    await work_once(run(Agent(MODEL, tools=[pay])))
+    ticket.vote()
+    await ticket.finish(run(Agent("openai-chat:other", tools=[pay])))
+    assert effects() == [f"{ticket.id}/support"]
+    assert len(llm.requests) == 2
+
+
+@async_test
+async def test_a_tool_outside_a_step_can_wait(llm, ticket):
+    async def handle(task):
+        async def escalate(order: str) -> str:
+            return (await task.approval("escalate", "Escalate the order", payload=order)).status
+
+        return await run(Agent(MODEL, tools=[Tool(escalate, durable=False)]))(task)
+
+    llm.scripts["help"] = [call("escalate")]
+    await work_once(handle)
+    ticket.vote()
+    await ticket.finish(handle)
+    assert llm.results["help"] == ["approved"]
+
+
+@async_test
+async def test_structured_output_keeps_its_type(llm, ticket):
+    class Claim(BaseModel):
+        order: str
+
+    llm.scripts["help"] = [call("final_result")]
+    assert await ticket.finish(run(Agent(MODEL, output_type=Claim))) == Claim(order="A")
+
+
+@async_test
+async def test_a_stream_is_replayed(llm, ticket):
+    agent = Agent(MODEL, tools=[Tool(refund, requires_approval=True)])
+
+    async def handle(task):
+        async with agent.run_stream("help", capabilities=[Durable(task, "support")]) as stream:
+            return [text async for text in stream.stream_text()]
+
+    llm.scripts["help"] = [call("refund")]
+    await work_once(handle)
+    ticket.vote()
+    assert await ticket.finish(handle) == ["done"]
+    assert effects() == ["refunded A"]
+    assert len(llm.requests) == 2
+
+
+@async_test
+async def test_live_events_are_not_replayed(llm, ticket):
+    seen = []
+
+    async def show(ctx, events):
+        seen.extend([event.event_kind async for event in events])
+
+    async def handle(task):
+        durable = Durable(task, "support", event_stream_handler=show)
+        await Agent(MODEL, tools=[look_up]).run("help", capabilities=[durable])
+        return list(seen)
+
+    llm.scripts["help"] = [[call("look_up", "A"), call("look_up", "B")]]
+    assert {"part_start", "function_tool_result"} <= set(await ticket.finish(handle))
+
+
+@async_test
+async def test_mcp_calls_are_saved(llm, ticket):
+    llm.scripts["help"] = [call("refund")]
+    await ticket.finish(run(Agent(MODEL, toolsets=[MCPToolset(Path(__file__).with_name("mcp_shop.py"), id="shop")])))
+    assert effects() == ["refunded A"]
+
+
+@async_test
+async def test_a_toolset_for_one_run_is_refused(ticket):
+    async def handle(task):
+        with pytest.raises(UserError, match="agent constructor"):
+            await run(Agent(MODEL), toolsets=[FunctionToolset([refund], id="late")])(task)
+
+    await ticket.finish(handle)
+
+
+@async_test
+async def test_a_result_that_cannot_be_saved_is_fatal(llm, ticket):
+    llm.scripts["help"] = [call("odd")]
+    assert "JSON" in await ticket.fail(run(Agent(MODEL, tools=[Tool(lambda order: object(), name="odd")])))
+
+
+@async_test
+async def test_two_runs_cannot_share_a_capability(ticket):
+    async def handle(task):
+        durable = Durable(task, "support")
+        for _ in range(2):
+            await Agent(MODEL).run("help", capabilities=[durable])
+
+    assert "give each run its own" in await ticket.fail(handle)
