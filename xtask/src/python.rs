@@ -39,10 +39,17 @@ pub(crate) const PACKAGE: Suite = Suite {
     tests: &[],
 };
 
-/// The tests for the examples that use agent frameworks, which are large downloads.
+/// The tests for the adapters and examples that use agent frameworks, which are large downloads.
 pub(crate) const FRAMEWORKS: Suite = Suite {
-    packages: &["claude-agent-sdk", "langchain-openai", "langgraph", "openai-agents"],
-    sources: &["examples/frameworks"],
+    packages: &[
+        "claude-agent-sdk",
+        "fastmcp-slim[server]",
+        "langchain-openai",
+        "langgraph",
+        "openai-agents",
+        "pydantic-ai-slim[mcp,openai]",
+    ],
+    sources: &["examples/frameworks", "python/agentcoord/frameworks"],
     tests: &["python/tests/frameworks"],
 };
 
