@@ -135,8 +135,10 @@ const LIMITS: &str = "
 /// Maximum audit entries sealed by one run of `audit list` or `audit log`. Sealing adds an entry to the tamper-evident
 /// hash chain.
 -cli/src/commands/audit/view.rs MAX_SEAL_BATCH;
-/// Maximum failed tasks listed in the inbox. Older ones are shown only as a count, unless they block other tasks.
+/// Maximum failed tasks listed one by one in the inbox. Older ones are only counted, unless they block other tasks.
 /src/attention/tasks.rs MAX_FAILED_TASKS;
+/// Maximum recent failures that the inbox groups by cause.
+/src/attention/failures.rs MAX_READ;
 /// How often old records are deleted in the background.
 /src/leader/history.rs MAX_PRUNE_INTERVAL; // ms
 /// How often hooks and servers seal new audit entries, if no other process is doing so.

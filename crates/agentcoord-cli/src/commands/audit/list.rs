@@ -261,6 +261,7 @@ mod tests {
                         decision_type,
                         limit: 1,
                         cursor: None,
+                        ..Args::default()
                     };
                     for (label, entry) in entries.iter().filter(|(_, entry)| args.matches(entry)) {
                         assert!(args.label_filter().may_be(label), "{args:?} {entry:?}");

@@ -85,6 +85,10 @@ impl ContentLoader<'_> {
             View::Overview => self.load_overview(params).await,
             View::Pane(Pane::Inbox) => self.load_inbox(view, params, usize::MAX).await,
             View::Pane(Pane::Locks) => self.load_locks(params).await.map(Content::without_heading),
+            View::Pane(Pane::Tasks) if !params.tag.is_empty() => Ok(Content {
+                heading: Some(format!("Tasks tagged {}", params.tag)),
+                body: self.load_pane(Pane::Tasks, params).await?,
+            }),
             View::Pane(pane) => self.load_pane(*pane, params).await.map(Content::without_heading),
             View::Timeline => self.load_timeline(params).await.map(Content::without_heading),
             View::Graph => self.load_graph(params).await.map(Content::without_heading),

@@ -65,7 +65,7 @@ pub(in crate::ui::dashboard) fn render_steps(task: &Task, steps: &[SavedStep], u
         |from: WallMs, to: WallMs| format!("{:.1}", to.min(last).saturating_sub(from) as f64 * 100.0 / span as f64);
 
     html! {
-        h2 { "Steps and waits " b { (format_short(span)) } }
+        h2 { "Steps and waits " b { (format_length(span)) } }
         @if !earlier.is_empty() { p.faint { (count(earlier.len() as u64, "earlier step")) " not shown" } }
         ol.waterfall {
             @for bar in &bars {
@@ -74,10 +74,18 @@ pub(in crate::ui::dashboard) fn render_steps(task: &Task, steps: &[SavedStep], u
                     div { i data-left=(percent(first, bar.start)) data-width=(percent(bar.start, bar.end)) {} }
                     small {
                         @if let Some(state) = bar.state { (state) }
-                        @else if bar.end > bar.start { (format_short(bar.end - bar.start)) }
+                        @else if bar.end > bar.start { (format_length(bar.end - bar.start)) }
                     }
                 }
             }
         }
+    }
+}
+
+fn format_length(millis: u64) -> String {
+    if millis < 1_000 {
+        format!("{millis}ms")
+    } else {
+        format_short(millis)
     }
 }
