@@ -14,7 +14,7 @@ from ._failures.causes import find_causes, group_members
 from ._failures.credentials import find_credentials, redact
 from ._failures.location import locate
 from ._native import Ending, Task
-from .errors import Denied, Fatal, InvalidInput, Snooze
+from .errors import Denied, Fatal, InvalidInput, NoMessage, Snooze
 
 
 def is_interruption(error: BaseException) -> bool:
@@ -99,7 +99,7 @@ def _severity(error: BaseException) -> tuple[int, float]:
 
 def _is_fatal(error: BaseException) -> bool:
     # Another attempt would get the same verdict from `Task.approval`, whereas `request_approval` may ask again.
-    return isinstance(error, Fatal) or (isinstance(error, Denied) and error.outcome is not None)
+    return isinstance(error, Fatal | NoMessage) or (isinstance(error, Denied) and error.outcome is not None)
 
 
 def _from_exception(error: BaseException) -> Ending:

@@ -53,7 +53,7 @@ def report_step(task: Task, name: str) -> AbstractContextManager[None]:
 
 
 def report_wait(task: Task, kind: str, name: str) -> None:
-    logger.info("task %s is waiting for %s %r", task.id, kind, name)
+    logger.info("task %s is waiting for %s %r", task.id, "message" if kind == "receive" else kind, name)
 
 
 def _classify(error: BaseException | None) -> str:

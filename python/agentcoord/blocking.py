@@ -28,7 +28,7 @@ from ._parse import Duration, Path, Paths, Priority, Timeout, Words
 from ._session import absolute, create_temporary, delete_temporary, no_variable, state_home, variable
 from ._thread_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, check_arguments, wait_forever
 from ._unused import WarnsIfUnused
-from .errors import AgentCoordError, Denied, Fatal, InvalidInput, Snooze, TaskFailed
+from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed
 from .records import LockInfo, TaskInfo, TaskOutcome, Worked
 
 if TYPE_CHECKING:
@@ -48,6 +48,7 @@ __all__ = [
     "Lock",
     "Message",
     "NewTask",
+    "NoMessage",
     "Permit",
     "Semaphore",
     "Snooze",
@@ -296,6 +297,16 @@ class CoordinationClient:
     def cancel_task(self, task_id: str, reason: str | None = None) -> None:
         """Cancels a task, even one that's running. Raises `Refused` if it's already completed or cancelled."""
         run(self._session.cancel_task(parse.text("task_id", task_id), parse.optional(parse.text, "reason", reason)))
+
+    def send_to_task(self, task_id: str, message: object, *, key: str | None = None) -> bool:
+        """Sends a message for the task to `receive`. It can be anything that a payload can.
+
+        If the task has already been sent a message with this `key`, this sends nothing and returns `False`. Raises
+        `Refused` if the task has finished, or has been sent 1,000 messages.
+        """
+        text = _json.encode("message", message) or "null"
+        key = parse.optional(parse.text, "key", key)
+        return run(self._session.send_to_task(parse.text("task_id", task_id), text, key))
 
     def redrive_task(self, task_id: str, *, from_start: bool = False, from_step: str | None = None) -> None:
         """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset.

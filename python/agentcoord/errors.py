@@ -65,6 +65,10 @@ class Denied(AgentCoordError):
     """The request and all its votes, if it came from `Task.approval`."""
 
 
+class NoMessage(AgentCoordError):
+    """`Task.receive` timed out."""
+
+
 class InvalidInput(AgentCoordError, ValueError):
     """An argument is invalid. Nothing was written."""
 

@@ -19,7 +19,7 @@ TaskStatus = Literal[
 ]
 ThreadStatus = Literal["active", "waiting", "resolved"]
 ApprovalStatus = Literal["pending", "approved", "rejected", "expired", "cancelled"]
-StepKind = Literal["step", "approval", "subtasks", "sleep"]
+StepKind = Literal["step", "approval", "subtasks", "sleep", "receive"]
 
 
 @dataclass(frozen=True)
@@ -94,7 +94,7 @@ class Wait:
 
     step: str
     """The name that the handler gave the wait."""
-    kind: Literal["approval", "subtasks", "sleep"]
+    kind: Literal["approval", "subtasks", "sleep", "receive"]
     approval_id: str | None
 
 
@@ -109,7 +109,7 @@ class SavedStep:
     saved_at: datetime
     """When it finished or, if it hasn't, when it began."""
     result: Any
-    """What the step's function returned, as decoded JSON. A wait has no result."""
+    """What the step's function returned or `receive` got, as decoded JSON. Other waits have no result."""
     approval_id: str | None
     subtask_ids: list[str]
 
@@ -181,6 +181,8 @@ class TaskDetail(TaskInfo):
     """The file and line that raised `error`."""
     running_step: str | None = field(default=None, kw_only=True)
     """The step that its handler was in at its worker's last heartbeat."""
+    unread_messages: list[Any] = field(default_factory=list, kw_only=True)
+    """The messages that it hasn't received, oldest first."""
 
 
 @dataclass(frozen=True)

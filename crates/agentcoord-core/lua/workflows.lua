@@ -99,6 +99,36 @@ function workflow.delete_call_log(id)
     end
 end
 
+-- Messages
+
+function workflow.letter_name(id, number)
+    return id .. '/' .. format_int(number)
+end
+
+function workflow.letter_key(id, key)
+    return key_kinds.LetterKey.prefix .. id .. '/' .. key
+end
+
+function workflow.delete_messages(id)
+    local mailbox = key_table.get(key_kinds.Mailbox, id)
+    if not mailbox then
+        return
+    end
+
+    for number = 1, mailbox.sent do
+        local name = workflow.letter_name(id, number)
+        local letter = key_table.get(key_kinds.Letter, name)
+        if letter then
+            if letter.key then
+                delete('key', workflow.letter_key(id, letter.key))
+            end
+            delete_blob('task', id, letter.blob)
+            delete('key', key_kinds.Letter.prefix .. name)
+        end
+    end
+    delete('key', key_kinds.Mailbox.prefix .. id)
+end
+
 -- Waits
 
 function workflow.wait_key(key)
@@ -148,9 +178,12 @@ end
 -- Returns when to check a wait again, or nil if it's over.
 function workflow.find_next_check(parking)
     local step = workflow.get_step(parking.step_key)
-    local kind = string.match(parking.step_key, '^%l+/%x+/(%l+)/')
+    local id, kind = string.match(parking.step_key, '^%l+/(%x+)/(%l+)/')
     if not step or step.ends <= now then
         return nil
+    elseif kind == 'sleep' and step.total > 0 then
+        local letter = get('key', key_kinds.Letter.prefix .. workflow.letter_name(id, step.total))
+        return not letter and math.min(step.ends, now + limits.DURATION) or nil
     elseif kind == 'sleep' and step.ends < limits.NEVER then
         return step.ends
     end

@@ -53,6 +53,8 @@ key_kinds! {
     ThreadKey = "thread/",
     /// `message/KEY`, for a message on the board.
     MessageKey = "message/",
+    /// `letter-key/TASK_ID/KEY`, for a message to a task. It lasts as long as the task.
+    LetterKey = "letter-key/",
 
     // Released formats, which each use `key` and `digest` in their own way.
 
@@ -76,6 +78,10 @@ key_kinds! {
 
     /// `calls/TASK_ID` is the record of a task's call log.
     CallLog = "calls/" as crate::workflow::CallLogRecord,
+    /// `mailbox/TASK_ID` counts the messages that a task has been sent.
+    Mailbox = "mailbox/" as crate::workflow::MailboxRecord,
+    /// `letter/TASK_ID/NUMBER` is one of those messages.
+    Letter = "letter/" as crate::workflow::LetterRecord,
     /// `worker/SESSION` has the tags that a live session claims tasks by.
     Worker = "worker/" as crate::agent::WorkerRecord,
     /// `vacancy/open/CAPABILITIES/TAG` says that a worker has been lost.

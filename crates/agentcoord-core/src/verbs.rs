@@ -56,6 +56,7 @@ macro_rules! with_all_verbs {
             workflow/ask: AskApproval (adds_content),
             workflow/spawn: SpawnSubtasks (adds_content),
             workflow/park: ParkTask,
+            workflow/send: SendToTask (adds_content),
             workflow/log: SaveCallLog,
             workflow/restart: RestartTask,
             workflow/redo: RedoStep,

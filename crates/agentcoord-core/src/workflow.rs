@@ -1,10 +1,13 @@
-//! Requests with which a task saves its steps, and waits for an approval, its subtasks or a time.
+//! Requests with which a task saves its steps, and waits for an approval, its subtasks, a message or a time.
 
 mod call_log;
+mod messages;
 mod record;
 mod wait;
 
 pub use call_log::{CallLogRecord, FailureSite, RedoStep, SaveCallLog};
+pub(crate) use messages::{LetterRecord, MailboxRecord, letter_name};
+pub use messages::{SendToTask, Sent, TaskMessage};
 pub(crate) use record::{RETRY_KIND, StepRecord, step_key, steps_of, steps_of_kind};
 pub use record::{SavedStep, StepKind};
 use serde::{Deserialize, Serialize};
@@ -52,7 +55,7 @@ pub struct SaveStep {
     pub name: String,
     /// How long a wait lasts at most, in milliseconds from now.
     pub timeout: Option<u64>,
-    /// How many subtasks the step has once they've all been created.
+    /// How many subtasks the step has once they've all been created, or the number of the message that ends a sleep.
     pub total: u32,
     /// Names the value's blob. Set by [`SaveStep::with_value`].
     pub blob: Option<Id>,

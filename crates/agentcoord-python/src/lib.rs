@@ -26,6 +26,7 @@ mod runtime;
 mod session;
 mod settings;
 mod task;
+mod testing;
 mod views;
 mod worker;
 mod workflow;
@@ -57,6 +58,8 @@ mod _native {
     use super::session::{Message, Session, open};
     #[pymodule_export]
     use super::task::Task;
+    #[pymodule_export]
+    use super::testing::TestDriver;
     #[pymodule_export]
     use super::views::{
         agents::Agents,

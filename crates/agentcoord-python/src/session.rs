@@ -293,6 +293,11 @@ impl Session {
         Ok(writer.call(move |client| async move { Ok(client.cancel_task(&id, reason).await?) }))
     }
 
+    fn send_to_task(&self, py: Python<'_>, id: String, message: String, key: Option<String>) -> PyResult<Call> {
+        let writer = self.writer(py)?;
+        Ok(writer.call(move |client| async move { Ok(client.send_raw_to_task(&id, message, key).await?) }))
+    }
+
     fn redrive_task(&self, py: Python<'_>, id: String, from_start: bool, from_step: Option<String>) -> PyResult<Call> {
         let writer = self.writer(py)?;
         Ok(writer.call(move |client| async move {

@@ -220,7 +220,7 @@ impl Task {
         let detail = task.detail();
         Self {
             id: task.id().to_owned(),
-            parent_id: detail.task.facts().origin().map(|origin| origin.task.to_owned()),
+            parent_id: task.parent_id().map(str::to_owned),
             title: task.title().to_owned(),
             description: detail.description.clone(),
             payload: detail.payload.clone(),

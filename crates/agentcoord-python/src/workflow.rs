@@ -53,8 +53,11 @@ impl Step {
         enclosing: Option<String>,
         is_side_branch: bool,
     ) -> PyResult<Py<Self>> {
+        let is_receive = kind == "receive";
         let kind = StepKind::ALL.into_iter().find(|known| known.word() == kind);
-        let kind = kind.ok_or_else(|| PyValueError::new_err("unknown kind of step"))?;
+        let kind = kind
+            .or(is_receive.then_some(StepKind::Sleep))
+            .ok_or_else(|| PyValueError::new_err("unknown kind of step"))?;
 
         let mut caller = WorkflowCaller::default();
         caller.enclosing = enclosing;
@@ -64,6 +67,7 @@ impl Step {
         let call = task
             .open_call(kind, name, caller)
             .map_err(|error| CallError::from(error).raise(py))?;
+        let call = if is_receive { call.into_receive() } else { call };
         let id = call.id().to_owned();
         let parts = Owned::new(Mutex::new(Some((task, Arc::new(call)))));
         to_object(py, Self { parts, id })
@@ -143,6 +147,15 @@ impl Step {
         Ok(Call::new(async move {
             let duration = seconds("duration", duration).map_err(|error| call.fail_task(error))?;
             Ok(task.run_sleep(&call, duration).await?)
+        }))
+    }
+
+    /// Returns the message, or `None` after a timeout.
+    fn receive(&self, py: Python<'_>, timeout: f64) -> PyResult<Call> {
+        let (task, call) = self.parts(py)?;
+        Ok(Call::new(async move {
+            let timeout = time_limit("timeout", timeout).map_err(|error| call.fail_task(error))?;
+            Ok(task.run_receive(&call, timeout).await?)
         }))
     }
 

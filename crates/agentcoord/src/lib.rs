@@ -100,6 +100,7 @@ mod session;
 mod spelling;
 mod task;
 mod temporary;
+mod testing;
 mod trim;
 mod updates;
 mod worker;
@@ -148,12 +149,15 @@ pub use session::ReopeningClient;
 pub use session::{CoordinationClient, SessionBuilder};
 pub use task::{
     ApprovalOutcome, ClaimBuilder, CompleteAndClaimBuilder, Failure, FailureCause, IntoFailure, OutcomeKind,
-    SubtasksBuilder, Tags, Task, TaskApprovalBuilder, TaskOutcome, TaskWatch, WaitTaskBuilder, WaitTasksBuilder,
-    WorkflowError,
+    ReceiveBuilder, SendBuilder, SubtasksBuilder, Tags, Task, TaskApprovalBuilder, TaskOutcome, TaskWatch,
+    WaitTaskBuilder, WaitTasksBuilder, WorkflowError,
 };
 #[doc(hidden)]
 pub use task::{Fate, StepReplay, WorkflowCall, WorkflowCaller};
 pub use temporary::TempWorkspace;
+#[doc(hidden)]
+pub use testing::TestDriver;
+pub use testing::WorkflowTest;
 pub use updates::Updates;
 #[doc(hidden)]
 pub use worker::{ClaimLost, HandlerResult};

@@ -8,11 +8,12 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast, overload
 from .. import _json, _native
 from .. import _parse as parse
 from .._awaiting import lane, resolve, run
+from .._failures.causes import mark
 from .._new_task import NewTask, encode
 from .._parse import Duration, Timeout
 from .._steps import open_step, open_wait, record_failure, replay_failure
 from .._telemetry import report_step
-from ..errors import Denied
+from ..errors import Denied, NoMessage
 from ..records import ApprovalOutcome, TaskOutcome
 
 if TYPE_CHECKING:
@@ -130,6 +131,31 @@ class WorkflowMethods:
         with open_wait(self._task, "subtasks", name) as step:
             call = step.subtasks(self._session, [encode(task) for task in tasks], parse.timeout("timeout", timeout))
             return await run(call)
+
+    async def receive(self, name: str, timeout: Timeout = None) -> Any:
+        """Takes the task's oldest unread message, and saves it under `name`. Use `send_to_task` to send one.
+
+        If there's none, this waits in the way that `sleep` describes. Raises `NoMessage` after `timeout`. If you don't
+        catch that, the task fails without a retry.
+        """
+        return _json.decode(await self._receive(name, timeout))
+
+    async def receive_as(self, cls: TypeForm[T], name: str, timeout: Timeout = None) -> T:
+        """Like `receive`, but reads the message as `cls`. One that doesn't fit raises `InvalidInput`, and is used up."""
+        from .._typed.decoding import check_type
+
+        check_type(cls)
+        return cast(T, _json.decode_as(cls, "message", await self._receive(name, timeout)))
+
+    async def _receive(self, name: str, timeout: Timeout) -> str:
+        with open_wait(self._task, "receive", name) as step:
+            message = await run(step.receive(parse.timeout("timeout", timeout)))
+
+        if message is None:
+            error = NoMessage(f"no message arrived in time for `{name}`")
+            mark(error, step.id)
+            raise error
+        return message
 
     async def sleep(self, name: str, duration: Duration) -> None:
         """Waits until `duration` has passed since the task first made this call.

@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 from .. import _json, _native
 from .. import _parse as parse
 from .._waiting import lane, resolve, run
+from .._failures.causes import mark
 from .._new_task import NewTask, encode
 from .._parse import Duration, Timeout
 from .._steps import open_step, open_wait, record_failure, replay_failure
 from .._telemetry import report_step
-from ..errors import Denied
+from ..errors import Denied, NoMessage
 from ..records import ApprovalOutcome, TaskOutcome
 
 if TYPE_CHECKING:
@@ -113,7 +114,9 @@ class WorkflowMethods:
             raise Denied(summary, status=outcome.status, by=outcome.by, note=outcome.note, outcome=outcome)
         return outcome
 
-    def subtasks(self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None) -> list[TaskOutcome]:
+    def subtasks(
+        self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None
+    ) -> list[TaskOutcome]:
         """Creates subtasks once, and waits until each has finished or can never run, in the way that `sleep` describes.
 
         Returns their outcomes in the same order, including any failures. After `timeout`, the remaining subtasks carry
@@ -123,6 +126,31 @@ class WorkflowMethods:
         with open_wait(self._task, "subtasks", name) as step:
             call = step.subtasks(self._session, [encode(task) for task in tasks], parse.timeout("timeout", timeout))
             return run(call)
+
+    def receive(self, name: str, timeout: Timeout = None) -> Any:
+        """Takes the task's oldest unread message, and saves it under `name`. Use `send_to_task` to send one.
+
+        If there's none, this waits in the way that `sleep` describes. Raises `NoMessage` after `timeout`. If you don't
+        catch that, the task fails without a retry.
+        """
+        return _json.decode(self._receive(name, timeout))
+
+    def receive_as(self, cls: TypeForm[T], name: str, timeout: Timeout = None) -> T:
+        """Like `receive`, but reads the message as `cls`. One that doesn't fit raises `InvalidInput`, and is used up."""
+        from .._typed.decoding import check_type
+
+        check_type(cls)
+        return cast(T, _json.decode_as(cls, "message", self._receive(name, timeout)))
+
+    def _receive(self, name: str, timeout: Timeout) -> str:
+        with open_wait(self._task, "receive", name) as step:
+            message = run(step.receive(parse.timeout("timeout", timeout)))
+
+        if message is None:
+            error = NoMessage(f"no message arrived in time for `{name}`")
+            mark(error, step.id)
+            raise error
+        return message
 
     def sleep(self, name: str, duration: Duration) -> None:
         """Waits until `duration` has passed since the task first made this call.

@@ -9,18 +9,20 @@ use crate::command;
 const PACKAGE: &str = "python/agentcoord";
 
 /// Each asyncio module and its blocking counterpart.
-const MODULES: [(&str, &str); 6] = [
+const MODULES: [(&str, &str); 7] = [
     ("aio.py", "blocking.py"),
     ("_async/__init__.py", "_sync/__init__.py"),
     ("_async/events.py", "_sync/events.py"),
     ("_async/semaphore.py", "_sync/semaphore.py"),
+    ("_async/testing.py", "_sync/testing.py"),
     ("_async/views.py", "_sync/views.py"),
     ("_async/workflow.py", "_sync/workflow.py"),
 ];
 
 /// The replacements, in the order they're applied.
-const DIFFERENCES: [(&str, &str); 22] = [
+const DIFFERENCES: [(&str, &str); 23] = [
     ("._awaiting import", "._waiting import"),
+    ("..aio import", "..blocking import"),
     ("._async.", "._sync."),
     ("._task_pool import", "._thread_pool import"),
     (", pending, run", ", run"),

@@ -52,6 +52,7 @@ local function delete_task(key)
         has_freed = true
     end
     workflow.delete_call_log(record.id)
+    workflow.delete_messages(record.id)
 
     if record.has_description then
         delete_blob('task', record.id, record.text or 'description')

@@ -1,4 +1,4 @@
-//! Reads a task's saved steps and its call log.
+//! Reads a task's saved steps, its call log and its messages.
 
 use super::{Store, record_keys};
 use crate::boxed;
@@ -8,7 +8,10 @@ use crate::key_table::KeyKind;
 use crate::op::Blob;
 use crate::record::KeyRecord;
 use crate::table::Keyed;
-use crate::workflow::{CallLogRecord, RETRY_KIND, SavedStep, StepKind, StepRecord, steps_of};
+use crate::workflow::{
+    CallLogRecord, LetterRecord, MailboxRecord, RETRY_KIND, SavedStep, StepKind, StepRecord, TaskMessage, letter_name,
+    steps_of,
+};
 
 impl Store {
     /// Returns the saved steps of the task with this full ID, in the order they were saved.
@@ -51,6 +54,52 @@ impl Store {
             }
         }
         Ok((log, None))
+    }
+
+    /// Reads up to `limit` of the messages to the task with this full ID, skipping the first `after`.
+    ///
+    /// # Errors
+    /// `Unavailable` if the backend is unreachable.
+    #[boxed]
+    pub async fn task_messages(&self, task: &Id, after: u32, limit: usize) -> Result<Vec<TaskMessage>> {
+        let mailbox = self
+            .get_typed::<MailboxRecord>(vec![KeyKind::Mailbox.key(task)])
+            .await?
+            .pop()
+            .flatten();
+        let numbers = (after + 1..=mailbox.unwrap_or_default().sent).take(limit);
+        let keys = numbers
+            .map(|number| KeyKind::Letter.key(letter_name(task, number)))
+            .collect();
+        let letters: Vec<LetterRecord> = self.get_typed(keys).await?.into_iter().flatten().collect();
+
+        let names: Vec<_> = letters
+            .iter()
+            .map(|letter| Blob::name("task", task, &letter.blob))
+            .collect();
+        let contents = self.read_blobs(&names).await?;
+        let to_message = |(LetterRecord { by, at, arrived, .. }, json): (_, Option<String>)| {
+            Some(TaskMessage {
+                json: json?,
+                by,
+                at,
+                arrived,
+            })
+        };
+        Ok(letters.into_iter().zip(contents).filter_map(to_message).collect())
+    }
+
+    /// Reads the messages that the task with this full ID hasn't received.
+    ///
+    /// # Errors
+    /// `Unavailable` if the backend is unreachable.
+    #[boxed]
+    pub async fn unread_messages(&self, task: &Id) -> Result<Vec<TaskMessage>> {
+        if self.get::<KeyRecord>(&KeyKind::Mailbox.key(task)).await?.is_none() {
+            return Ok(Vec::new());
+        }
+        let read = SavedStep::count_read_messages(&self.saved_steps(task).await?);
+        self.task_messages(task, read, usize::MAX).await
     }
 
     #[boxed]

@@ -21,7 +21,7 @@ pub enum Awaited {
     Approval(String),
     /// The last of this many subtasks.
     Subtasks(usize),
-    /// The task's `next_attempt_at`.
+    /// The task's `next_attempt_at`, or an earlier message if it's waiting for one.
     Time,
 }
 
@@ -55,15 +55,20 @@ impl TaskRecord {
     /// Prefer [`facts().wait()`](crate::task::TaskFacts::wait), which will also report any new kinds of wait.
     #[must_use]
     pub fn wait(&self) -> Option<Wait> {
-        let wait = self.facts().wait()?;
+        self.facts().wait().map(Wait::from)
+    }
+}
+
+impl From<StepWait<'_>> for Wait {
+    fn from(wait: StepWait<'_>) -> Self {
         let awaited = match wait.cause {
             WaitCause::Approval(key) => Awaited::Approval(key.to_owned()),
             WaitCause::Subtasks(count) => Awaited::Subtasks(count),
-            WaitCause::Sleep => Awaited::Time,
+            WaitCause::Sleep | WaitCause::Message => Awaited::Time,
         };
-        Some(Wait {
+        Self {
             step: wait.step.to_owned(),
             awaited,
-        })
+        }
     }
 }

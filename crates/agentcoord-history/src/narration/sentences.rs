@@ -264,6 +264,7 @@ fn describe_workflow_event(event: &Event, verb: &str, who: &str) -> Option<Strin
                 subtasks => format!("{who} added {} subtasks to {parent}", subtasks.len()),
             }
         }
+        "send" => format!("{who} sent a message to task {}", find_workflow_task(event)?),
         "park" => {
             let task = find_subject_tasks(event, verb).pop()?;
             format!("{who} left {} {}", label_task(&task), task.facts().wait()?)

@@ -12,7 +12,7 @@ use agentcoord::core::record::{
 };
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{CancelTask, Claim, ClaimTask, CreateTasks, WithdrawTask};
-use agentcoord::core::workflow::{Origin, SpawnSubtasks};
+use agentcoord::core::workflow::{Origin, SendToTask, SpawnSubtasks};
 use agentcoord::outcome::{Outcome, Record};
 
 use crate::records::{reply, written_records};
@@ -44,6 +44,7 @@ pub(super) fn find_workflow_task(event: &Event) -> Option<String> {
             .task
             .to_owned(),
         "spawn" => find_new_subtasks(event).pop()?.facts().origin()?.task.to_owned(),
+        "send" => reply::<SendToTask>(event).filter(|sent| !sent.duplicate)?.key,
         "save" => find_saving_task(event)?.key,
         verb => find_subject_tasks(event, verb).pop()?.key,
     })

@@ -6,7 +6,7 @@ use agentcoord::ReopeningClient;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::record::FailedAttemptRecord;
 use agentcoord::core::task::{Task, TaskDetail, TaskFilter, TaskStatus};
-use agentcoord::core::workflow::CallLogRecord;
+use agentcoord::core::workflow::{CallLogRecord, TaskMessage};
 use agentcoord::core::workflow::{SavedStep, StepKind};
 use agentcoord::{StepWait, WaitCause};
 use pyo3::prelude::*;
@@ -78,7 +78,8 @@ impl Tasks {
             let detail = store.tasks().show(&id).await?;
             let log = store.call_log(&detail.task.id).await?;
             let running_step = store.running_step(&detail.task).await?;
-            Ok((detail, log, running_step))
+            let unread = store.unread_messages(&detail.task.id).await?;
+            Ok((detail, log, running_step, unread))
         };
         Ok(Call::with_conversion(work, detail_record))
     }
@@ -182,7 +183,7 @@ fn task_record(py: Python<'_>, task: Task) -> PyResult<Object> {
 
 fn detail_record(
     py: Python<'_>,
-    (detail, log, running_step): (TaskDetail, CallLogRecord, Option<String>),
+    (detail, log, running_step, unread): (TaskDetail, CallLogRecord, Option<String>, Vec<TaskMessage>),
 ) -> PyResult<Object> {
     let site = log.failure_site(&detail.task);
     let fields = fields!(
@@ -194,6 +195,7 @@ fn detail_record(
         error_step = site.step,
         error_location = site.location,
         running_step = running_step,
+        unread_messages = Vec::from_iter(unread.into_iter().map(|message| message.json)),
         depends_on = detail.depends_on.into_iter().map(|task| task.key).collect::<Vec<_>>(),
         failed_attempts = list_of(py, detail.failed_attempts, attempt_record)?,
     );
@@ -214,16 +216,18 @@ fn wait_record(py: Python<'_>, wait: StepWait<'_>) -> PyResult<Object> {
 
 fn step_record(py: Python<'_>, step: SavedStep) -> PyResult<Object> {
     let is_finished = step.value.is_some();
+    let method = step.method();
     let (result, approval, subtasks) = match step.kind {
         StepKind::Step => (step.value, None, Vec::new()),
         StepKind::Approval => (None, step.targets.into_iter().next(), Vec::new()),
-        StepKind::Subtasks | StepKind::Sleep => (None, None, step.targets),
+        StepKind::Subtasks => (None, None, step.targets),
+        StepKind::Sleep => (step.message().map(str::to_owned), None, Vec::new()),
     };
 
     let fields = fields!(
         py,
         name = step.name,
-        kind = step.kind.word(),
+        kind = method,
         is_finished = is_finished,
         saved_at = moment(step.saved_at),
         result = result,

@@ -37,6 +37,7 @@ pub mod short_ids;
 pub mod snoozing;
 pub mod subtasks;
 pub mod successors;
+pub mod task_messages;
 pub mod tasks;
 pub mod touches;
 pub mod turns;

@@ -10,7 +10,7 @@ use agentcoord_core::lock::{Acquire, Grant, Released, Revoked};
 use agentcoord_core::op::{Actor, Answer, Call, Verb};
 use agentcoord_core::request::Voided;
 use agentcoord_core::task::{Claim, ClaimRef, Created, TaskChanged, Turned, Withdrawn};
-use agentcoord_core::workflow::{AskApproval, StepSaved};
+use agentcoord_core::workflow::{AskApproval, Sent, StepSaved};
 
 use super::known_workflows::Workflows;
 use crate::random::Random;
@@ -243,6 +243,7 @@ ignore_replies!(
     Inherited,
     OutcomeRecorded,
     Pruned,
+    Sent,
     StepSaved,
     Voided
 );

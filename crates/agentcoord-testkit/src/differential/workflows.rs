@@ -13,8 +13,8 @@ use agentcoord_core::task::{
     CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, RedriveTask, SettleTask, TaskStatus, WakeTask,
 };
 use agentcoord_core::workflow::{
-    AskApproval, Awaited, CallLogRecord, ParkTask, RedoStep, RestartTask, SaveCallLog, SaveStep, SpawnSubtasks,
-    StepKind, Wait,
+    AskApproval, Awaited, CallLogRecord, ParkTask, RedoStep, RestartTask, SaveCallLog, SaveStep, SaveTimedStep,
+    SendToTask, SpawnSubtasks, StepKind, Wait,
 };
 
 use super::known_workflows::{StartedWait, TAG};
@@ -108,7 +108,7 @@ impl Generator {
             .map(|(key, _)| key);
         let any = self.pick_workflow(|_| true).map(|(key, _)| key);
 
-        Some(match self.random.below(26) {
+        Some(match self.random.below(32) {
             0..3 => self.encode(
                 actor,
                 CancelTask {
@@ -136,6 +136,7 @@ impl Generator {
                 },
             ),
             14 => self.prune(),
+            26.. => self.send(actor)?,
             15..17 => self.redo(actor)?,
             _ => {
                 let verdict = self.pick(&[Verdict::Approve, Verdict::Reject]);
@@ -225,7 +226,12 @@ impl Generator {
         let mut body = SaveStep::new(handler.id, handler.token, StepKind::Step, name);
         let timeout = self.pick(&[0, 2_000, 10_000, 100_000]);
 
-        match self.random.below(8) {
+        match self.random.below(10) {
+            8.. => {
+                body.kind = StepKind::Sleep;
+                body.timeout = self.maybe(2, timeout);
+                body.total = self.pick(&[1, 1, 2]);
+            }
             0 => {
                 body.kind = StepKind::Sleep;
                 body.timeout = Some(timeout);
@@ -243,7 +249,16 @@ impl Generator {
                 body.value = Some(self.random.below(100).to_string());
             }
         }
-        self.encode(handler.actor, body)
+        self.encode(handler.actor, SaveTimedStep::new(body, timeout))
+    }
+
+    fn send(&mut self, actor: Actor) -> Option<Request> {
+        let sleeper = self.pick_workflow(|task| task.wait().is_some_and(|wait| wait.awaited == Awaited::Time));
+        let (_, task) = sleeper.or_else(|| self.pick_workflow(|_| true))?;
+        let key = self.pick(&STEP_NAMES).to_owned();
+        let mut body = SendToTask::new(task.id, self.random.below(100).to_string(), self.maybe(2, key));
+        body.blob = self.random.id();
+        Some(self.encode(actor, body))
     }
 
     /// Adds subtasks to a wait, or parks the task in it.

@@ -93,7 +93,7 @@ impl Connection {
     }
 
     #[boxed]
-    async fn process_overdue_work(&self) -> Result<()> {
+    pub(crate) async fn process_overdue_work(&self) -> Result<()> {
         while self.store().await?.has_overdue_work().await? {
             let most = limits::WORK_PER_STEP as u64;
             self.run(&Actor::System, Tick { most }).await?;

@@ -2,6 +2,7 @@
 //!
 //! Both backends are accessible from here, whichever is active. Nothing here chooses between them.
 
+mod clock;
 pub(crate) mod clones;
 mod detector;
 pub(crate) mod naming;
@@ -16,7 +17,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use agentcoord_core::ids::{Id, RequestNo};
 use agentcoord_core::time::Clock;
 use agentcoord_core::{Error, Result, boxed};
-use agentcoord_fs::{Journal, ModeLock, ModeRow, Namespace, StateDir, SystemClock, relocation, upgrade};
+use agentcoord_fs::{Journal, ModeLock, ModeRow, Namespace, StateDir, relocation, upgrade};
 use agentcoord_redis::{Admission, Deadlines, ProbeResult, RedisEngine, RedisUrl, Risk, ServerInfo};
 
 use crate::config::{BackendChoice, Config};
@@ -46,7 +47,7 @@ struct Inner {
     config: Config,
     state_dir: StateDir,
     namespace: Namespace,
-    clock: Arc<dyn Clock>,
+    clock: Arc<clock::HostClock>,
     detector: FailureDetector,
     /// The name under which this process reports a Redis outage.
     reporter: String,
@@ -99,7 +100,7 @@ impl Host {
             config,
             state_dir,
             namespace,
-            clock: Arc::new(SystemClock::new()),
+            clock: Arc::default(),
             detector: FailureDetector::default(),
             reporter: outage_report::new_reporter_name(),
             journal: Mutex::default(),
@@ -156,7 +157,11 @@ impl Host {
     }
 
     pub(crate) fn clock(&self) -> Arc<dyn Clock> {
-        Arc::clone(&self.inner.clock)
+        self.inner.clock.clone()
+    }
+
+    pub(crate) fn skip_time(&self, millis: u64) {
+        self.inner.clock.skip(millis);
     }
 
     pub(crate) fn detector(&self) -> &FailureDetector {

@@ -5,6 +5,7 @@ use std::error::Error;
 use std::fmt::{self, Display};
 use std::time::Duration;
 
+use agentcoord_core::task::StepWait;
 use agentcoord_core::workflow::Wait;
 use agentcoord_core::{Result, json, limits};
 use serde::Serialize;
@@ -22,7 +23,8 @@ pub(crate) enum RetryPolicy {
     Fatal,
     PutBack,
     Snooze(Duration),
-    Wait(Box<Wait>),
+    /// With the task's note, which can say more than a `Wait`.
+    Wait(Box<(Wait, String)>),
 }
 
 /// Why an attempt at a task didn't succeed, and what should happen to the task next.
@@ -113,8 +115,11 @@ impl Failure {
         &self.causes
     }
 
-    pub(crate) fn wait(wait: Wait) -> Self {
-        Self::new(format!("the task is {wait}"), RetryPolicy::Wait(Box::new(wait)))
+    pub(crate) fn wait(wait: StepWait<'_>) -> Self {
+        Self::new(
+            format!("the task is {wait}"),
+            RetryPolicy::Wait(Box::new((wait.into(), wait.to_string()))),
+        )
     }
 
     fn with_causes(error: &dyn Error) -> Self {

@@ -44,7 +44,7 @@ pub use tags::Tags;
 pub use wait::{WaitTaskBuilder, WaitTasksBuilder};
 pub use watch::TaskWatch;
 pub(crate) use workflow::WorkerMode;
-pub use workflow::{Replay as StepReplay, SubtasksBuilder, TaskApprovalBuilder};
+pub use workflow::{ReceiveBuilder, Replay as StepReplay, SendBuilder, SubtasksBuilder, TaskApprovalBuilder};
 
 use crate::audit_entry::Entry;
 use crate::connection::UnreadClaim;
@@ -116,6 +116,12 @@ impl Task {
     #[must_use]
     pub fn id(&self) -> &str {
         &self.claim.key
+    }
+
+    /// Returns the short ID of the task that created this one as a subtask.
+    #[must_use]
+    pub fn parent_id(&self) -> Option<&str> {
+        self.detail.task.facts().origin().map(|origin| origin.task)
     }
 
     /// Returns the session that claimed the task.
@@ -373,7 +379,14 @@ impl Task {
                 })
                 .await
             }
-            RetryPolicy::Wait(wait) => self.end(ParkTask::new(key, token, wait)).await,
+            RetryPolicy::Wait(wait) => {
+                let (wait, note) = (**wait).clone();
+                self.end(ParkTask {
+                    note,
+                    ..ParkTask::new(key, token, &wait)
+                })
+                .await
+            }
             _ => self.end(ReleaseTask { key, token }).await,
         }
     }

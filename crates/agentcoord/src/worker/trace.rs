@@ -5,15 +5,21 @@ use tracing::{Span, info, info_span, warn};
 use crate::task::{Fate, Task};
 
 pub(super) fn task_span(task: &Task) -> Span {
-    info_span!("task", id = task.id(), title = task.title(), attempt = task.attempt())
+    info_span!(
+        "task",
+        id = task.id(),
+        parent_id = task.parent_id(),
+        title = task.title(),
+        attempt = task.attempt()
+    )
 }
 
 /// Reports what became of the task whose span is current.
-pub(super) fn report_fate(fate: &Fate) {
+pub(super) fn report_fate(task: &Task, fate: &Fate) {
     match fate {
         Fate::Completed => info!("task completed"),
         Fate::Released(delay) => info!(?delay, "task returned to the queue"),
-        Fate::Waiting(wait) => info!("task is {wait}"),
+        Fate::Waiting(wait) => info!("task is {}", task.wait_note().unwrap_or_else(|| wait.to_string())),
         Fate::Delegated => info!("task handed over to another session"),
         Fate::Retried(reason, within) => warn!(reason, ?within, "task failed, and will be retried"),
         Fate::Dead(reason) | Fate::Failed(reason) => warn!(reason, "task failed"),

@@ -78,6 +78,32 @@ async fn each_task_runs_in_a_child_span() {
 }
 
 #[tokio::test]
+async fn step_has_a_span_under_a_task_that_names_its_parent() {
+    let mut log = Log::open();
+    let handler = async |task: Arc<agentcoord::Task>| match task.parent_id() {
+        None => task.subtasks("split", [NewTask::titled("child")]).await.map(drop),
+        Some(_) => {
+            task.step("fetch", async || {
+                tracing::info!("in the step");
+                Ok::<_, Failure>(())
+            })
+            .await
+        }
+    };
+    let test = agentcoord::TempWorkspace::new()
+        .unwrap()
+        .test("parent", handler)
+        .await
+        .unwrap();
+
+    let line = log.wait_for_line("in the step").await;
+    assert!(
+        line.contains("fetch") && line.contains(&test.task().await.unwrap().task.key),
+        "{line}"
+    );
+}
+
+#[tokio::test]
 async fn ordinary_calls_compile_and_work() -> agentcoord::Result<()> {
     let client = open_session().await;
 

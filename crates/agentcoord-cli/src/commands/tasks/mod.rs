@@ -17,6 +17,7 @@ mod outcome_view;
 mod progress;
 mod release;
 mod retry;
+mod send;
 mod show;
 mod start;
 mod tick;
@@ -63,6 +64,8 @@ super::noun! {
         /// Requeue tasks that failed, were cancelled or ran out of attempts, and reset their attempt counts
         #[command(aliases = ["redrive"])]
         Retry(retry),
+        /// Send a message to a workflow, for its handler to receive
+        Send(send),
         /// Show a task, or watch what its agent is doing
         Show(show),
         /// Wait for tasks to finish, and print their results

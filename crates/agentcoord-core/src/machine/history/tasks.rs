@@ -72,6 +72,7 @@ fn delete_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, has_freed: 
         *has_freed = true;
     }
     workflow::delete_call_log(step, &task.id)?;
+    workflow::delete_messages(step, &task.id)?;
 
     let blobs = [
         (task.has_description, task.description_name()),

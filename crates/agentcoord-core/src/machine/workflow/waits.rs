@@ -1,10 +1,11 @@
 //! Parks a task, and returns it to the queue when its wait is over.
 //!
-//! Whether a wait is over is always worked out from the approval or the subtasks themselves. Nothing is counted, so
-//! checking twice is harmless, and a later check makes up for one that an earlier release didn't make.
+//! Whether a wait is over is always worked out from the approval, subtasks or messages themselves. Nothing is counted,
+//! so checking twice is harmless, and a later check makes up for one that an earlier release didn't make.
 
 use super::steps::get_step;
 use crate::approval::ApprovalStatus;
+use crate::ids::Id;
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
@@ -13,7 +14,7 @@ use crate::record::{ApprovalRecord, KeyRecord, TaskRecord};
 use crate::table::index;
 use crate::task::{TaskChanged, TaskStatus};
 use crate::time::{LeaseMs, NEVER};
-use crate::workflow::{ParkTask, StepKind, StepRecord, step_key};
+use crate::workflow::{ParkTask, StepKind, StepRecord, letter_name, step_key};
 
 /// The wait that a task is parked in.
 ///
@@ -121,7 +122,7 @@ pub(super) fn forget_wait(step: &mut Step<'_>, key: &str) -> StepResult<bool> {
 
 /// Returns a task to the queue if its wait is over, and otherwise makes sure that it will be checked again.
 fn check_wait(step: &mut Step<'_>, key: &str, mut task: TaskRecord, mut parking: Parking) -> StepResult<TaskStatus> {
-    let Some(check_at) = find_next_check(step, &mut parking)? else {
+    let Some(check_at) = find_next_check(step, &task.id, &mut parking)? else {
         forget_wait(step, key)?;
         task.retry_at = None;
         task.note = None;
@@ -142,10 +143,15 @@ fn check_wait(step: &mut Step<'_>, key: &str, mut task: TaskRecord, mut parking:
 /// Returns when to check a wait again, or `None` if it's over.
 ///
 /// A missing record ends the wait, which leaves it to the handler to repeat the step or to report the loss.
-fn find_next_check(step: &mut Step<'_>, parking: &mut Parking) -> StepResult<Option<LeaseMs>> {
+fn find_next_check(step: &mut Step<'_>, task: &Id, parking: &mut Parking) -> StepResult<Option<LeaseMs>> {
     let Some(record) = get_step(step, &parking.step_key)?.filter(|record| record.until > step.now) else {
         return Ok(None);
     };
+    if parking.is_for(StepKind::Sleep) && record.total > 0 {
+        // Every sender checks the wait, so it needs no checks in between.
+        let letter = step.get::<KeyRecord>(&KeyKind::Letter.key(letter_name(task, record.total)))?;
+        return Ok(letter.is_none().then(|| record.until.min(step.now + limits::DURATION)));
+    }
     if parking.is_for(StepKind::Sleep) && record.until < NEVER {
         return Ok(Some(record.until));
     }

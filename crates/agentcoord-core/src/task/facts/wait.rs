@@ -26,6 +26,16 @@ pub enum WaitCause<'a> {
     Subtasks(usize),
     /// The task's `next_attempt_at`.
     Sleep,
+    /// The task's next message.
+    Message,
+}
+
+impl<'a> StepWait<'a> {
+    /// Describes a wait.
+    #[must_use]
+    pub fn new(step: &'a str, cause: WaitCause<'a>) -> Self {
+        Self { step, cause }
+    }
 }
 
 impl WaitCause<'_> {
@@ -36,6 +46,7 @@ impl WaitCause<'_> {
             Self::Approval(_) => "approval",
             Self::Subtasks(_) => "subtasks",
             Self::Sleep => "sleep",
+            Self::Message => "receive",
         }
     }
 }
@@ -47,6 +58,7 @@ impl fmt::Display for StepWait<'_> {
             WaitCause::Subtasks(1) => f.write_str("waiting for 1 subtask")?,
             WaitCause::Subtasks(count) => write!(f, "waiting for {count} subtasks")?,
             WaitCause::Sleep => f.write_str("sleeping")?,
+            WaitCause::Message => f.write_str("waiting for a message")?,
         }
         write!(f, " (step: {})", self.step)
     }
@@ -60,6 +72,7 @@ impl<'a> TaskFacts<'a> {
         let cause = match what.split(' ').collect::<Vec<_>>()[..] {
             ["waiting", "for", "approval", key] => WaitCause::Approval(key),
             ["waiting", "for", count, "subtask" | "subtasks"] => WaitCause::Subtasks(count.parse().ok()?),
+            ["waiting", "for", "a", "message"] => WaitCause::Message,
             ["sleeping"] => WaitCause::Sleep,
             _ => return None,
         };

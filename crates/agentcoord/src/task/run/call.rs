@@ -6,8 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use agentcoord_core::task::{StepWait, WaitCause};
 use agentcoord_core::time::millis;
-use agentcoord_core::workflow::{SavedStep, StepKind, Wait};
+use agentcoord_core::workflow::{SavedStep, StepKind};
 use agentcoord_core::{Error, limits};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -41,6 +42,7 @@ pub struct Call {
     run: Arc<Run>,
     id: String,
     kind: StepKind,
+    is_receive: bool,
     name: String,
     caller: Caller,
     opened_at: u64,
@@ -95,6 +97,7 @@ impl Call {
             run: Arc::clone(run),
             id: format!("{task}/{name}/{tries}"),
             kind,
+            is_receive: false,
             name: name.to_owned(),
             caller,
             opened_at: state.tick(),
@@ -104,6 +107,13 @@ impl Call {
             mark: OnceLock::new(),
             has_result: AtomicBool::new(false),
         })
+    }
+
+    /// Turns a sleep into a wait for a message, which is stored as one.
+    #[must_use]
+    pub fn into_receive(mut self) -> Self {
+        self.is_receive = true;
+        self
     }
 
     pub(in crate::task) fn kind(&self) -> StepKind {
@@ -163,10 +173,12 @@ impl Call {
         saved: &'a HashMap<String, SavedStep>,
     ) -> Result<Option<&'a SavedStep>, WorkflowError> {
         match saved.get(&self.name) {
-            Some(step) if step.kind != self.kind => Err(self.fail_task(format!(
-                "an earlier run saved this name with `{}`; give this call another name",
-                step.kind.word()
-            ))),
+            Some(step) if step.kind != self.kind || step.is_receive() != self.is_receive => {
+                Err(self.fail_task(format!(
+                    "an earlier run saved this name with `{}`; give this call another name",
+                    step.method()
+                )))
+            }
             step => Ok(step),
         }
     }
@@ -195,6 +207,7 @@ impl Call {
             StepKind::Step if self.caller.is_side_branch => Role::SideStep,
             StepKind::Step => Role::Step,
             StepKind::Approval | StepKind::Subtasks => Role::Wait,
+            StepKind::Sleep if self.is_receive => Role::Wait,
             StepKind::Sleep => return Ok(()),
         };
         state.history.record_start(&self.name, role, self.opened_at);
@@ -259,7 +272,7 @@ impl Call {
         }
     }
 
-    /// Records that this wait has returned a denied approval or an incomplete subtask.
+    /// Records that this wait has returned a denied approval or an incomplete subtask, or has timed out.
     pub(in crate::task) fn record_bad_outcome(&self, id: &str) {
         self.run
             .state
@@ -327,7 +340,7 @@ impl Call {
     }
 
     /// Ends the run with a wait, as soon as no step is running.
-    pub(in crate::task) async fn suspend(&self, wait: Wait) -> WorkflowError {
+    pub(in crate::task) async fn suspend(&self, cause: WaitCause<'_>) -> WorkflowError {
         loop {
             if let Err(error) = self.let_steps_finish().await {
                 return error;
@@ -335,7 +348,11 @@ impl Call {
 
             let mut state = self.run.state.lock();
             if state.running_steps.is_empty() {
-                return to_error(state.halt.get_or_insert(Failure::wait(wait)));
+                return to_error(
+                    state
+                        .halt
+                        .get_or_insert(Failure::wait(StepWait::new(&self.name, cause))),
+                );
             }
         }
     }

@@ -26,6 +26,13 @@ pub enum WorkflowError {
         /// Describes the outcome.
         source: FailureCause,
     },
+    /// No message arrived in time. Unless you handle this, the task fails without a retry.
+    #[error("the wait timed out")]
+    #[non_exhaustive]
+    NoMessage {
+        /// Names the wait.
+        source: FailureCause,
+    },
     /// A step's function returned an error, in this run or an earlier one. A fatal failure or a snooze keeps its
     /// meaning.
     #[error("step `{step}` failed")]

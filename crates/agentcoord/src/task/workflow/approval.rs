@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use agentcoord_core::approval::{ApprovalDetail, ApprovalStatus, Consumed, RequestApproval};
 use agentcoord_core::ids::IdPrefix;
+use agentcoord_core::task::WaitCause;
 use agentcoord_core::time::millis;
-use agentcoord_core::workflow::{AskApproval, Awaited, Origin, SavedStep, StepKind};
+use agentcoord_core::workflow::{AskApproval, Origin, SavedStep, StepKind};
 use agentcoord_core::{Error, Result, Store, boxed, json};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
@@ -115,7 +116,7 @@ impl Task {
     #[boxed]
     async fn wait_for_votes(&self, call: &Call, asked: &Asked) -> Result<Consumed, WorkflowError> {
         self.run().history().record_saved(call.name());
-        let awaited = Awaited::Approval(asked.id().to_owned());
+        let awaited = WaitCause::Approval(asked.id());
         self.wait_for(call, awaited, self.read_verdict(asked, None)).await
     }
 

@@ -15,6 +15,14 @@ impl Task {
         self.run.get()?.halt()
     }
 
+    /// Describes the wait that has ended this run.
+    pub(crate) fn wait_note(&self) -> Option<String> {
+        match self.halt()?.policy() {
+            RetryPolicy::Wait(wait) => Some(wait.1.clone()),
+            _ => None,
+        }
+    }
+
     /// Returns whether this run has been ended, so that the handler can run again without using an attempt.
     #[doc(hidden)]
     #[must_use]

@@ -5,6 +5,7 @@
 
 mod approval;
 mod ending;
+mod messages;
 mod redo;
 mod sleep;
 mod step;
@@ -19,6 +20,7 @@ use agentcoord_core::workflow::{SaveCallLog, SaveStep, SavedStep, StepKind};
 use agentcoord_core::{Error, Noun, Result, Store, boxed, limits};
 use agentcoord_system::quote::shell_quote;
 pub use approval::TaskApprovalBuilder;
+pub use messages::{ReceiveBuilder, SendBuilder};
 pub use step::Replay;
 pub use subtasks::SubtasksBuilder;
 

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use agentcoord_core::boxed;
+use agentcoord_core::task::WaitCause;
 use agentcoord_core::time::millis;
-use agentcoord_core::workflow::{Awaited, SaveStep, StepKind};
+use agentcoord_core::workflow::{SaveStep, StepKind};
 use futures_util::FutureExt;
 
 use crate::task::Task;
@@ -54,7 +55,7 @@ impl Task {
 
         let left = self.time_left(until).await?;
         if !left.is_zero() {
-            self.wait_for(call, Awaited::Time, tokio::time::sleep(left).map(Ok))
+            self.wait_for(call, WaitCause::Sleep, tokio::time::sleep(left).map(Ok))
                 .await?;
         }
 

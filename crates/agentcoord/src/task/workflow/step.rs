@@ -8,6 +8,7 @@ use agentcoord_core::{Result, boxed, json};
 use agentcoord_util::duration::millis;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tracing::{Instrument, info_span};
 
 use crate::session::Mark;
 use crate::task::Task;
@@ -92,7 +93,9 @@ impl Task {
                 return Ok(saved);
             }
 
-            let running = ENCLOSING_STEP.scope((self.token(), call.name().to_owned()), function().into_future());
+            let span = info_span!("step", name = call.name(), task = self.id());
+            let running = span.in_scope(function).into_future().instrument(span);
+            let running = ENCLOSING_STEP.scope((self.token(), call.name().to_owned()), running);
             let json = match running.await {
                 Ok(value) => json::encode("result", &value).map_err(|error| call.fail_task(error))?,
                 Err(error) => {

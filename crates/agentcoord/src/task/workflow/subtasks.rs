@@ -5,9 +5,10 @@ use std::fmt;
 use std::time::Duration;
 
 use agentcoord_core::op::Verb;
+use agentcoord_core::task::WaitCause;
 use agentcoord_core::task::{CreateTasks, NewTask};
 use agentcoord_core::time::LeaseMs;
-use agentcoord_core::workflow::{Awaited, SaveStep, SavedStep, SpawnSubtasks, StepKind};
+use agentcoord_core::workflow::{SaveStep, SavedStep, SpawnSubtasks, StepKind};
 use agentcoord_core::{Error, Noun, Result, boxed, json, limits};
 use futures_util::future::BoxFuture;
 
@@ -132,7 +133,7 @@ impl Task {
         let mut outcomes = client.wait_tasks(&keys).timeout(Duration::ZERO).await?;
         if !left.is_zero() && !outcomes.iter().all(TaskOutcome::is_finished) {
             let block = client.wait_tasks(&keys).timeout(left).into_future();
-            outcomes = self.wait_for(call, Awaited::Subtasks(keys.len()), block).await?;
+            outcomes = self.wait_for(call, WaitCause::Subtasks(keys.len()), block).await?;
         }
 
         require_all_stored(&outcomes)?;

@@ -1,10 +1,11 @@
-//! What the three kinds of wait have in common.
+//! What all kinds of wait have in common.
 
 use std::time::Duration;
 
 use agentcoord_core::Result;
+use agentcoord_core::task::WaitCause;
 use agentcoord_core::time::{LeaseMs, NEVER};
-use agentcoord_core::workflow::{Awaited, SavedStep, Wait};
+use agentcoord_core::workflow::SavedStep;
 
 use crate::task::Task;
 use crate::task::run::{Call, WorkflowError};
@@ -46,12 +47,11 @@ impl Task {
     pub(super) async fn wait_for<T>(
         &self,
         call: &Call,
-        awaited: Awaited,
+        cause: WaitCause<'_>,
         block: impl Future<Output = Result<T>>,
     ) -> Result<T, WorkflowError> {
         if self.is_in_worker() {
-            let step = call.name().to_owned();
-            return Err(call.suspend(Wait { step, awaited }).await);
+            return Err(call.suspend(cause).await);
         }
 
         // The task stays claimed, so the heartbeats have to say that it's waiting rather than hung.

@@ -2,6 +2,7 @@
 
 mod approvals;
 mod failures;
+mod messages;
 mod steps;
 mod subtasks;
 

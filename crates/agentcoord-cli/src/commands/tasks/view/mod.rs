@@ -3,6 +3,7 @@
 pub(crate) mod claim;
 mod details;
 mod one;
+mod values;
 mod wait;
 mod workflow;
 

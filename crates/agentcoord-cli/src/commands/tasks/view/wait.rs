@@ -47,6 +47,9 @@ impl WaitView {
         if let Some(number) = self.subtasks {
             return count(number as u64, "subtask");
         }
+        if self.kind == WaitCause::Message.word() {
+            return format!("a message ({})", self.step);
+        }
         format!("a timer ({})", self.until.unwrap_or_else(Stamp::now).ahead())
     }
 }

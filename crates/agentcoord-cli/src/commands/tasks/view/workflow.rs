@@ -13,17 +13,17 @@ use agentcoord::core::time::NEVER;
 use agentcoord::task_state::TaskState;
 use agentcoord::{Error, Result, SavedStep, StepKind, Store};
 use agentcoord_util::duration::millis;
-use agentcoord_util::text::{shorten_title, truncate};
+use agentcoord_util::text::shorten_title;
 use serde::Serialize;
 
 use super::details::print_section;
+use super::values::{MessageView, print_unread, shorten_result};
 use super::{TaskView, status_tone};
 use crate::output::text::count;
 use crate::output::{Grid, Label, Page, Stamp, Tone, ago};
 
 /// How many steps, and how many subtasks, are listed without `--all`.
 const MAX_LISTED_ROWS: usize = 20;
-const MAX_RESULT_CHARS: usize = 120;
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct WorkflowView {
@@ -40,6 +40,8 @@ pub(crate) struct WorkflowView {
     hung_since: Option<Stamp>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     saved_steps: Vec<StepView>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unread_messages: Vec<MessageView>,
     /// The latest steps whose failures the handler has caught, and later runs replay.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     failed_steps: Vec<String>,
@@ -56,12 +58,13 @@ pub(crate) struct WorkflowView {
 #[derive(Clone, Debug, Serialize)]
 struct StepView {
     name: String,
-    kind: StepKind,
+    #[serde(rename = "kind")]
+    method: &'static str,
     /// When it finished or, if it hasn't, when it began.
     saved_at: Stamp,
     /// Whether the handler has got past it.
     finished: bool,
-    /// What its function returned.
+    /// What its function returned, or the message that it received.
     result: Option<JsonText>,
     approval: Option<RequestView>,
     subtasks: Vec<SubtaskView>,
@@ -108,6 +111,12 @@ impl WorkflowView {
             running_step: store.running_step(task).await?,
             hung_since: read_hung_since(store, task, millis(stuck_after)).await?,
             saved_steps,
+            unread_messages: store
+                .unread_messages(&task.id)
+                .await?
+                .into_iter()
+                .map(MessageView::from)
+                .collect(),
             warnings: log.warnings_and_advice(),
             failed_steps: log.failed_steps,
             refunded_attempts: Some(log.refunded_attempts).filter(|count| *count > 0),
@@ -128,6 +137,7 @@ impl WorkflowView {
             print_section("warnings", &self.warnings.join("\n"), page);
         }
         self.print_steps(task, page);
+        print_unread(&self.unread_messages, self.max_rows, page);
         if !self.failed_steps.is_empty() {
             print_section("saved failures", &self.failed_steps.join(", "), page);
         }
@@ -176,8 +186,8 @@ impl WorkflowView {
 impl StepView {
     async fn read(store: &Store, step: SavedStep) -> Result<Self> {
         let mut view = Self {
-            name: step.name,
-            kind: step.kind,
+            name: step.name.clone(),
+            method: step.method(),
             saved_at: Stamp(step.saved_at),
             finished: step.value.is_some(),
             result: None,
@@ -190,7 +200,7 @@ impl StepView {
             StepKind::Step => view.result = step.value.as_deref().map(JsonText::parse_or_quote),
             StepKind::Approval => view.approval = Some(read_request(store, step.targets.concat()).await?),
             StepKind::Subtasks => view.subtasks = read_subtasks(store, step.targets).await?,
-            StepKind::Sleep => {}
+            StepKind::Sleep => view.result = step.message().map(JsonText::parse_or_quote),
         }
         if !view.finished && step.until < NEVER {
             let (_, clock) = store.now().await?;
@@ -207,8 +217,11 @@ impl StepView {
             return format!("approval {id}: {}", status.map_or("pruned", ApprovalStatus::word));
         }
 
-        match (self.kind, self.until) {
-            (StepKind::Subtasks, _) => summarize_subtasks(&self.subtasks),
+        match (self.method, self.until) {
+            ("receive", Some(until)) => format!("waits for a message until {}", until.local()),
+            ("receive", None) if self.finished => "no message arrived in time".to_owned(),
+            ("receive", None) => "waits for a message".to_owned(),
+            ("subtasks", _) => summarize_subtasks(&self.subtasks),
             (_, Some(until)) => format!("sleep until {}", until.local()),
             (_, None) => "slept".to_owned(),
         }
@@ -247,17 +260,6 @@ async fn read_subtasks(store: &Store, ids: Vec<String>) -> Result<Vec<SubtaskVie
         title: task.map(|task| task.title),
     });
     Ok(views.collect())
-}
-
-/// Returns the start of a result, on one line.
-fn shorten_result(result: &JsonText) -> String {
-    match result.to_text() {
-        Some(text) if !text.trim().is_empty() => {
-            let start = truncate(text.trim(), MAX_RESULT_CHARS);
-            start.split_whitespace().collect::<Vec<_>>().join(" ")
-        }
-        _ => truncate(result.get(), MAX_RESULT_CHARS),
-    }
 }
 
 /// Counts subtasks by state, as in `8 subtasks: 3 active, 5 done`.

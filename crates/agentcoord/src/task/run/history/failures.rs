@@ -42,8 +42,9 @@ impl History {
         self.settlers(index).next().map(|(index, ..)| index)
     }
 
-    fn is_before_denial(&self, index: usize) -> bool {
-        self.settlers(index).any(|(_, name, _)| self.denied.contains(name))
+    fn is_before_answer(&self, index: usize) -> bool {
+        self.settlers(index)
+            .any(|(_, name, _)| self.denied.contains(name) || self.answered.contains(name))
     }
 
     /// Returns a step that has settled a failure, and so may have undone something.
@@ -148,7 +149,7 @@ impl History {
     /// Forgets the failure that a call has been given, and returns `true`, unless a denial has followed it.
     pub(in crate::task) fn discard_failure(&mut self, call: &str) -> bool {
         let found = self.find_failure(call).map(|(index, _)| index);
-        if found.is_some_and(|index| self.is_before_denial(index)) {
+        if found.is_some_and(|index| self.is_before_answer(index)) {
             return false;
         }
         self.forget(|_, index, _| Some(index) == found);
@@ -164,14 +165,14 @@ impl History {
     /// Returns a step whose failure has escaped and would be forgotten, and a later step that may have undone something.
     pub(in crate::task) fn find_undone(&self, causes: &[String]) -> Option<(String, String)> {
         self.failures()
-            .filter(|(index, tried)| tried.is_among(causes) && !self.is_before_denial(*index))
+            .filter(|(index, tried)| tried.is_among(causes) && !self.is_before_answer(*index))
             .find_map(|(index, tried)| Some((tried.step.clone(), self.find_undo(index, tried)?.clone())))
     }
 
     /// Forgets the failures that have escaped, unless a denial has followed them, and the cancellations next to those.
     pub(in crate::task) fn forget_escaped(&mut self, causes: &[String]) {
         let has_escaped =
-            |history: &Self, index, tried: &FailedTry| tried.is_among(causes) && !history.is_before_denial(index);
+            |history: &Self, index, tried: &FailedTry| tried.is_among(causes) && !history.is_before_answer(index);
         let escaped = self
             .failures()
             .filter(|(index, tried)| has_escaped(self, *index, tried));

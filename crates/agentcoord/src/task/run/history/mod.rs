@@ -24,6 +24,9 @@ pub(in crate::task) struct History {
     saved: Vec<String>,
     /// The approvals among those that haven't been granted.
     denied: HashSet<String>,
+    /// The waits that have ended with a message, or for lack of one.
+    answered: HashSet<String>,
+    read_messages: u32,
     /// How often this run has changed the log, and how many of those changes have been stored.
     changes: u64,
     stored_changes: u64,
@@ -51,6 +54,12 @@ impl History {
             record,
             log,
             saved,
+            answered: steps
+                .iter()
+                .filter(|step| step.is_receive() && step.value.is_some())
+                .map(|step| step.name.clone())
+                .collect(),
+            read_messages: SavedStep::count_read_messages(steps),
             ..Self::default()
         })
     }
@@ -128,6 +137,15 @@ impl History {
         } else {
             self.denied.insert(name.to_owned());
         }
+    }
+
+    pub(in crate::task) fn read_messages(&self) -> u32 {
+        self.read_messages
+    }
+
+    pub(in crate::task) fn record_answer(&mut self, name: &str, has_message: bool) {
+        self.answered.insert(name.to_owned());
+        self.read_messages += u32::from(has_message);
     }
 
     pub(in crate::task) fn subtask_list(&self, name: &str) -> Option<String> {

@@ -1,0 +1,65 @@
+//! Shows the start of a step's result or of a message.
+
+use agentcoord::core::json::JsonText;
+use agentcoord::core::workflow::TaskMessage;
+use agentcoord_util::text::truncate;
+use serde::{Deserialize, Serialize};
+
+use crate::output::{Grid, Page, Stamp, Tone, ago};
+
+const MAX_RESULT_CHARS: usize = 120;
+
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct MessageView {
+    message: JsonText,
+    by: String,
+    at: Stamp,
+}
+
+impl From<TaskMessage> for MessageView {
+    fn from(sent: TaskMessage) -> Self {
+        Self {
+            message: JsonText::parse_or_quote(&sent.json),
+            by: sent.by,
+            at: Stamp(sent.at),
+        }
+    }
+}
+
+pub(super) fn print_unread(messages: &[MessageView], max_rows: usize, page: &mut Page) {
+    if messages.is_empty() {
+        return;
+    }
+
+    let mut grid = Grid::new(["SENT", "BY", "TEXT"]).prose(["TEXT"]);
+    for MessageView { message, by, at } in messages {
+        grid.row(Tone::Plain, [ago(*at), by.clone(), shorten_result(message)]);
+    }
+    page.gap();
+    page.line("unread messages");
+    page.excerpt(grid, max_rows);
+}
+
+/// How Python saves a result that isn't plain JSON.
+#[derive(Deserialize)]
+struct TypedResult {
+    #[serde(rename = "$agentcoord.type")]
+    class: String,
+    value: JsonText,
+}
+
+/// Returns the start of a result, on one line.
+pub(super) fn shorten_result(result: &JsonText) -> String {
+    if result.get().starts_with('{')
+        && let Ok(TypedResult { class, value }) = serde_json::from_str(result.get())
+    {
+        return truncate(&format!("{class} {}", value.get()), MAX_RESULT_CHARS);
+    }
+    match result.to_text() {
+        Some(text) if !text.trim().is_empty() => {
+            let start = truncate(text.trim(), MAX_RESULT_CHARS);
+            start.split_whitespace().collect::<Vec<_>>().join(" ")
+        }
+        _ => truncate(result.get(), MAX_RESULT_CHARS),
+    }
+}

@@ -1,0 +1,32 @@
+-- workflow/send: sends a message to an unfinished task.
+-- request {id, key, blob}
+-- returns {key, duplicate}
+
+return run_step(function(request)
+    local by = require_principal()
+    local key, record = resolve('task', request.id)
+
+    local used_key = request.key and workflow.letter_key(record.id, request.key)
+    if used_key and get('key', used_key) then
+        refused_blobs[1] = true
+        return {key = key, duplicate = true}
+    elseif FINAL_STATUSES[record.status] then
+        task.wrong_state(key, record, 'unfinished')
+    end
+
+    local mailbox = key_table.get(key_kinds.Mailbox, record.id)
+    local sent = (mailbox and mailbox.sent or 0) + 1
+    if sent > limits.TASK_MESSAGES then
+        task.wrong_state(key, {status = 'full'}, 'below its limit of ' .. format_int(limits.TASK_MESSAGES) .. ' messages')
+    end
+
+    local letter = {blob = request.blob, key = request.key, by = by, at = wall, arrived = now}
+    key_table.put(key_kinds.Letter, workflow.letter_name(record.id, sent), letter, limits.NEVER)
+    key_table.put(key_kinds.Mailbox, record.id, {sent = sent}, limits.NEVER)
+    if used_key then
+        put('key', used_key, {key = '', digest = '', expires = limits.NEVER})
+    end
+
+    workflow.recheck(key)
+    return {key = key, duplicate = false}
+end)

@@ -1,0 +1,78 @@
+//! Stores and deletes the messages to a task.
+
+use super::waits::recheck;
+use crate::error::{Noun, Refusal};
+use crate::ids::Id;
+use crate::key_table::KeyKind;
+use crate::limits;
+use crate::machine::step::{Step, StepResult};
+use crate::machine::task;
+use crate::record::TaskRecord;
+use crate::request::KeyRecord;
+use crate::time::NEVER;
+use crate::workflow::{LetterRecord, MailboxRecord, SendToTask, Sent, letter_name};
+
+pub(in crate::machine) fn send(step: &mut Step<'_>, request: SendToTask) -> StepResult<Sent> {
+    let by = step.require_principal()?;
+    let (key, task) = step.resolve::<TaskRecord>(Noun::Task, request.id.as_str(), |record| &record.id)?;
+
+    let used_key = request.key.as_ref().map(|key| letter_key(&task.id, key));
+    if step.check_idempotency_key(used_key.as_deref(), "")?.is_some() {
+        step.refused_blobs.insert(0);
+        return Ok(Sent { key, duplicate: true });
+    }
+    if task.status.is_final() {
+        return Err(task::wrong_state(&key, task.status, "unfinished"));
+    }
+
+    let sent = step
+        .get_typed::<MailboxRecord>(task.id.as_str())?
+        .unwrap_or_default()
+        .sent
+        + 1;
+    if sent as usize > limits::TASK_MESSAGES {
+        return Err(Refusal::WrongState {
+            noun: Noun::Task,
+            id: key,
+            actual: "full".to_owned(),
+            expected: format!("below its limit of {} messages", limits::TASK_MESSAGES),
+        }
+        .into());
+    }
+
+    let letter = LetterRecord {
+        blob: request.blob.to_string(),
+        key: request.key,
+        by,
+        at: step.wall,
+        arrived: step.now,
+    };
+    step.put_typed(&letter_name(&task.id, sent), &letter, NEVER)?;
+    step.put_typed(task.id.as_str(), &MailboxRecord { sent }, NEVER)?;
+    step.put_key_record(used_key, String::new(), String::new(), NEVER - step.now)?;
+
+    recheck(step, &key)?;
+    Ok(Sent { key, duplicate: false })
+}
+
+pub(in crate::machine) fn delete_messages(step: &mut Step<'_>, task: &Id) -> StepResult<()> {
+    let Some(mailbox) = step.get_typed::<MailboxRecord>(task.as_str())? else {
+        return Ok(());
+    };
+
+    for name in (1..=mailbox.sent).map(|number| letter_name(task, number)) {
+        let Some(letter) = step.get_typed::<LetterRecord>(&name)? else {
+            continue;
+        };
+        if let Some(key) = &letter.key {
+            step.delete::<KeyRecord>(&letter_key(task, key))?;
+        }
+        step.delete_blob("task", task, &letter.blob);
+        step.delete::<KeyRecord>(&KeyKind::Letter.key(name))?;
+    }
+    step.delete::<KeyRecord>(&KeyKind::Mailbox.key(task))
+}
+
+fn letter_key(task: &Id, key: &str) -> String {
+    KeyKind::LetterKey.key(format_args!("{task}/{key}"))
+}

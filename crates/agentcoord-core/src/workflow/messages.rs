@@ -1,0 +1,135 @@
+//! Messages to a task.
+//!
+//! They're numbered from 1, and reading one doesn't change it. A task's saved steps say how far it has read, so a crash
+//! can't separate taking a message from saving it, and a task that forgets its steps gets its messages again.
+//!
+//! A release can't read a new kind of step. So a wait for a message is stored as a sleep whose `total` is the message's
+//! number, and ends early once that exists. Its value is a list with the message, or an empty one after a timeout.
+
+use serde::{Deserialize, Serialize};
+
+use super::record::{SavedStep, StepKind};
+use crate::error::Result;
+use crate::ids::Id;
+use crate::op::{Blob, Verb};
+use crate::time::{LeaseMs, WallMs};
+use crate::{check, limits};
+
+/// Sends a message to an unfinished task.
+///
+/// # Behavior
+/// - `a_message_ends_only_the_wait_for_it`, whether it arrives before or during that wait.
+/// - `a_repeated_key_sends_nothing`, even after the task has finished.
+/// - `a_finished_or_full_task_refuses_messages`, and they're pruned with it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SendToTask {
+    /// The task's full ID.
+    pub id: Id,
+    /// The idempotency key, which only has to be unique within the task.
+    pub key: Option<String>,
+    /// Names the message's blob.
+    pub blob: Id,
+    /// The message, as JSON.
+    #[serde(skip)]
+    pub message: Option<String>,
+}
+
+impl SendToTask {
+    /// Creates the request.
+    #[must_use]
+    pub fn new(id: Id, message: String, key: Option<String>) -> Self {
+        Self {
+            id,
+            key,
+            blob: Id::random(),
+            message: Some(message),
+        }
+    }
+}
+
+impl Verb for SendToTask {
+    const NAME: &'static str = "workflow/send";
+    type Reply = Sent;
+
+    fn validate(&self) -> Result<()> {
+        check::nonblank_text_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
+        check::blob("message", self.message.as_deref().map(str::as_bytes))
+    }
+
+    fn blobs(&self) -> Vec<Blob> {
+        Blob::from_text_fields("task", &self.id, [(self.blob.as_str(), &self.message)])
+    }
+}
+
+/// The outcome of a [`SendToTask`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Sent {
+    /// The task's short ID.
+    pub key: String,
+    /// Whether the key had been used before, so that nothing was sent.
+    pub duplicate: bool,
+}
+
+/// A message that a task has been sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TaskMessage {
+    /// Its content, as JSON.
+    pub json: String,
+    /// The agent or person that sent it.
+    pub by: String,
+    /// When it was sent.
+    pub at: WallMs,
+    /// The same time on the [lease clock](crate::time).
+    pub arrived: LeaseMs,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct MailboxRecord {
+    pub(crate) sent: u32,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LetterRecord {
+    pub(crate) blob: String,
+    pub(crate) key: Option<String>,
+    pub(crate) by: String,
+    pub(crate) at: WallMs,
+    pub(crate) arrived: LeaseMs,
+}
+
+pub(crate) fn letter_name(task: &Id, number: u32) -> String {
+    format!("{task}/{number}")
+}
+
+impl SavedStep {
+    /// Returns whether this is a wait for a message. Its `kind` is then [`StepKind::Sleep`].
+    #[must_use]
+    pub fn is_receive(&self) -> bool {
+        self.kind == StepKind::Sleep && self.total > 0
+    }
+
+    /// Returns the name of the method that was called.
+    #[must_use]
+    pub fn method(&self) -> &'static str {
+        if self.is_receive() { "receive" } else { self.kind.word() }
+    }
+
+    /// Returns the message that it has received, as JSON.
+    #[must_use]
+    pub fn message(&self) -> Option<&str> {
+        let list = self.value.as_deref().filter(|_| self.is_receive())?;
+        list.strip_prefix('[')?
+            .strip_suffix(']')
+            .filter(|json| !json.is_empty())
+    }
+
+    /// Returns how many messages a task with these steps has read.
+    #[must_use]
+    pub fn count_read_messages(steps: &[Self]) -> u32 {
+        let received = steps.iter().filter(|step| step.message().is_some());
+        received.map(|step| step.total).max().unwrap_or(0)
+    }
+}

@@ -1,0 +1,152 @@
+//! Decides when a workflow's test runs its worker, and skips the time in between. Python's tests share this.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use agentcoord_core::agent::SendHeartbeat;
+use agentcoord_core::approval::{Approval, ApprovalStatus};
+use agentcoord_core::task::{Task, TaskFilter, TaskStatus, WakeTask};
+use agentcoord_core::time::NEVER;
+use agentcoord_core::{Error, Result, boxed, limits};
+use agentcoord_util::duration::millis;
+
+use crate::session::CoordinationClient;
+
+/// Drives the only session of a temporary workspace.
+#[derive(Debug)]
+pub struct TestDriver {
+    client: CoordinationClient,
+    /// How many more milliseconds may pass.
+    allowance: u64,
+    /// How many failed attempts each task had when its backoff was last cut short.
+    failures: HashMap<String, u32>,
+}
+
+impl TestDriver {
+    /// Creates a driver that lets no time pass.
+    #[must_use]
+    pub fn new(client: CoordinationClient) -> Self {
+        Self {
+            client,
+            allowance: 0,
+            failures: HashMap::new(),
+        }
+    }
+
+    /// Lets this much time pass in the next calls of [`Self::has_work`], or else enough to reach the next deadline.
+    pub async fn allow(&mut self, duration: Option<Duration>) -> Result<()> {
+        self.allowance = match duration {
+            Some(duration) => millis(duration).min(limits::DURATION),
+            None => self
+                .time_to_next_deadline()
+                .await?
+                .ok_or_else(|| refuse("no task is waiting with a time limit"))?,
+        };
+        Ok(())
+    }
+
+    /// Returns whether the worker has a task to run. Time passes from one deadline to the next, so that waits end in the
+    /// order in which they really would.
+    #[boxed]
+    pub async fn has_work(&mut self) -> Result<bool> {
+        loop {
+            self.client.connection().process_overdue_work().await?;
+            let scheduled = self.list(TaskStatus::Scheduled).await?;
+            self.end_backoffs(&scheduled).await?;
+
+            if let Some(task) = self
+                .list(TaskStatus::Pending)
+                .await?
+                .iter()
+                .min_by_key(|task| task.stranded)
+            {
+                if task.stranded {
+                    return Err(refuse(&format!(
+                        "give the test the capabilities that task {} requires: {}",
+                        task.key,
+                        task.requires.join(", ")
+                    )));
+                }
+                return Ok(true);
+            }
+            // More time would only get finished tasks pruned.
+            if self.allowance == 0 || scheduled.is_empty() {
+                self.allowance = 0;
+                return Ok(false);
+            }
+
+            let skipped = self
+                .time_to_next_deadline()
+                .await?
+                .unwrap_or(NEVER)
+                .clamp(1, self.allowance);
+            self.allowance -= skipped;
+            self.client.connection().host().skip_time(skipped);
+            // Otherwise, the next jump would expire the session.
+            self.client.run(SendHeartbeat::default()).await?;
+        }
+    }
+
+    async fn end_backoffs(&mut self, scheduled: &[Task]) -> Result<()> {
+        for task in scheduled {
+            if let Some(failures) = task.failed_attempts
+                && self.failures.insert(task.key.clone(), failures) != Some(failures)
+            {
+                match self.client.run(WakeTask { key: task.key.clone() }).await {
+                    // A short one may have ended by itself.
+                    Ok(_) | Err(Error::WrongState { .. }) => {}
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn time_to_next_deadline(&self) -> Result<Option<u64>> {
+        let store = self.client.store().await?;
+        let (_, clock) = store.now().await?;
+
+        let mut deadlines = Vec::from_iter(self.list_requests().await?.iter().map(|request| request.deadline));
+        for task in self.list(TaskStatus::Scheduled).await? {
+            if let Some(wait) = task.facts().wait() {
+                let steps = store.saved_steps(&task.id).await?;
+                deadlines.extend(steps.iter().find(|step| step.name == wait.step).map(|step| step.until));
+            } else {
+                deadlines.extend(
+                    task.retry_at
+                        .or(task.not_before.map(|at| clock.now + at.saturating_sub(clock.wall))),
+                );
+            }
+        }
+        Ok(deadlines
+            .into_iter()
+            .min()
+            .filter(|at| *at < NEVER)
+            .map(|at| at.saturating_sub(clock.now)))
+    }
+
+    pub(super) async fn list_requests(&self) -> Result<Vec<Approval>> {
+        self.client
+            .store()
+            .await?
+            .approvals()
+            .list(Some(ApprovalStatus::Pending))
+            .await
+    }
+
+    async fn list(&self, status: TaskStatus) -> Result<Vec<Task>> {
+        let filter = TaskFilter {
+            statuses: vec![status],
+            limit: limits::TASKS_PER_LOOK,
+            ..TaskFilter::default()
+        };
+        Ok(self.client.store().await?.tasks().list(&filter).await?.items)
+    }
+}
+
+pub(super) fn refuse(reason: &str) -> Error {
+    Error::Refused {
+        policy: "workflow_test",
+        reason: reason.to_owned(),
+    }
+}

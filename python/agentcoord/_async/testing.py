@@ -1,0 +1,106 @@
+"""Takes a workflow from one wait to the next, in a unit test."""
+
+from __future__ import annotations
+
+from typing import Any, Literal
+
+from .. import _native
+from .. import _parse as parse
+from .._awaiting import run
+from .._new_task import NewTask
+from .._parse import Duration, Words
+from .._task_pool import Handler
+from ..aio import CoordinationClient, Task, TempWorkspace
+from ..records import ApprovalDetail, TaskDetail
+
+
+class WorkflowTest:
+    """A context manager that runs `handler` on a task and its subtasks, in a temporary workspace.
+
+    Each method that acts returns once they're all waiting or finished. They run in a real, strict worker, which retries
+    a failed attempt at once.
+    """
+
+    coord: CoordinationClient
+    """The worker's session."""
+    task_id: str
+    """The ID of the task that was started last."""
+
+    def __init__(self, handler: Handler[Task], *, capabilities: Words = ()) -> None:
+        self._handler = handler
+        self._capabilities = capabilities
+
+    async def __aenter__(self) -> WorkflowTest:
+        self._workspace = TempWorkspace()
+        self.coord = await self._workspace.session("test", capabilities=self._capabilities)
+        self._driver = _native.TestDriver(self.coord._session)
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        with self._workspace:
+            await self.coord.close()
+
+    async def start(self, task: NewTask | str = "Test", *, payload: object = None) -> None:
+        """Creates a task from a title and a payload, or from a `NewTask`, and runs it up to its first wait."""
+        if isinstance(task, str):
+            task = NewTask(task, payload=payload)
+        elif payload is not None:
+            raise TypeError("give the payload to the NewTask, or pass a title instead")
+        [self.task_id] = await self.coord.create_tasks([task])
+        await self.run()
+
+    async def run(self) -> None:
+        """Runs whatever is ready. You only need this after changing something through `coord`."""
+        while await run(self._driver.has_work()):
+            await self.coord.work(self._handler, limit=1, strict=True)
+
+    async def task(self) -> TaskDetail:
+        """Returns the task's current state, including what it's waiting for."""
+        return await self.coord.tasks.get(self.task_id)
+
+    async def result(self) -> Any:
+        """Returns the task's result. Raises `TaskFailed` if it has failed, or `AssertionError` if it's unfinished."""
+        outcome = await self.coord.wait_task(self.task_id, timeout=0)
+        if outcome.status == "unfinished":
+            raise AssertionError(f"there's no result yet: {await self._describe()}")
+        return outcome.result()
+
+    async def request(self) -> ApprovalDetail:
+        """Returns the oldest pending request of the task or its subtasks, or raises `AssertionError`."""
+        requests = await self.coord.approvals.list(status="pending")
+        if not requests:
+            raise AssertionError(f"no approval is pending: {await self._describe()}")
+        return await self.coord.approvals.get(requests[0].id)
+
+    async def approve(self, note: str | None = None) -> None:
+        """Casts a vote for that request. Each vote comes from another person."""
+        await self._vote("approve", note)
+
+    async def reject(self, reason: str) -> None:
+        """Rejects that request."""
+        await self._vote("reject", reason)
+
+    async def send(self, message: object) -> None:
+        """Sends the task a message."""
+        await self.coord.send_to_task(self.task_id, message)
+        await self.run()
+
+    async def skip_wait(self) -> None:
+        """Skips to the next end of a sleep, snooze, timeout or request. Raises `Refused` if there's none."""
+        await run(self._driver.allow(None))
+        await self.run()
+
+    async def skip_time(self, duration: Duration) -> None:
+        """Lets some time pass for the workflow. The system's clock doesn't change."""
+        await run(self._driver.allow(parse.seconds("duration", duration)))
+        await self.run()
+
+    async def _vote(self, verdict: Literal["approve", "reject"], note: str | None) -> None:
+        request = await self.request()
+        await self.coord.approvals.vote(request.id, verdict, by=f"reviewer-{len(request.votes) + 1}", note=note)
+        await self.run()
+
+    async def _describe(self) -> str:
+        task = await self.task()
+        detail = task.note if task.status == "scheduled" else task.error
+        return f"the task is {task.status}" + (f" ({detail})" if detail else "")
