@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import atexit
 import os
+import sys
 import threading
 
 from . import _native
@@ -58,7 +59,7 @@ atexit.register(lambda: delete_temporary(*_temporary))
 @atexit.register
 def _end() -> None:
     fail_exiting_handlers()
-    call = _native.close_sessions()
+    call = _native.close_sessions(name_crash(getattr(sys, "last_value", None)))
     if call is None:
         return
 
@@ -74,3 +75,8 @@ def _end() -> None:
 def absolute(path: str | None) -> str | None:
     """Returns a path that stays valid if the program changes its directory."""
     return None if path is None else os.path.abspath(path)
+
+
+def name_crash(error: BaseException | None) -> str | None:
+    """Returns the type of an error that's closing a session. An interruption or `sys.exit` isn't a crash."""
+    return type(error).__name__ if isinstance(error, Exception) else None

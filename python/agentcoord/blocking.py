@@ -25,7 +25,7 @@ from ._exits import fail_exiting_handlers
 from ._native import Ending, Message
 from ._new_task import NewTask, encode
 from ._parse import Duration, Path, Paths, Priority, Timeout, Words
-from ._session import absolute, create_temporary, delete_temporary, no_variable, state_home, variable
+from ._session import absolute, create_temporary, delete_temporary, name_crash, no_variable, state_home, variable
 from ._thread_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, check_arguments, wait_forever
 from ._unused import WarnsIfUnused
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed
@@ -148,11 +148,11 @@ class CoordinationClient:
         """Closes the session, and returns once it has closed. Does nothing in a process that inherited it."""
         self._close(has_finished_block=False)
 
-    def _close(self, *, has_finished_block: bool) -> None:
+    def _close(self, *, has_finished_block: bool, error: BaseException | None = None) -> None:
         # The search is too slow for a session that's opened for each web request.
         if self._has_worked:
             fail_exiting_handlers()
-        call = self._session.close(has_finished_block=has_finished_block)
+        call = self._session.close(has_finished_block=has_finished_block, error=name_crash(error))
         if call:
             run(call)
 
@@ -162,7 +162,7 @@ class CoordinationClient:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self._close(has_finished_block=error is None)
+        self._close(has_finished_block=error is None, error=error)
 
     def working_on(self, what: str) -> None:
         """Tells other agents what this one is working on."""

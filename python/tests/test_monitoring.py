@@ -4,6 +4,7 @@ import re
 import shlex
 import signal
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -105,6 +106,25 @@ def test_healthy_service_raises_no_incident(service, agentcoord, monkeypatch):
 
     monkeypatch.setenv("AGENTCOORD_STUCK_AFTER", "1ms")
     assert kinds() == []
+
+
+@pytest.mark.parametrize("opening", ["with {} as coord:", "if coord := {}:"])
+def test_worker_that_raises_has_crashed(workspace, opening, monkeypatch):
+    opening = opening.format("agentcoord.CoordinationClient.session('mailer')")
+    subprocess.run([sys.executable, "-c", f"import agentcoord\n{opening} coord.claim_task('mail').title"])
+    create("mail", 1)
+
+    monkeypatch.setenv("AGENTCOORD_STUCK_AFTER", "1ms")
+    [incident] = eventually(lambda: data("inbox")["items"])
+    assert incident["what"].endswith("mailer was lost: it raised AttributeError")
+
+
+def test_advice_only_retries_its_own_group(coord, agentcoord):
+    for error in ["TimeoutError"] * 3 + ["TimeoutError: the charge was sent"] * 2:
+        coord.claim_task_by_id(coord.create_task("Charge")).fail(error, retry=False)
+
+    advice = re.search(r"3 tasks \(failed\): agentcoord (.*)", agentcoord("inbox"))[1]
+    assert agentcoord(*advice.split(), "--yes") == "retried 3 tasks\n"
 
 
 def test_watching_costs_the_same_however_many_tasks_wait(service):

@@ -236,7 +236,7 @@ impl Verb for UpdateAgent {
 /// - `late_writes_of_an_ended_session_are_stale`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deregister {
-    /// The reason to record in the log.
+    /// The reason to record in the log. A worker only gives one if it has crashed, and then leaves a [`Vacancy`].
     pub reason: Option<String>,
 }
 

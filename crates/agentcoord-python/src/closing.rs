@@ -85,9 +85,17 @@ impl OpenSession {
 }
 
 /// Closes all of this process's sessions. Returns `None` if it has never had one.
+///
+/// `error` is the type of the exception that has ended the program.
 #[pyfunction]
-pub(crate) fn close_sessions() -> Option<Call> {
+#[pyo3(signature = (error=None))]
+pub(crate) fn close_sessions(error: Option<&str>) -> Option<Call> {
     let sessions: Vec<_> = lock(SESSIONS.get()?).iter().filter_map(Weak::upgrade).collect();
+    if let Some(error) = error {
+        for open in &sessions {
+            open.sessions.current().report_crash(error);
+        }
+    }
 
     Some(Call::new(async move {
         let closing: JoinSet<_> = sessions

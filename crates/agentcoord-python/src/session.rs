@@ -176,11 +176,14 @@ impl Session {
     }
 
     /// Closes the session. Returns `None` in a forked process, which doesn't own it.
-    #[pyo3(signature = (*, has_finished_block))]
-    fn close(&self, py: Python<'_>, has_finished_block: bool) -> PyResult<Option<Call>> {
+    #[pyo3(signature = (*, has_finished_block, error))]
+    fn close(&self, py: Python<'_>, has_finished_block: bool, error: Option<&str>) -> PyResult<Option<Call>> {
         let Ok(open) = self.open.get(py) else { return Ok(None) };
         let Writer { open, handler_claim } = Writer::new(py, open)?;
 
+        if let Some(error) = error {
+            open.sessions.current().report_crash(error);
+        }
         let closer = match handler_claim {
             Some(claim) => Closer::Handler(claim.client().clone()),
             None if has_finished_block => Closer::Block,

@@ -4,6 +4,8 @@
 
 return run_step(function(request)
     local actor = require_actor()
-    workers.retire(actor.id, actor.session)
+    if not request.reason then
+        workers.retire(actor.id, actor.session)
+    end
     return {settled = agent.end_session(actor.id, request.reason or 'deregistered')}
 end)

@@ -38,7 +38,7 @@ impl LiveWorker {
     }
 }
 
-/// What a worker leaves behind for each of its tags if its session ends without being closed.
+/// What a worker leaves behind for each of its tags if it crashes, expires or is evicted.
 ///
 /// It lasts until a worker with that tag and the same capabilities starts or exits cleanly. Pruning doesn't delete it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -384,7 +384,9 @@ pub(super) fn update(step: &mut Step<'_>, request: UpdateAgent) -> StepResult<Be
 pub(super) fn deregister(step: &mut Step<'_>, request: Deregister) -> StepResult<Deregistered> {
     let actor = step.require_actor()?;
     let reason = request.reason.as_deref().unwrap_or("deregistered");
-    workers::retire(step, actor.id.as_str(), &actor.session)?;
+    if request.reason.is_none() {
+        workers::retire(step, actor.id.as_str(), &actor.session)?;
+    }
     let settled = end_session(step, actor.id.as_str(), actor.session, reason)?;
     Ok(Deregistered { settled })
 }

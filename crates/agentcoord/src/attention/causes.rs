@@ -4,8 +4,6 @@
 const MAX_WORDS: usize = 40;
 /// A word of this length is taken for a random ID, unless it's the first, which is usually the error's type.
 const ID_CHARS: usize = 20;
-/// A shorter pattern would be too likely to match some later, unrelated error.
-const MIN_PATTERN_CHARS: usize = 16;
 const WILDCARD: &str = "*";
 
 /// Returns whether an error contains `pattern`, ignoring case and spacing. A `*` in the pattern matches any text.
@@ -20,7 +18,8 @@ pub fn error_matches(error: &str, pattern: &str) -> bool {
 }
 
 /// Returns a text that's the same for all errors with this one's cause.
-pub(super) fn identify(error: &str) -> String {
+#[must_use]
+pub fn identify_cause(error: &str) -> String {
     let mask = |(index, word): (usize, _)| {
         if is_variable(word) || (index > 0 && str::len(word) >= ID_CHARS) {
             WILDCARD
@@ -36,28 +35,22 @@ fn words(error: &str) -> impl Iterator<Item = &str> {
 }
 
 fn is_variable(word: &str) -> bool {
-    word.contains(|character: char| character.is_ascii_digit() || "/@\\".contains(character))
+    word.contains(|character: char| character.is_ascii_digit() || "=/@\\".contains(character))
 }
 
 /// Returns what errors with one cause have in common, with a `*` for each word that differs.
 pub(super) fn merge<'a>(mut errors: impl Iterator<Item = &'a str>) -> String {
-    let mut common: Vec<&str> = words(errors.next().unwrap_or_default()).collect();
+    let first: Vec<&str> = words(errors.next().unwrap_or_default()).collect();
+    let mut common: Vec<String> = first.iter().map(ToString::to_string).collect();
     for error in errors {
-        for (kept, word) in common.iter_mut().zip(words(error)) {
-            if *kept != word {
-                *kept = WILDCARD;
+        for ((kept, original), word) in common.iter_mut().zip(&first).zip(words(error)) {
+            if *original != word {
+                let punctuation = &word[word.trim_end_matches([')', ']', '}', ',', ':']).len()..];
+                *kept = format!("{WILDCARD}{punctuation}");
             }
         }
     }
     common.join(" ")
-}
-
-/// Returns enough of the start of a pattern to tell it from `others`, or else all of it.
-pub(super) fn shorten<'a>(pattern: &'a str, others: &[&str]) -> &'a str {
-    let mut starts = pattern.match_indices(' ').map(|(end, _)| &pattern[..end]);
-    let is_enough =
-        |start: &&str| start.len() >= MIN_PATTERN_CHARS && !others.iter().any(|other| error_matches(other, start));
-    starts.find(is_enough).unwrap_or(pattern)
 }
 
 #[cfg(test)]
@@ -84,12 +77,14 @@ mod tests {
     #[test]
     fn each_cause_gets_a_pattern_that_matches_only_its_own_errors() {
         for own in CAUSES {
-            let others: Vec<&str> = CAUSES.into_iter().filter(|cause| *cause != own).flatten().collect();
-            let merged = merge(own.into_iter());
-            let pattern = shorten(&merged, &others);
+            let pattern = &merge(own.into_iter());
 
             for error in CAUSES.concat() {
-                assert_eq!(identify(error) == identify(own[0]), own.contains(&error), "{error}");
+                assert_eq!(
+                    identify_cause(error) == identify_cause(own[0]),
+                    own.contains(&error),
+                    "{error}"
+                );
                 assert_eq!(
                     error_matches(error, pattern),
                     own.contains(&error),

@@ -15,8 +15,6 @@ use super::causes;
 const RECENT_FAILURE_MS: u64 = 24 * 3_600_000;
 /// How many failures are read. Older ones are only counted.
 const MAX_READ: usize = 10_000;
-/// How many other causes a group's pattern is checked against.
-const MAX_COMPARED: usize = 100;
 
 /// One or more tasks that have failed within the last day, with the same cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,8 +24,6 @@ pub struct FailureGroup {
     pub cause: String,
     /// What their errors have in common, with a `*` for each word that differs.
     pub error: String,
-    /// Enough of that to select them with [`error_matches`](super::error_matches).
-    pub pattern: String,
     /// Their short IDs and when they failed, newest first.
     pub tasks: Vec<(String, WallMs)>,
     /// Where they failed, as far as that's the same for all.
@@ -79,7 +75,7 @@ impl RecentFailures {
         for (task, site) in &self.tasks {
             if !site.is_rejected && !task.facts().is_part_of_run() {
                 by_cause
-                    .entry(causes::identify(error_of(task)))
+                    .entry(causes::identify_cause(error_of(task)))
                     .or_default()
                     .push((task, site));
             }
@@ -90,14 +86,6 @@ impl RecentFailures {
         let mut groups = Vec::new();
         for (cause, members) in &by_cause {
             let error = causes::merge(members.iter().map(|(task, _)| error_of(task)));
-            let pattern = if members.len() == 1 {
-                error.clone()
-            } else {
-                let others = by_cause.iter().filter(|(other, _)| other != cause).take(MAX_COMPARED);
-                let samples: Vec<&str> = others.map(|(_, members)| error_of(members[0].0)).collect();
-                causes::shorten(&error, &samples).to_owned()
-            };
-
             let mut site = members[0].1.clone();
             for (_, other) in members {
                 site.step.take_if(|step| other.step.as_ref() != Some(step));
@@ -107,7 +95,6 @@ impl RecentFailures {
             groups.push(FailureGroup {
                 cause: cause.clone(),
                 error,
-                pattern,
                 tasks: members
                     .iter()
                     .map(|(task, _)| (task.key.clone(), task.completed_at.unwrap_or(0)))

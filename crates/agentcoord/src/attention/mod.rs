@@ -19,7 +19,7 @@ use agentcoord_core::{Result, Store, limits};
 use parking_lot::Mutex;
 use serde::Serialize;
 
-pub use self::causes::error_matches;
+pub use self::causes::{error_matches, identify_cause};
 pub use self::failures::FailureGroup;
 use self::failures::RecentFailures;
 pub use self::incident::{Incident, list_incidents};

@@ -4,7 +4,7 @@
 //! Nothing here runs on the agent's executor, so an agent keeps its locks even if it blocks that executor for minutes.
 //! A heartbeat only shows that the process is alive. Progress is reported by the agent's own calls.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use agentcoord_core::agent::Deregister;
@@ -30,6 +30,8 @@ pub(crate) struct Heartbeats {
     close_requests: mpsc::UnboundedSender<CloseRequest>,
     /// The handlers that the heartbeats report on.
     pub(super) handlers: Arc<Handlers>,
+    /// Why the program is going down, if it hasn't chosen to.
+    pub(super) crash: Arc<OnceLock<String>>,
 }
 
 impl Heartbeats {
@@ -48,6 +50,7 @@ impl Heartbeats {
         let lost_releases = LostReleases::new(session.clone(), epoch);
         let handlers = Arc::<Handlers>::default();
         let reported = Arc::clone(&handlers);
+        let crash = Arc::<OnceLock<String>>::default();
 
         connection.spawn_background(|background| {
             // The background thread exists by now, so the leader can share it.
@@ -57,6 +60,7 @@ impl Heartbeats {
                 actor,
                 standing,
                 handlers: reported,
+                crash: Arc::clone(&crash),
             };
             Box::pin(async move {
                 task.run(&topic, lost_releases, inbox).await;
@@ -66,6 +70,7 @@ impl Heartbeats {
         Ok(Self {
             close_requests,
             handlers,
+            crash,
         })
     }
 
@@ -78,6 +83,14 @@ impl Heartbeats {
 
         // If the task has ended, the session is already over.
         outcome.await.unwrap_or(Ok(()))
+    }
+}
+
+impl Drop for Heartbeats {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.crash.get_or_init(|| "it panicked".to_owned());
+        }
     }
 }
 
@@ -96,6 +109,7 @@ impl Drop for SendOnDrop<'_> {
 struct HeartbeatTask {
     connection: Connection,
     actor: Actor,
+    crash: Arc<OnceLock<String>>,
     handlers: Arc<Handlers>,
     standing: watch::Sender<Standing>,
 }
@@ -241,7 +255,9 @@ impl HeartbeatTask {
         // Do this first, because task results can't be recorded once the session is closed.
         let settled = self.connection.settle().await;
 
-        let body = Deregister { reason: None };
+        let body = Deregister {
+            reason: self.crash.get().cloned(),
+        };
         match self.connection.run_upkeep(&self.actor, body).await {
             Ok(_) | Err(Error::Stale { .. }) => settled,
             Err(error) => Err(error),

@@ -366,6 +366,17 @@ impl CoordinationClient {
         self.calling_handler().map(|handler| handler.mark(mark))
     }
 
+    /// Says that the session is about to be closed because of an error. If it's a worker's, that counts as a crash.
+    #[doc(hidden)]
+    pub fn report_crash(&self, error: &str) {
+        if !self.session.enlisted_tags.lock().is_empty() {
+            self.session
+                .heartbeat
+                .crash
+                .get_or_init(|| format!("it raised {error}"));
+        }
+    }
+
     /// Records that this session claims tasks by these tags, so that people hear about it if it's lost.
     pub(crate) async fn enlist(&self, tags: &[String]) -> Result<()> {
         let mut request = SendHeartbeat::default();

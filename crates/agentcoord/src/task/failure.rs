@@ -36,7 +36,14 @@ pub(crate) enum RetryPolicy {
 pub struct Failure {
     reason: String,
     policy: RetryPolicy,
-    /// The IDs of the failed calls, denied approvals and failed subtasks that it comes from.
+    // Boxed, or clippy would warn programs that this error is too large to return.
+    source: Box<Source>,
+}
+
+/// Where a failure comes from.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Source {
+    /// The IDs of the failed calls, denied approvals and failed subtasks.
     causes: Vec<String>,
     location: Option<String>,
 }
@@ -53,8 +60,7 @@ impl Failure {
         Self {
             reason: sanitize_reason(&format!("{reason:#}")),
             policy,
-            causes: Vec::new(),
-            location: None,
+            source: Box::default(),
         }
     }
 
@@ -90,29 +96,31 @@ impl Failure {
     /// `Failure::snooze(delay, "rate limited").caused_by(error)`.
     #[must_use]
     pub fn caused_by(self, error: impl IntoFailure) -> Self {
-        self.with_cause_ids(error.into_failure().causes)
+        self.with_cause_ids(error.into_failure().source.causes)
     }
 
     /// Like [`Failure::caused_by`], given the IDs of the calls, approvals or subtasks.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_cause_ids(self, causes: Vec<String>) -> Self {
-        Self { causes, ..self }
+    pub fn with_cause_ids(mut self, causes: Vec<String>) -> Self {
+        self.source.causes = causes;
+        self
     }
 
     /// Sets the file and line that the error comes from.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_location(self, location: Option<String>) -> Self {
-        Self { location, ..self }
+    pub fn with_location(mut self, location: Option<String>) -> Self {
+        self.source.location = location;
+        self
     }
 
     pub(crate) fn location(&self) -> Option<&str> {
-        self.location.as_deref()
+        self.source.location.as_deref()
     }
 
     pub(crate) fn causes(&self) -> &[String] {
-        &self.causes
+        &self.source.causes
     }
 
     pub(crate) fn wait(wait: StepWait<'_>) -> Self {
@@ -136,7 +144,7 @@ impl Failure {
             }
             if let Some(FailureCause(failure)) = cause.downcast_ref() {
                 policy = failure.policy.clone();
-                causes.clone_from(&failure.causes);
+                causes.clone_from(&failure.source.causes);
             }
             source = cause.source();
         }

@@ -23,7 +23,7 @@ use crate::process::Signals;
 #[group(skip)]
 pub(crate) struct Args {
     /// Task ID, unique prefix or label
-    #[arg(required_unless_present_any = ["tags", "error"])]
+    #[arg(required_unless_present_any = ["tags", "error", "like"])]
     id: Option<String>,
     /// Cancel the failed and dead tasks whose error contains this text, in which `*` matches anything
     #[arg(long, value_name = "TEXT", value_parser = bulk::parse_filter, allow_hyphen_values = true, conflicts_with = "id")]
@@ -31,7 +31,10 @@ pub(crate) struct Args {
     /// Cancel the tasks with this tag, including unfinished ones unless you add --error; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG", value_parser = bulk::parse_filter, conflicts_with = "id")]
     tags: Vec<String>,
-    /// Don't ask before cancelling the tasks that --error or --tag selects
+    /// Cancel every task that has failed in the same way as this one
+    #[arg(long, value_name = "ID", conflicts_with = "id")]
+    like: Option<String>,
+    /// Don't ask before cancelling the tasks that --error, --like or --tag selects
     #[arg(long, short)]
     yes: bool,
     /// Why you're cancelling the task
@@ -39,7 +42,7 @@ pub(crate) struct Args {
     reason: Option<String>,
     /// If a team has finished the task, also revert it and its follow-ups on the run's branch
     /// (people only)
-    #[arg(long, conflicts_with_all = ["tags", "error"])]
+    #[arg(long, conflicts_with_all = ["tags", "error", "like"])]
     revert: bool,
 }
 
@@ -98,13 +101,14 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
 
 async fn cancel_several(context: &Context, args: Args) -> Result<Fact, CliError> {
     let mut statuses = bulk::FAILED_STATUSES.to_vec();
-    if args.error.is_none() {
+    if args.error.is_none() && args.like.is_none() {
         statuses.extend(TaskStatus::ALL.into_iter().filter(|status| !status.is_final()));
     }
     let selection = Selection {
         statuses,
         tags: args.tags,
         error: args.error,
+        cause: bulk::find_cause(context, args.like.as_deref()).await?,
     };
     let tasks = selection.list(context).await?;
     if !args.yes {

@@ -33,7 +33,7 @@ You can also retry a task that's blocked because one of its dependencies was del
 dependency.")]
 pub(crate) struct Args {
     /// Task IDs, unique prefixes or labels
-    #[arg(value_name = "ID", required_unless_present_any = ["dead", "tags", "error"])]
+    #[arg(value_name = "ID", required_unless_present_any = ["dead", "tags", "error", "like"])]
     ids: Vec<String>,
     /// Retry every dead task: those that ran out of attempts or lost too many workers
     #[arg(long, conflicts_with = "ids")]
@@ -41,7 +41,10 @@ pub(crate) struct Args {
     /// Retry the failed and dead tasks whose error contains this text, in which `*` matches anything
     #[arg(long, value_name = "TEXT", value_parser = bulk::parse_filter, allow_hyphen_values = true, conflicts_with = "ids")]
     error: Option<String>,
-    /// Don't ask before retrying the tasks that --error or --tag selects
+    /// Retry every task that has failed in the same way as this one
+    #[arg(long, value_name = "ID", conflicts_with = "ids")]
+    like: Option<String>,
+    /// Don't ask before retrying the tasks that --error, --like or --tag selects
     #[arg(long, short)]
     yes: bool,
     /// Retry the failed and dead tasks with this tag, unless a person rejected them; repeat to match any of several
@@ -116,7 +119,7 @@ async fn retry_one(context: &Context, actor: &Actor, id: &str, args: &Args) -> R
 /// Retries the selected tasks, or the ones that were named. A task that can't be retried doesn't stop the others.
 async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<View, CliError> {
     // Scripts rely on `--dead` not asking, with or without `--tag`.
-    let is_bulk = args.ids.is_empty() && (args.error.is_some() || !args.dead);
+    let is_bulk = args.ids.is_empty() && (args.error.is_some() || args.like.is_some() || !args.dead);
     let selection = Selection {
         statuses: if args.dead {
             vec![TaskStatus::Dead]
@@ -125,6 +128,7 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
         },
         tags: args.tags,
         error: args.error,
+        cause: bulk::find_cause(context, args.like.as_deref()).await?,
     };
     let mut keys = if args.ids.is_empty() {
         choose_tasks(context, &selection, args.yes || !is_bulk).await?

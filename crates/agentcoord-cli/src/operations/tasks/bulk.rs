@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::slice;
 
-use agentcoord::attention::error_matches;
+use agentcoord::attention::{error_matches, identify_cause};
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 use agentcoord::task_state::TaskState;
@@ -11,6 +11,7 @@ use agentcoord::task_state::TaskState;
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::operations::tasks::lookup::find_task;
 use crate::output::text::count;
 
 pub(crate) const FAILED_STATUSES: [TaskStatus; 2] = [TaskStatus::Failed, TaskStatus::Dead];
@@ -20,6 +21,7 @@ pub(crate) struct Selection {
     pub(crate) statuses: Vec<TaskStatus>,
     pub(crate) tags: Vec<String>,
     pub(crate) error: Option<String>,
+    pub(crate) cause: Option<String>,
 }
 
 /// Refuses a blank filter, which usually comes from an unset variable, and would select everything.
@@ -35,17 +37,37 @@ pub(crate) fn has_error(task: &TaskRecord, pattern: Option<&str>) -> bool {
     pattern.is_none_or(|pattern| task.error.as_ref().is_some_and(|error| error_matches(error, pattern)))
 }
 
+/// Returns the cause of the failure of the task that `--like` names.
+pub(crate) async fn find_cause(context: &Context, like: Option<&str>) -> Result<Option<String>, CliError> {
+    let Some(id) = like else { return Ok(None) };
+    let task = find_task(context, id).await?.task;
+    match &task.error {
+        Some(error) if FAILED_STATUSES.contains(&task.status) => Ok(Some(identify_cause(error))),
+        _ => {
+            let message = format!(
+                "--like needs a failed or dead task, but {} is {}",
+                task.key,
+                TaskState::of(&task).word()
+            );
+            Err(CliError::invalid(message).next("list the current failures", "agentcoord inbox"))
+        }
+    }
+}
+
 impl Selection {
     pub(crate) fn dead(tags: Vec<String>) -> Self {
         Self {
             statuses: vec![TaskStatus::Dead],
             tags,
             error: None,
+            cause: None,
         }
     }
 
     fn matches(&self, task: &TaskRecord) -> bool {
-        self.statuses.contains(&task.status) && has_error(task, self.error.as_deref())
+        self.statuses.contains(&task.status)
+            && has_error(task, self.error.as_deref())
+            && (self.cause.is_none() || self.cause == task.error.as_deref().map(identify_cause))
     }
 
     pub(crate) async fn list(&self, context: &Context) -> Result<Vec<Task>, CliError> {
@@ -95,7 +117,15 @@ pub(crate) fn confirm(context: &Context, verb: &str, tasks: &[Task]) -> Result<(
         .iter()
         .map(|(state, number)| format!("{number} {}", state.word()))
         .collect();
-    let action = format!("{verb} {} ({})", count(tasks.len() as u64, "task"), states.join(", "));
+    let mut action = format!("{verb} {} ({})", count(tasks.len() as u64, "task"), states.join(", "));
+
+    let causes: HashSet<String> = tasks
+        .iter()
+        .filter_map(|task| task.error.as_deref().map(identify_cause))
+        .collect();
+    if causes.len() > 1 {
+        action += &format!(" with {} different errors", causes.len());
+    }
 
     let mut error = match input::confirm(context, &format!("This will {action}. Continue?"))? {
         Some(true) => return Ok(()),

@@ -89,7 +89,7 @@ fn advise(need: &NeedView) -> String {
         (NeedKind::Stuck, _) => {
             format!("agentcoord agents tell {id} TEXT, agents leave {id}, or agents evict {id} --kill -m WHY")
         }
-        (NeedKind::Silent, _) => format!("agentcoord agents evict {id} --kill -m WHY"),
+        (NeedKind::Silent, _) => format!("agentcoord agents evict {id} --kill -m WHY, then restart it"),
         (NeedKind::BlockingTask, _) => format!("agentcoord tasks retry {id}, or cancel the tasks that depend on it"),
         (NeedKind::OrphanedTask, _) => {
             format!("agentcoord tasks retry {id} to run it without the deleted task, or tasks cancel {id}")
@@ -124,7 +124,7 @@ fn describe_full_redis() -> IncidentRow {
         id: "redis-full".to_owned(),
         label: "full",
         subject: "Redis".to_owned(),
-        what: "it's out of memory, and refuses new work".to_owned(),
+        what: "it's out of memory".to_owned(),
         since: None,
         // Pruning would also delete the failed tasks that other rows say to retry.
         advice: "raise its `maxmemory`; `agentcoord doctor` has other options".to_owned(),
@@ -231,7 +231,7 @@ fn describe_group(group: &FailureGroup, blocked: usize) -> IncidentRow {
         subject: count(group.tasks.len() as u64, "task"),
         what,
         since: group.tasks.last().map(|(_, at)| Stamp(*at)),
-        advice: format!("agentcoord tasks retry --error {}", shell_quote(&group.pattern)),
+        advice: format!("agentcoord tasks retry --like {}", group.tasks[0].0),
         topic: Topic::Failures(group.clone()),
     }
 }

@@ -103,7 +103,13 @@ impl<'a> RepositoryWatcher<'a> {
             };
             match &row.topic {
                 _ if !is_new => {}
-                Topic::One(view) => channel.send(compose_notice(context, find_need(view), view, self.disclosure)),
+                Topic::One(view) => channel.send(compose_notice(
+                    context,
+                    find_need(view),
+                    view,
+                    Some(&row.advice),
+                    self.disclosure,
+                )),
                 _ => channel.send(compose_summary(context, row)),
             }
         }
@@ -126,7 +132,7 @@ impl<'a> RepositoryWatcher<'a> {
                         result => result?,
                     }
                 }
-                need => compose_notice(context, need, view, self.disclosure),
+                need => compose_notice(context, need, view, None, self.disclosure),
             };
             tracing::debug!(kind = ?view.kind, id = view.id, "sending a notification");
             channel.send(message);
@@ -162,7 +168,13 @@ fn compose_summary(context: &Context, row: &IncidentRow) -> Message {
 }
 
 /// Writes the message for a need other than an approval.
-fn compose_notice(context: &Context, need: Option<&Need>, view: &NeedView, disclosure: Disclosure) -> Message {
+fn compose_notice(
+    context: &Context,
+    need: Option<&Need>,
+    view: &NeedView,
+    advice: Option<&str>,
+    disclosure: Disclosure,
+) -> Message {
     let kind = view.kind;
     let subject = match need.map(|need| &need.reason) {
         Some(Reason::FailedTask(task) | Reason::BlockingTask(task)) => &task.title,
@@ -176,6 +188,12 @@ fn compose_notice(context: &Context, need: Option<&Need>, view: &NeedView, discl
         Some(redacted) if disclosure == Disclosure::Redacted => redacted.to_owned(),
         _ => view.description.clone(),
     };
+    if let Some(step) = &view.step {
+        body += &format!(" (step: {step})");
+    }
+    if let Some(advice) = advice {
+        body += &format!("\nWhat to do: {advice}");
+    }
     if let Some(location) = &view.location {
         body += &format!("\n{location}");
     }
