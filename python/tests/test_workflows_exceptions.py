@@ -1,5 +1,6 @@
 """A replay raises an exception that the handler can't tell from the original."""
 
+import gc
 import json
 import subprocess
 import sys
@@ -18,6 +19,7 @@ import pytest
 import requests
 from agentcoord import CoordinationClient, Denied, Snooze
 from agentcoord._failures.rebuilding import CannotRebuild, rebuild
+from agentcoord._failures.saving import save
 from journeys import finish
 
 KEY = "testkey-5f1c9a7be2d04c68"
@@ -77,6 +79,10 @@ class Declined(Exception):
         self.amount, self.status, self.lock = amount, HTTPStatus.PAYMENT_REQUIRED, threading.Lock()
 
 
+# Pydantic AI's HTTP errors take the name of a base class like this.
+DeclinedForNow = type("Declined", (Declined, TimeoutError), {})
+
+
 def throw(error):
     raise error
 
@@ -100,6 +106,7 @@ CASES = {
     "unicode": (lambda _: b"\xff".decode(), lambda error: (error.object, error.start)),
     "process": (lambda _: subprocess.check_output(["false"]), lambda error: (error.returncode, error.output)),
     "custom": (lambda _: throw(Declined(amount=Decimal("1.10"))), lambda error: (error.amount, error.status.phrase)),
+    "namesake": (lambda _: throw(DeclinedForNow(amount=1)), lambda error: error.amount),
     "snooze": (lambda _: throw(Snooze(3, "busy")), lambda error: error.delay),
 }
 if sys.version_info >= (3, 11):
@@ -175,6 +182,24 @@ def test_a_failure_that_cannot_be_rebuilt_is_repeated_or_refused(coord, missing,
         assert (task.status, len(calls)) == ("failed", 1) and "inside the step" in task.error
     else:
         assert (task.status, task.attempt, len(calls)) == ("completed", 1, 2) and "runs again" in task.warnings[0]
+
+
+def test_a_class_that_is_gone_is_not_replaced_by_its_namesake():
+    saved = save(type("Declined", (Exception,), {})(), is_brief=False)
+    gc.collect()
+    with pytest.raises(CannotRebuild):
+        rebuild(saved, pytest.fail)
+
+
+def test_a_replayed_exception_can_be_saved_again():
+    class Busy(Exception):
+        def __str__(self):
+            return f"locked: {self.args[0].locked()}"
+
+    error = Busy(threading.Lock())
+    for _ in range(3):
+        error = rebuild(save(error, is_brief=False), pytest.fail)
+        assert isinstance(error, Busy) and str(error) == "locked: False"
 
 
 def test_a_withheld_header_does_not_read_as_absent(coord, url):

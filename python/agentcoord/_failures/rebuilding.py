@@ -14,6 +14,7 @@ from enum import Enum
 from types import BuiltinFunctionType
 from typing import Any, NoReturn, cast
 
+from .classes import create_stand_in, find_class
 from .saving import HEADER_CLASS, RESPONSE_CLASSES, TEXT_CLASSES, VALIDATION_CLASS, identify
 from .unsaved import Unsaved
 
@@ -32,7 +33,7 @@ def rebuild(text: str, on_missing: Callable[[str], NoReturn]) -> BaseException:
 
     decoder = _Decoder()
     try:
-        error = decoder.decode_exception(_find_class(*parts[0]), parts[1])
+        error = decoder.decode_exception(_require_class(parts[0]), parts[1])
     except CannotRebuild:
         raise
     except Exception as problem:
@@ -72,7 +73,7 @@ class _Decoder:
             case [kind, items]:
                 return _COLLECTIONS[kind](self._decode(item, place) for item in items)
             case [kind, name, content]:
-                return self._decode_instance(kind, _find_class(*name), content, place)
+                return self._decode_instance(kind, _require_class(name), content, place)
         return self._unsaved(place)
 
     def _decode_instance(self, kind: str, cls: Any, content: Any, place: str) -> object:
@@ -131,8 +132,7 @@ class _Decoder:
                 return error
 
         # Its text depends on something that wasn't saved.
-        members = {"__module__": cls.__module__, "__qualname__": cls.__qualname__, "__str__": lambda _: saved["text"]}
-        return self._create_exception(type(cls.__name__, (cls,), members), saved)
+        return self._create_exception(create_stand_in(cls, saved["text"]), saved)
 
     def _create_exception(self, cls: Any, saved: dict[str, Any]) -> BaseException:
         def decode(name: str, value: object) -> Any:
@@ -173,24 +173,8 @@ def _create_validation_error(cls: Any, title: str, details: list[dict[str, Any]]
     return cls.from_exception_data(title, [to_line(detail, True) for detail in details])
 
 
-def _find_class(module: str, name: str) -> type:
-    """Finds a class that the program has already loaded."""
-    found: object = sys.modules.get(module)
-    for part in name.split("."):
-        # `getattr` could make a lazy module import something.
-        found = getattr(found, "__dict__", {}).get(part)
-    if isinstance(found, type):
-        return found
-
-    # A function may have created it, as in botocore. If it has created several, we can't tell which will be caught.
-    matches: set[type] = set()
-    pending: list[type] = [BaseException]
-    while pending:
-        cls = pending.pop()
-        if (cls.__module__, cls.__qualname__) == (module, name):
-            matches.add(cls)
-        else:
-            pending += type.__subclasses__(cls)
-    if len(matches) != 1:
-        raise CannotRebuild(f"`{module}.{name}` isn't defined at the top level of a module that has been imported")
-    return matches.pop()
+def _require_class(name: list[str]) -> type:
+    cls = find_class(name)
+    if cls is None:
+        raise CannotRebuild(f"`{name[0]}.{name[1]}` isn't defined at the top level of a module that has been imported")
+    return cls

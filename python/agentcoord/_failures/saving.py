@@ -15,6 +15,7 @@ from typing import Any
 
 from .._json import ExactFloat
 from .causes import MARK, group_members
+from .classes import name_class
 from .credentials import find_credentials, names_credential, redact
 
 # The classes that are saved as `str(value)`, by package and name.
@@ -77,7 +78,6 @@ class _Encoder:
     def _encode_by_type(self, value: Any) -> object:
         # `isinstance` would count as a use of an `Unsaved`.
         kind = type(value)
-        name = [kind.__module__, kind.__qualname__]
 
         if value is None or kind in (bool, int, float, ExactFloat):
             return value
@@ -91,6 +91,8 @@ class _Encoder:
             return ["dict", [[self.encode(key), self._encode_field(key, item)] for key, item in value.items()]]
         if kind is timedelta:
             return ["timedelta", value.total_seconds()]
+
+        name = name_class(kind)
         if issubclass(kind, Enum):
             return ["enum", name, self.encode(value.value)]
         if issubclass(kind, BaseException):

@@ -1,0 +1,52 @@
+"""Names a class, so that another process can find it among the ones that it has already loaded."""
+
+from __future__ import annotations
+
+import sys
+
+# The attribute that marks a subclass whose only purpose is to restore an exception's text.
+_STAND_IN = "_agentcoord_stand_in"
+
+
+def name_class(cls: type) -> list[str]:
+    """Returns a class's module and name. If those don't lead back to it, they're followed by its ancestors."""
+    if _STAND_IN in vars(cls):
+        cls = cls.__bases__[0]
+
+    name = [cls.__module__, cls.__qualname__]
+    if _look_up(*name) is cls:
+        return name
+    return name + [f"{base.__module__}.{base.__qualname__}" for base in cls.__mro__[1:]]
+
+
+def find_class(name: list[str]) -> type | None:
+    """Returns the class that `name_class` gives this name, if there's exactly one."""
+    module, qualname, *ancestors = name
+    if not ancestors:
+        return _look_up(module, qualname)
+
+    # A function may have created it, as in botocore, or it may have taken another's name, as in Pydantic AI.
+    matches: set[type] = set()
+    pending: list[type] = [BaseException]
+    while pending:
+        cls = pending.pop()
+        if cls.__qualname__ == qualname and _STAND_IN not in vars(cls) and name_class(cls) == name:
+            matches.add(cls)
+        pending += type.__subclasses__(cls)
+
+    # If there are several, we can't tell which will be caught.
+    return matches.pop() if len(matches) == 1 else None
+
+
+def create_stand_in(cls: type, text: str) -> type:
+    """Returns a subclass that passes for `cls`, and always has this text."""
+    members = {"__module__": cls.__module__, "__qualname__": cls.__qualname__, "__str__": lambda _: text}
+    return type(cls.__name__, (cls,), {**members, _STAND_IN: True})
+
+
+def _look_up(module: str, qualname: str) -> type | None:
+    found: object = sys.modules.get(module)
+    for part in qualname.split("."):
+        # `getattr` could make a lazy module import something.
+        found = getattr(found, "__dict__", {}).get(part)
+    return found if isinstance(found, type) else None
