@@ -7,6 +7,7 @@ from pathlib import Path
 
 import agentcoord
 import pytest
+from agentcoord import testing
 
 ROOT = Path(__file__).parents[2]
 PAGE = ROOT / "docs/reference/python.md"
@@ -15,7 +16,8 @@ PACKAGE = ROOT / "python/agentcoord"
 INTRODUCTION = """\
 # Python reference
 
-Everything here can be imported from `agentcoord`. For asyncio, use the classes in `agentcoord.aio`, and await every
+Everything here can be imported from `agentcoord`, apart from `agentcoord.testing.WorkflowTest`. For asyncio, use
+`agentcoord.testing.AsyncWorkflowTest` and the classes in `agentcoord.aio`, and await every
 method except `locks`, `semaphore`, `watch_task`, `payload_as` and `EventStream.close`. `FileLock` is another name for
 `Lock`. The [guide](../guides/python.md) has examples.
 
@@ -29,6 +31,7 @@ SECTIONS = {
     "Views": ["_sync/views.py"],
     "Records": ["records.py", "_native.pyi"],
     "Exceptions": ["errors.py"],
+    "Testing": ["_sync/testing.py"],
 }
 
 
@@ -96,6 +99,7 @@ def describe(cls):
 
 def test_the_reference_describes_every_public_class():
     missing = {name for name in agentcoord.__all__ if inspect.isclass(getattr(agentcoord, name))} - {"FileLock"}
+    missing |= set(testing.__all__) - {"AsyncWorkflowTest"}
     parts = []
     for title, files in SECTIONS.items():
         parts.append(f"## {title}")

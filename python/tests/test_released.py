@@ -9,7 +9,7 @@ from pathlib import Path
 
 import agentcoord
 import pytest
-from agentcoord import aio, errors
+from agentcoord import aio, errors, testing
 
 COMPAT = Path(__file__).parents[2] / "compat"
 PROGRAMS = sorted((COMPAT / "python").glob("*.py"))
@@ -25,7 +25,7 @@ def test_program_of_a_user_works(program: Path, home: Path, monkeypatch: pytest.
 def names() -> set[str]:
     """Returns all public names of the package, with the parameters of functions and the fields of exceptions."""
     found = set()
-    for module in (agentcoord, aio, errors):
+    for module in (agentcoord, aio, errors, testing):
         for name, item in vars(module).items():
             if not inspect.isclass(item) or not item.__module__.startswith("agentcoord"):
                 continue

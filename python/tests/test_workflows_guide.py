@@ -141,6 +141,10 @@ def test_a_quote_keeps_its_integer_keys(coord):
     assert finish(coord, quote, coord.create_task("quote", payload=Order(7))).result == 1.5
 
 
+def test_the_unit_test_passes(home):
+    load("test_notes_are_returned_after_three_quiet_days", collect_notes=load("collect_notes"), timedelta=timedelta)()
+
+
 def test_callers_share_one_quota(coord):
     wait_for_quota = load("wait_for_quota")
     with CoordinationClient.session("heron") as other, ThreadPoolExecutor(6) as pool:

@@ -136,7 +136,7 @@ class WorkflowMethods:
         return _json.decode(self._receive(name, timeout))
 
     def receive_as(self, cls: TypeForm[T], name: str, timeout: Timeout = None) -> T:
-        """Like `receive`, but reads the message as `cls`. One that doesn't fit raises `InvalidInput`, and is used up."""
+        """Like `receive`, but reads the message as `cls`. One that doesn't fit raises `InvalidInput` and is used up."""
         from .._typed.decoding import check_type
 
         check_type(cls)
