@@ -25,9 +25,9 @@ def free_port() -> int:
         return port
 
 
-def start_redis(directory: Path) -> tuple[subprocess.Popen[str], int]:
+def start_redis(directory: Path, port: int | None = None) -> tuple[subprocess.Popen[str], int]:
     """Starts a private Redis server, and returns it with its port when it is ready."""
-    port = free_port()
+    port = port or free_port()
     options = ["--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir", str(directory)]
     # Without a log, every program would warn that the server can lose its data.
     options += ["--appendonly", "yes", "--appendfsync", "no"]
