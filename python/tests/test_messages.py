@@ -133,6 +133,22 @@ def test_a_retry_gets_the_same_messages(coord, options):
     assert (task.result, task.unread_messages) == (["a", "b"], ["c"])
 
 
+def test_a_forgotten_message_comes_back_even_if_a_later_one_stays_read(coord):
+    def give_up(task):
+        raise Fatal(str(receive_two(task)))
+
+    # A deploy adds `first` while the task is already waiting for `second`.
+    task_id = coord.create_task("chat")
+    run_once(coord, lambda task: task.receive("second"))
+    for message in "abc":
+        coord.send_to_task(task_id, message)
+    finish(coord, give_up, task_id)
+
+    coord.redrive_task(task_id, from_step="first")
+    assert coord.tasks.get(task_id).unread_messages == ["a", "c"]
+    assert finish(coord, receive_two, task_id).result == ["a", "b"]
+
+
 def test_a_finished_task_refuses_messages_but_remembers_their_keys(coord):
     task_id, other = coord.create_tasks(["chat", "another"])
     assert coord.send_to_task(task_id, "hello", key="hook-1")

@@ -98,8 +98,15 @@ impl Store {
         if self.get::<KeyRecord>(&KeyKind::Mailbox.key(task)).await?.is_none() {
             return Ok(Vec::new());
         }
-        let read = SavedStep::count_read_messages(&self.saved_steps(task).await?);
-        self.task_messages(task, read, usize::MAX).await
+        let read = SavedStep::list_read_messages(&self.saved_steps(task).await?);
+        let mut first = 1;
+        while read.contains(&first) {
+            first += 1;
+        }
+
+        let messages = self.task_messages(task, first - 1, usize::MAX).await?;
+        let unread = (first..).zip(messages).filter(|(number, _)| !read.contains(number));
+        Ok(unread.map(|(_, message)| message).collect())
     }
 
     #[boxed]

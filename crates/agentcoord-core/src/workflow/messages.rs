@@ -1,10 +1,12 @@
 //! Messages to a task.
 //!
-//! They're numbered from 1, and reading one doesn't change it. A task's saved steps say how far it has read, so a crash
+//! They're numbered from 1, and reading one doesn't change it. A task's saved steps say which it has read, so a crash
 //! can't separate taking a message from saving it, and a task that forgets its steps gets its messages again.
 //!
 //! A release can't read a new kind of step. So a wait for a message is stored as a sleep whose `total` is the message's
 //! number, and ends early once that exists. Its value is a list with the message, or an empty one after a timeout.
+
+use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
 
@@ -126,10 +128,10 @@ impl SavedStep {
             .filter(|json| !json.is_empty())
     }
 
-    /// Returns how many messages a task with these steps has read.
+    /// Returns the numbers of the messages that a task with these steps has read.
     #[must_use]
-    pub fn count_read_messages(steps: &[Self]) -> u32 {
+    pub fn list_read_messages(steps: &[Self]) -> HashSet<u32> {
         let received = steps.iter().filter(|step| step.message().is_some());
-        received.map(|step| step.total).max().unwrap_or(0)
+        received.map(|step| step.total).collect()
     }
 }

@@ -112,7 +112,7 @@ impl Task {
 
         let client = self.patient_client();
         let saved = self.prepare_wait(call).await?;
-        let number = self.run().history().read_messages() + 1;
+        let number = self.run().history().first_unread_message();
         let request = SaveStep {
             total: number,
             ..self.save_request(call)
@@ -151,7 +151,8 @@ impl Task {
         client
             .run(request.with_value(format!("[{}]", message.as_deref().unwrap_or_default())))
             .await?;
-        self.run().history().record_answer(call.name(), message.is_some());
+        let taken = message.is_some().then_some(number);
+        self.run().history().record_answer(call.name(), taken);
         Ok(message)
     }
 

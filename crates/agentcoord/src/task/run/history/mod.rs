@@ -26,7 +26,8 @@ pub(in crate::task) struct History {
     denied: HashSet<String>,
     /// The waits that have ended with a message, or for lack of one.
     answered: HashSet<String>,
-    read_messages: u32,
+    /// The numbers of the messages that those have taken. `--from-step` can leave gaps.
+    read_messages: HashSet<u32>,
     /// How often this run has changed the log, and how many of those changes have been stored.
     changes: u64,
     stored_changes: u64,
@@ -59,7 +60,7 @@ impl History {
                 .filter(|step| step.is_receive() && step.value.is_some())
                 .map(|step| step.name.clone())
                 .collect(),
-            read_messages: SavedStep::count_read_messages(steps),
+            read_messages: SavedStep::list_read_messages(steps),
             ..Self::default()
         })
     }
@@ -139,13 +140,17 @@ impl History {
         }
     }
 
-    pub(in crate::task) fn read_messages(&self) -> u32 {
-        self.read_messages
+    pub(in crate::task) fn first_unread_message(&self) -> u32 {
+        let mut number = 1;
+        while self.read_messages.contains(&number) {
+            number += 1;
+        }
+        number
     }
 
-    pub(in crate::task) fn record_answer(&mut self, name: &str, has_message: bool) {
+    pub(in crate::task) fn record_answer(&mut self, name: &str, message_number: Option<u32>) {
         self.answered.insert(name.to_owned());
-        self.read_messages += u32::from(has_message);
+        self.read_messages.extend(message_number);
     }
 
     pub(in crate::task) fn subtask_list(&self, name: &str) -> Option<String> {
