@@ -118,6 +118,16 @@ def test_a_timeout_that_escapes_is_fatal_and_a_retry_waits_again(coord):
     assert finish(coord, handle, task.id).result == "hello"
 
 
+def test_retrying_a_cancelled_task_starts_its_timeout_again(coord):
+    task_id = coord.create_task("chat")
+    run_once(coord, lambda task: task.receive("reply", timeout=3600))
+    coord.cancel_task(task_id)
+    coord.redrive_task(task_id)
+
+    run_once(coord, lambda task: task.receive("reply", timeout=0))
+    assert coord.tasks.get(task_id).status == "failed"
+
+
 @pytest.mark.parametrize("options", [{}, {"from_start": True}, {"from_step": "second"}])
 def test_a_retry_gets_the_same_messages(coord, options):
     def give_up(task):

@@ -120,7 +120,7 @@ impl Task {
 
         let until = match saved {
             Some(saved) if saved.value.is_some() && saved.retried_at.is_none() => return Ok(None),
-            Some(saved) if saved.value.is_none() && saved.total == number => saved.until,
+            Some(saved) if saved.total == number && saved.retried_at.is_none() => saved.until,
             // It's new, or a retry has reopened it, or a wait that a deploy has added has taken its message.
             _ => {
                 client
