@@ -1,5 +1,6 @@
 """A task receives each of its messages once, in order."""
 
+import asyncio
 import json
 import os
 import random
@@ -71,6 +72,21 @@ def test_a_wait_blocks_outside_a_worker(coord):
         coord.send_to_task(task_id, "yours")
         assert reply.result() == "yours"
     task.complete()
+
+
+@async_test
+async def test_a_receive_cannot_follow_one_that_was_cancelled(workspace):
+    async with aio.CoordinationClient.session("amber") as coord:
+        task_id = await coord.create_task("chat")
+        task = await coord.claim_task()
+        waiting = asyncio.create_task(task.receive("first"))
+        while not await coord.tasks.steps(task_id):
+            pass
+        waiting.cancel()
+        await asyncio.wait([waiting])
+
+        with pytest.raises(Fatal, match="`first`"):
+            await task.receive("second", timeout=0)
 
 
 @dataclass

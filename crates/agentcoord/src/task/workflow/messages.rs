@@ -112,6 +112,17 @@ impl Task {
 
         let client = self.patient_client();
         let saved = self.prepare_wait(call).await?;
+        if saved.is_some_and(|saved| saved.value.is_some() && saved.retried_at.is_none()) {
+            return Ok(None);
+        }
+
+        let abandoned = self.run().history().begin_receive(call.name());
+        if let Some(abandoned) = abandoned {
+            return Err(call.fail_task(format!(
+                "`{abandoned}` was cancelled, and may have taken a message; use the timeout of `receive` instead"
+            )));
+        }
+
         let number = self.run().history().first_unread_message();
         let request = SaveStep {
             total: number,
@@ -119,7 +130,6 @@ impl Task {
         };
 
         let until = match saved {
-            Some(saved) if saved.value.is_some() && saved.retried_at.is_none() => return Ok(None),
             Some(saved) if saved.total == number && saved.retried_at.is_none() => saved.until,
             // It's new, or a retry has reopened it, or a wait that a deploy has added has taken its message.
             _ => {

@@ -28,6 +28,8 @@ pub(in crate::task) struct History {
     answered: HashSet<String>,
     /// The numbers of the messages that those have taken. `--from-step` can leave gaps.
     read_messages: HashSet<u32>,
+    /// The wait for a message that this run has begun, and hasn't seen the end of.
+    open_receive: Option<String>,
     /// How often this run has changed the log, and how many of those changes have been stored.
     changes: u64,
     stored_changes: u64,
@@ -148,7 +150,13 @@ impl History {
         number
     }
 
+    /// Records that a wait for a message has begun. Returns an earlier one that the handler has abandoned.
+    pub(in crate::task) fn begin_receive(&mut self, name: &str) -> Option<String> {
+        self.open_receive.replace(name.to_owned())
+    }
+
     pub(in crate::task) fn record_answer(&mut self, name: &str, message_number: Option<u32>) {
+        self.open_receive = None;
         self.answered.insert(name.to_owned());
         self.read_messages.extend(message_number);
     }
