@@ -101,7 +101,7 @@ def test_failed_attempts_are_retried_at_once(failures, status):
         assert (test.task().status, len(service.calls)) == (status, 8)
 
 
-@pytest.mark.parametrize("backoff", [600])
+@pytest.mark.parametrize("backoff", [600, 0.001])
 def test_a_snooze_lasts_even_after_a_failed_attempt(backoff):
     errors = [ConnectionError(), Snooze(2 * DAY)]
 

@@ -18,7 +18,7 @@ pub struct TestDriver {
     client: CoordinationClient,
     /// How many more milliseconds may pass.
     allowance: u64,
-    /// How many failed attempts each task had when its backoff was last cut short.
+    /// How many failed attempts each task had when it was last ready to run.
     failures: HashMap<String, u32>,
 }
 
@@ -54,12 +54,14 @@ impl TestDriver {
             let scheduled = self.list(TaskStatus::Scheduled).await?;
             self.end_backoffs(&scheduled).await?;
 
-            if let Some(task) = self
-                .list(TaskStatus::Pending)
-                .await?
-                .iter()
-                .min_by_key(|task| task.stranded)
-            {
+            // A backoff may have ended by itself, and the task's next snooze mustn't be mistaken for it.
+            let pending = self.list(TaskStatus::Pending).await?;
+            for task in &pending {
+                self.failures
+                    .insert(task.key.clone(), task.failed_attempts.unwrap_or(0));
+            }
+
+            if let Some(task) = pending.iter().min_by_key(|task| task.stranded) {
                 if task.stranded {
                     return Err(refuse(&format!(
                         "give the test the capabilities that task {} requires: {}",
