@@ -24,8 +24,13 @@ def start_worker(client):
     return subprocess.Popen([sys.executable, "-m", "oracle.worker", client], env=environment)
 
 
+def send_twice(coord, task_id, text):
+    assert coord.send_to_task(task_id, text, key=text)
+    assert not coord.send_to_task(task_id, "repeated", key=text)
+
+
 def run_for_real(coord, task_ids):
-    """Votes and replaces dead workers until every task has finished. Returns the number of kills."""
+    """Votes, replies and replaces dead workers until every task has finished. Returns the number of kills."""
     workers = {client: start_worker(client) for client in ("blocking", "asyncio")}
     kills = 0
     try:
@@ -33,6 +38,9 @@ def run_for_real(coord, task_ids):
             while not coord.wait_task(task_id, timeout=0.05).is_finished:
                 for request in coord.approvals.list(status="pending"):
                     coord.approvals.vote(request.id, request.description, by="ada", note="as planned")
+                for task in coord.tasks.list(status="scheduled"):
+                    if task.waiting_for and task.waiting_for.step.startswith("reply"):
+                        send_twice(coord, task.id, task.waiting_for.step)
                 for client, worker in workers.items():
                     if worker.poll() is not None:
                         assert worker.returncode == -signal.SIGKILL
@@ -63,15 +71,18 @@ def test_generated_handlers_behave_as_if_they_ran_straight_through(coord):
         )
         for seed, program in programs.items()
     )
+    for task_id, program in zip(task_ids, programs.values(), strict=True):
+        for text in program["early_messages"]:
+            send_twice(coord, task_id, text)
     kills = run_for_real(coord, task_ids)
 
     wrong = []
     for (seed, model), task in zip(models.items(), map(coord.tasks.get, task_ids), strict=True):
-        expected = (model.status, model.result, count_calls_per_try(model.events))
-        actual = (task.status, task.result, count_calls_per_try(read_events(task.id)))
-        # Every fault of a step passes. This check doesn't rely on the model's rules.
+        expected = (model.status, model.result, model.unread, count_calls_per_try(model.events))
+        actual = (task.status, task.result, task.unread_messages, count_calls_per_try(read_events(task.id)))
+        # Every fault of a step passes. Unless there's a message, this check doesn't rely on the model's rules.
         is_hopeless = model.denials or model.has_failed_subtask or model.count("gave up")
-        must_recover = task.max_attempts > 3 and not is_hopeless
+        must_recover = task.max_attempts > 3 and not is_hopeless and not model.has_kept_escaped_failure
         if actual != expected or (must_recover and task.status != "completed"):
             wrong.append(seed)
             print(f"seed {seed}: {programs[seed]}\nexpected {expected}\n but got {actual}\n{task.error}\n")

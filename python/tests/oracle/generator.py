@@ -21,6 +21,7 @@ class Generator:
             "max_attempts": self.random.choice([3, 12, 12]),
             # The numbers of the opportunities at which the worker is killed. A third crash would be fatal.
             "kills": self.random.sample(range(16), self.random.choice([0, 0, 1, 2])),
+            "early_messages": [self.name("early") for _ in range(self.random.choice([0, 0, 1, 3]))],
         }
 
     def name(self, kind):
@@ -39,7 +40,7 @@ class Generator:
 
     def statement(self, depth):
         choose = self.random.choice
-        kinds = ["step", "step", "step", "loop", "approval", "sleep", "subtasks"]
+        kinds = ["step", "step", "step", "loop", "approval", "sleep", "subtasks", "receive", "receive"]
         kinds += ["timeout", "gather", "tools"] if self.client == "asyncio" else []
         kinds += ["catch", "catch", "catch", "catch", "cleanup"] * (2 - depth)
 
@@ -58,6 +59,9 @@ class Generator:
                 return [kind, self.question()]
             case "sleep":
                 return [kind, self.name(kind)]
+            case "receive":
+                # If the task has to wait, a reply is sent to it, whereas a silence times out.
+                return [kind, self.name(choose(["reply", "reply", "silence"])), choose([True, True, False])]
             case "subtasks":
                 return [kind, self.name(kind), ["works", choose(["works", "works", "fails"])]]
             case "catch":

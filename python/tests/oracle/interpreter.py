@@ -3,7 +3,7 @@
 import asyncio
 import sys
 
-from agentcoord import Denied, Fatal, NewTask, Snooze, Suspended, TaskFailed
+from agentcoord import Denied, Fatal, NewTask, NoMessage, Snooze, Suspended, TaskFailed
 
 FAULTS = {"down": ConnectionError, "missing": KeyError, "snooze": lambda text: Snooze(0.001, text)}
 
@@ -36,7 +36,7 @@ class Handler:
             await self.block(self.program["body"])
         except Exception as error:
             self.world.record("end of try")
-            # A saved snooze followed by a denial would repeat forever.
+            # A saved snooze followed by a denial or a message would repeat forever.
             if self.world.count("end of try") > 30:
                 raise Fatal("endless") from error
             raise
@@ -114,6 +114,16 @@ class Handler:
 
     async def sleep(self, name):
         await self.task.sleep(name, 0.02)
+
+    async def receive(self, name, is_optional):
+        try:
+            self.note(await self.task.receive(name, 0.02 if name.startswith("silence") else None))
+        except NoMessage as error:
+            if not is_optional:
+                self.world.record("gave up")
+                raise
+            self.note(error)
+        self.world.maybe_crash()
 
     async def subtasks(self, name, titles):
         for outcome in await self.task.subtasks(name, [NewTask(title, tags="part") for title in titles]):

@@ -4,7 +4,7 @@ import asyncio
 import inspect
 from dataclasses import dataclass, field
 
-from agentcoord import Denied, Fatal, Snooze, TaskOutcome
+from agentcoord import Denied, Fatal, NoMessage, Snooze, TaskOutcome
 
 from .interpreter import Handler, World
 
@@ -25,6 +25,8 @@ class Model(World):
         super().__init__()
         self.results, self.failures, self.seen = {}, [], []
         self.denials, self.has_failed_subtask = set(), False
+        self.unread, self.received = list(program["early_messages"]), {}
+        self.has_kept_escaped_failure = False
         # How often each step had been called when it timed out, by try. That spares the real run a race with a timer.
         self.timeouts = {}
         self.status, self.result = asyncio.run(self.run(program))
@@ -35,7 +37,7 @@ class Model(World):
             self.seen = []
             try:
                 return "completed", await Handler(self, self, program).run()
-            except (Fatal, Denied):
+            except (Fatal, Denied, NoMessage):
                 return "failed", None
             except Snooze as snooze:
                 self.end_try(snooze)
@@ -53,7 +55,9 @@ class Model(World):
             error = None if isinstance(error, Fatal) else error
 
         forgotten = [one for one in self.failures if not one.followers]
-        if escaped and not self.denials.intersection(escaped.followers):
+        if escaped and self.denials.union(self.received).intersection(escaped.followers):
+            self.has_kept_escaped_failure = True
+        elif escaped:
             neighbors = [one for one in self.failures if one.followers[:1] == escaped.followers[:1]]
             forgotten += [one for one in neighbors if one is escaped or one.is_cancellation]
         self.failures = [one for one in self.failures if one not in forgotten]
@@ -93,6 +97,17 @@ class Model(World):
 
     async def sleep(self, _name, _duration):
         pass
+
+    async def receive(self, name, timeout):
+        self.save(name, None, self.seen)
+        if name not in self.received:
+            if not self.unread and timeout is None:
+                self.unread.append(name)
+            self.received[name] = self.unread.pop(0) if self.unread else None
+
+        if self.received[name] is None:
+            raise NoMessage(f"no message arrived in time for `{name}`")
+        return self.received[name]
 
     async def subtasks(self, name, tasks):
         self.save(name, None, self.seen)
