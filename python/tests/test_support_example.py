@@ -1,0 +1,112 @@
+"""Runs the support example as its README says, and kills it along the way."""
+
+import json
+import subprocess
+import sys
+import threading
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import pytest
+from clients import PATIENCE
+
+COMMAND = [sys.executable, Path(__file__).parents[2] / "examples/support/chat.py"]
+RECEIPT = Path("refunds/1001")
+
+
+@contextmanager
+def chatting(*messages):
+    with subprocess.Popen(COMMAND, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as chat:
+        try:
+            for message in messages:
+                print(message, file=chat.stdin, flush=True)
+            yield chat
+        finally:
+            chat.kill()
+
+
+def expect(chat, text):
+    assert any(text in line for line in chat.stdout)
+
+
+def run_chat(typed):
+    return subprocess.check_output(COMMAND, input=typed, text=True, timeout=PATIENCE)
+
+
+def test_a_chat_continues_after_each_kill(coord, agentcoord, monkeypatch):
+    monkeypatch.delenv("ANTHROPIC_API_KEY", raising=False)
+    with chatting("Hello") as chat:
+        expect(chat, "What's your order number?")
+    with chatting("It's 1001") as chat:
+        expect(chat, "Waiting for a manager")
+    assert not RECEIPT.exists()
+
+    with chatting() as chat:
+        expect(chat, "Waiting for a manager")
+        [request] = coord.approvals.list()
+        agentcoord("approve", request.id, "--by", "manager")
+        expect(chat, "We've refunded")
+
+    # A second refund would bring the receipt back.
+    RECEIPT.unlink()
+    assert run_chat("bye\n").splitlines()[1:] == [
+        "You: Hello",
+        "Agent: I can help with refunds. What's your order number? (Try 1001.)",
+        "You: It's 1001",
+        "Agent: Let me see if we can refund that.",
+        "Agent: We've refunded $24.50 for your teapot. Anything else?",
+        "You: Agent: Thanks for getting in touch.",
+    ]
+    assert not RECEIPT.exists()
+
+    assert "Your chat is saved" in run_chat("")
+    assert len(coord.tasks.list()) == 2
+
+
+class Provider(BaseHTTPRequestHandler):
+    """Asks for a refund, leaves the second request unanswered, and then confirms the refund."""
+
+    def do_POST(self):
+        prompts = self.server.prompts
+        prompts.append(json.loads(self.rfile.read(int(self.headers["content-length"])))["messages"][0]["content"])
+        if len(prompts) == 2:
+            self.server.is_stalled.set()
+            self.rfile.read()  # This returns when the caller is killed.
+            return
+
+        reply = {"text": "I'll ask.", "order_to_refund": 1001} if len(prompts) == 1 else {"text": "It's on its way."}
+        content = [{"type": "text", "text": json.dumps(reply)}]
+        self.send_response(200)
+        self.send_header("content-type", "application/json")
+        self.end_headers()
+        self.wfile.write(json.dumps({"type": "message", "role": "assistant", "content": content}).encode())
+
+
+@pytest.fixture
+def provider(monkeypatch):
+    with ThreadingHTTPServer(("127.0.0.1", 0), Provider) as server:
+        server.prompts = []
+        server.is_stalled = threading.Event()
+        monkeypatch.setenv("ANTHROPIC_BASE_URL", f"http://127.0.0.1:{server.server_port}")
+        monkeypatch.setenv("ANTHROPIC_API_KEY", "test")
+        monkeypatch.setenv("NO_PROXY", "127.0.0.1")
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield server
+        server.shutdown()
+
+
+def test_a_kill_only_repeats_the_model_call_in_flight(coord, agentcoord, provider):
+    with chatting("My teapot leaks") as chat:
+        expect(chat, "Waiting for a manager")
+        [request] = coord.approvals.list()
+        agentcoord("approve", request.id, "--by", "manager")
+        assert provider.is_stalled.wait(PATIENCE)
+
+    RECEIPT.unlink()
+    assert "Agent: It's on its way." in run_chat("bye\n")
+    assert not RECEIPT.exists()
+
+    question = "customer: My teapot leaks"
+    outcome = f"{question}\nagent: I'll ask.\nshop: We've refunded $24.50 for your teapot."
+    assert provider.prompts == [question, outcome, outcome]
