@@ -74,7 +74,7 @@ def test_drill(service, agentcoord):
     [download] = data("tasks", "--tag=crawl")["items"]
     assert re.search("seems hung.*Steps and waits.*resolve.*download", service.page(f"/tasks/{download['id']}"), re.S)
     assert "requeue" in service.page("/?open=crawl")
-    assert "takes tasks tagged crawl".split() in map(str.split, agentcoord("agents", "show", "crawl").splitlines())
+    assert "tasks tagged crawl" in agentcoord("agents", "show", "crawl")
 
     Path("fixed").touch()
     service.redis("config", "set", "maxmemory", "0")

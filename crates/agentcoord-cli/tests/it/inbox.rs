@@ -155,9 +155,12 @@ fn inbox_and_status_list_exactly_the_agents_that_need_a_person() {
     assert_eq!(inbox_rows(&person), expected.map(|row| row.map(str::to_owned)));
 
     let status = person.clone().variable("COLUMNS", "200").run(&["status"]).stdout;
-    let rows: Vec<&str> = status.lines().skip(1).take(4).collect();
-    for (row, [_, agent, text]) in rows.iter().zip(&expected) {
-        assert!(row.contains(agent) && row.contains(text), "{status}");
+    assert!(status.lines().nth(1).unwrap().starts_with("stuck"), "{status}");
+    for [_, agent, text] in expected {
+        assert!(
+            status.lines().any(|row| row.contains(agent) && row.contains(text)),
+            "{status}"
+        );
     }
     assert!(status.contains("running cargo test: Change src/a.rs"), "{status}");
 
@@ -223,7 +226,7 @@ fn task_that_blocks_its_dependents_is_one_inbox_item() {
 }
 
 #[test]
-fn inbox_and_status_say_when_failures_are_left_out() {
+fn group_counts_the_failures_that_json_leaves_out() {
     let repository = Repository::new();
     let person = repository.terminal();
     let plan = repository.root().join("plan.jsonl");
@@ -242,7 +245,7 @@ fn inbox_and_status_say_when_failures_are_left_out() {
 
         let shown = person.run(&[command]).stdout;
         assert!(
-            shown.contains("task 51") && shown.contains("2 older failures not shown"),
+            shown.contains("52 tasks") && !shown.contains("older failure"),
             "{shown}"
         );
     }

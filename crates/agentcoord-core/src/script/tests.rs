@@ -12,6 +12,7 @@ use crate::agent::Register;
 use crate::key_table::KeyKind;
 use crate::op::Verb;
 use crate::table::Table;
+use crate::workflow::SaveStep;
 use crate::{record, time};
 
 /// A deserializer that only records which fields a struct asks for.
@@ -57,8 +58,12 @@ fn list_verbs() -> Vec<(&'static str, Vec<&'static str>)> {
     let mut verbs = with_all_verbs!(list);
 
     // Serde doesn't list the fields of a struct that flattens another.
-    for (_, fields) in verbs.iter_mut().filter(|(name, _)| *name == Register::NAME) {
-        *fields = [field_names::<Register>(), vec!["is_generated", "former_name"]].concat();
+    for (name, fields) in &mut verbs {
+        match *name {
+            Register::NAME => *fields = [field_names::<Register>(), vec!["is_generated", "former_name"]].concat(),
+            SaveStep::NAME => *fields = [field_names::<SaveStep>(), vec!["took"]].concat(),
+            _ => {}
+        }
     }
     verbs
 }

@@ -72,7 +72,7 @@ impl Workflows {
         }
 
         let record: KeyRecord = decode(&image.record, "key").expect("a key record");
-        let has_value = !record.digest.ends_with('/');
+        let has_value = record.digest.split('/').nth(4).is_some_and(|blob| !blob.is_empty());
         if !has_value && let Some(kind) = StepKind::ALL.into_iter().find(|known| known.word() == kind) {
             let name = name.to_owned();
             let targets = record.key.split_terminator(',').map(str::to_owned).collect();

@@ -46,7 +46,7 @@ fn workflows_get_far_enough_to_meet_votes_cancellations_retries_and_pruning() {
     );
     let report = block_on(run).expect("identical backends");
 
-    for verb in ["save", "ask", "spawn", "park", "log", "restart", "redo"] {
+    for verb in ["save", "ask", "spawn", "park", "log", "send", "restart", "redo"] {
         assert!(
             report.verbs[format!("workflow/{verb}").as_str()] >= 10,
             "{verb}: {report:?}"

@@ -40,6 +40,7 @@ pub use reopening_client::ReopeningClient;
 pub use standing::Standing;
 use tempfile::TempDir;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::audit_entry::Entry;
 use crate::connection::Connection;
@@ -378,7 +379,7 @@ impl CoordinationClient {
     }
 
     /// Records that this session claims tasks by these tags, so that people hear about it if it's lost.
-    pub(crate) async fn enlist(&self, tags: &[String]) -> Result<()> {
+    pub(crate) async fn enlist(&self, tags: &[String], wait: Option<u64>) -> Result<()> {
         let mut request = SendHeartbeat::default();
         request.tags = if tags.is_empty() {
             vec![ANY_TAG.to_owned()]
@@ -394,7 +395,12 @@ impl CoordinationClient {
         }
 
         if !request.tags.is_empty() {
-            self.run(request.clone()).await?;
+            // Like the claim that follows, this outlasts an outage for as long as the caller is willing to wait.
+            let deadline = wait.map(|wait| Instant::now() + Duration::from_millis(wait));
+            self.connection
+                .waiting_until(deadline)
+                .run(self.actor(), request.clone())
+                .await?;
             self.session.enlisted_tags.lock().extend(request.tags);
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! Creating, changing and claiming the tasks in the queue.
 
 use std::future::IntoFuture;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::op::Verb;
@@ -294,11 +294,13 @@ impl<'a> IntoFuture for ClaimBuilder<'a> {
 }
 
 #[boxed]
-pub(crate) async fn claim(client: &CoordinationClient, request: ClaimTask) -> Result<Option<Task>> {
+pub(crate) async fn claim(client: &CoordinationClient, mut request: ClaimTask) -> Result<Option<Task>> {
     let _call = client.begin_call();
     if request.id.is_none() {
         request.validate()?;
-        client.enlist(&request.tags).await?;
+        let started = Instant::now();
+        client.enlist(&request.tags, request.wait).await?;
+        request.wait = request.wait.map(|wait| wait.saturating_sub(millis(started.elapsed())));
     }
 
     match client.connection().claim(client.actor(), request).await? {

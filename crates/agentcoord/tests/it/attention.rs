@@ -118,7 +118,7 @@ async fn hung_agent_names_the_agents_waiting_for_its_locks() {
     };
 
     let silent = |doing: &str, path: &str, waiters: Vec<String>| {
-        Reason::Silent(HungAgent {
+        Reason::Stuck(HungAgent {
             tasks: Vec::new(),
             doing: Some(doing.to_owned()),
             locks: vec![LockPath::parse(path).unwrap()],
@@ -140,7 +140,7 @@ async fn agent_waiting_for_an_answer_is_not_hung() {
     let env = TestEnv::sqlite();
     let ada = env.session("ada").await.unwrap();
     let _lock = ada.lock_file("a").await.unwrap();
-    assert_eq!(list_needs_impatiently(&ada).await[0].kind(), NeedKind::Silent);
+    assert_eq!(list_needs_impatiently(&ada).await[0].kind(), NeedKind::Stuck);
 
     ada.post_thread("Which branch?", "main or next")
         .to("human:eve")

@@ -123,6 +123,13 @@ async fn debug_is_short_and_hides_the_password() {
         task.complete_and_claim((), []),
         client.worker([])
     );
+    check!(
+        client.send_to_task("id", "hello"),
+        task.receive::<String>("turn"),
+        agentcoord::TestDriver::new(client.clone())
+    );
+    let handler = async |_| Ok::<_, agentcoord::Failure>(());
+    check!(TempWorkspace::new().unwrap().test("Work", handler).await.unwrap());
     check!(client.wait_task(&id), client.wait_tasks(vec![&id; 1_000]));
     check!(
         client.watch_task(id.as_ref()).await.unwrap(),

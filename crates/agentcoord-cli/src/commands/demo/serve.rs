@@ -84,7 +84,7 @@ async fn serve_and_play(
     let mut messages = BufReader::new(stderr);
 
     // The link should be at the top, so wait until the server has something to say.
-    messages.fill_buf().await.map_err(failed)?;
+    let has_failed = messages.fill_buf().await.map_err(failed)?.starts_with(b"error");
     let mut messages = messages.lines();
 
     let relay_messages = async {
@@ -114,7 +114,7 @@ async fn serve_and_play(
 
     let stopped = tokio::select! {
         stopped = relay_messages => stopped?,
-        never = play => never,
+        never = play, if !has_failed => never,
     };
     Err(failed(format!("the dashboard stopped ({})", stopped.status)))
 }

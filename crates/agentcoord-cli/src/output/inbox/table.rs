@@ -91,7 +91,8 @@ fn choose_incidents(all: &[IncidentRow], max_rows: usize) -> Vec<&IncidentRow> {
 }
 
 fn build_incident_grid(incidents: &[&IncidentRow]) -> Grid {
-    let mut grid = Grid::new(["INCIDENT", "ABOUT", "SINCE", "WHAT"]).prose(["WHAT"]);
+    // A narrow table would drop a column called SINCE.
+    let mut grid = Grid::new(["INCIDENT", "ABOUT", "BEGAN", "WHAT"]).prose(["WHAT"]);
     for incident in incidents {
         let since = incident.since.map(ago).unwrap_or_default();
         let row = grid.row(

@@ -189,7 +189,7 @@ fn compose_notice(
         _ => view.description.clone(),
     };
     if let Some(step) = &view.step {
-        body += &format!(" (step: {step})");
+        body += &format!("\nIt's in step `{step}`.");
     }
     if let Some(advice) = advice {
         body += &format!("\nWhat to do: {advice}");

@@ -64,7 +64,7 @@ fn empty_workspace_says_what_will_appear() {
         ("Task graph", "No tasks yet"),
         ("Merge queue", "The queue is empty"),
     ] {
-        browser.click(&format!("//nav/a[.='{view}']"));
+        browser.click(&format!("(//nav|//footer)/a[.='{view}']"));
         browser.find(&format!("//h1[.='{view}']"));
 
         assert_eq!(texts(&browser, ".empty strong, .trouble, .note"), json!([headline]));

@@ -64,7 +64,7 @@ async fn expired_process_only_fails_the_check_while_it_is_known_to_run() {
     assert_eq!(hung["expired"][1]["agent"]["name"], "frozen");
     assert_eq!(hung["expired"][1]["process"], "running");
 
-    let summary = "remote, frozen stopped sending heartbeats";
+    let summary = "remote stopped sending heartbeats";
     assert!(terminal.run(&["status"]).stdout.contains(summary));
     assert_eq!(terminal.data(&["status"])["needs"][0]["kind"], "silent");
     let server = Server::start(&terminal, &[]);
@@ -82,7 +82,10 @@ async fn expired_process_only_fails_the_check_while_it_is_known_to_run() {
     assert_eq!(terminal.data(&["status"])["needs"], json!([]));
 
     let _restarted = (session("remote").await.unwrap(), session("frozen").await.unwrap());
-    assert_eq!(terminal.data(&["hung"])["expired"], json!([]));
+    // A reused name doesn't prove that the process on the other machine has exited.
+    let expired = terminal.data(&["hung"])["expired"].take();
+    assert_eq!(expired[0]["agent"]["name"], "remote");
+    assert_eq!(expired.get(1), None);
 }
 
 #[test]

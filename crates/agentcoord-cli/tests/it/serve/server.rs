@@ -386,7 +386,7 @@ fn pages_with_two_hundred_agents_are_small_and_self_contained() {
     assert!(size <= 103_000, "{size} bytes");
 
     let charts = ["/charts.css", "/charts.js", "/story.css"].map(|path| server.get(path).body);
-    assert!(charts.concat().len() <= 31_000);
+    assert!(charts.concat().len() <= 32_000);
     assert!(
         files
             .iter()

@@ -28,7 +28,7 @@ fn dead_tasks_are_retried_by_id_or_by_tag() {
     assert_eq!(retry(&ann, &["--dead"]), (0, vec![c.clone()]));
     assert_eq!(ann.run(&["tasks", "retry", "--dead"]).stdout, "no dead tasks\n");
 
-    for misuse in [&[][..], &["--tag", "a"], &[&c, "--dead"], &[&c, "--tag", "a"]] {
+    for misuse in [&[][..], &["--error", ""], &[&c, "--dead"], &[&c, "--tag", "a"]] {
         assert_eq!(retry(&ann, misuse).0, 2, "{misuse:?}");
     }
 }

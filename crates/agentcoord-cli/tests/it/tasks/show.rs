@@ -356,8 +356,12 @@ fn inbox_counts_the_same_waiting_tasks_for_each_failure() {
         agentcoord tasks import PLAN.md; agentcoord tasks work --until-empty -- sh -c 'exit 65' || true";
     project.sh("ann", script);
 
-    let inbox = project.sh("repo", "unset AGENTCOORD_AGENT; agentcoord inbox");
+    let inbox = project.sh(
+        "repo",
+        "unset AGENTCOORD_AGENT; agentcoord inbox; agentcoord inbox --json",
+    );
 
+    assert!(inbox.contains("they block 2 other tasks"), "{inbox}");
     assert_eq!(inbox.matches("2 tasks are waiting").count(), 2, "{inbox}");
 }
 

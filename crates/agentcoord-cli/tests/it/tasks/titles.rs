@@ -35,7 +35,10 @@ impl Scanner {
         for line in text.lines() {
             for (id, title) in self.tasks.iter().filter(|(id, _)| line.contains(id)) {
                 // An `id` field and a suggested command only need the title to be nearby.
-                let stands_alone = line.starts_with("id ") || line.ends_with(&format!("tasks show {id}"));
+                let stands_alone = line.starts_with("id ")
+                    || ["show", "cancel"]
+                        .iter()
+                        .any(|verb| line.ends_with(&format!("tasks {verb} {id}")));
                 let surroundings = if stands_alone { &text } else { line };
 
                 if !surroundings.contains(title) {

@@ -134,7 +134,7 @@ fn journey_of_a_report_through_each_kind_of_wait() {
     person.agent("ann").data(&["tasks", "done", &subtask]);
 
     let request = service.wait_for_request(&id);
-    service.assert_prints(&["status"], &["1 waiting", &format!("for approval {request}")]);
+    service.assert_prints(&["status"], &["1 waiting", &request]);
     service.assert_prints(&["inbox"], &[&id, "Tides"]);
     service.assert_prints(&["approvals"], &[&id, "Tides"]);
     check_json_fields(person, &id, &subtask, &request);
@@ -196,7 +196,7 @@ fn retry_keeps_the_draft_unless_it_is_from_the_start() {
     let first = service.wait_for_request(&id);
     person.data(&["reject", &first, "-m", "not today"]);
     service.wait_for(&id, "/status", "failed");
-    service.assert_prints(&["inbox"], &["was rejected", "tasks retry ID"]);
+    service.assert_prints(&["inbox"], &["nothing needs your attention"]);
 
     person.data(&["tasks", "retry", &id]);
     let second = service.wait_for_request(&id);
