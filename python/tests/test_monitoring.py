@@ -127,6 +127,21 @@ def test_advice_only_retries_its_own_group(coord, agentcoord):
     assert agentcoord(*advice.split(), "--yes") == "retried 3 tasks\n"
 
 
+def test_errors_that_quote_their_input_do_not_flood_a_phone(service):
+    notifications = service.start_notify()
+    with CoordinationClient.session("worker") as coord:
+        for error in [f"unknown customer {letter}" for letter in "abcdefghijklmnopqrst"] + ["overloaded"] * 2:
+            coord.claim_task_by_id(coord.create_task("Charge")).fail(error, retry=False)
+    # The check that finds the first request may have read the failures just before it.
+    sent = []
+    for text in ["nearly the end", "the very end"]:
+        data("--as", "web", "approvals", "request", "test", text)
+        sent += take_until(notifications, text)
+
+    assert sum("unknown customer" in one for one in sent) <= 10
+    assert sum("overloaded" in one for one in sent) == 1
+
+
 def test_watching_costs_the_same_however_many_tasks_wait(service):
     service.start_dashboard()
     notifications = service.start_notify()

@@ -78,7 +78,7 @@ impl Chromium {
     /// Taps twice where an element is now, whatever the first tap brings there.
     pub(crate) fn double_tap(&self, path: &str) {
         self.scroll_to(path);
-        let target = json!({"element-6066-11e4-a52e-4f735466cecf": self.find(path)});
+        let target = json!({"element-6066-11e4-a52e-4f735466cecf": self.find(path).rsplit('/').next()});
         let [down, up] = ["pointerDown", "pointerUp"].map(|kind| json!({"type": kind, "button": 0}));
         let aim = json!({"type": "pointerMove", "origin": target, "x": 0, "y": 0});
         let actions = json!([aim, down, up, {"type": "pause", "duration": 600}, down, up]);

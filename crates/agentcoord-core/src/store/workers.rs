@@ -71,8 +71,17 @@ impl Store {
         let mut unserved = Vec::new();
         for vacancy in vacancies {
             let mut ready = self.tasks().list(&filter_for(&vacancy, &[TaskStatus::Pending])).await?;
+            if ready.items.is_empty() {
+                continue;
+            }
+
+            let taken_over = self.list_taken_over(&vacancy, &workers).await?;
             ready.items.retain(|task| {
+                let is_alike = |other: &Task| {
+                    other.requires == task.requires && (vacancy.tag != ANY_TAG || other.tags == task.tags)
+                };
                 vacancy.has_capabilities_for(task)
+                    && !taken_over.iter().any(is_alike)
                     && !workers.iter().any(|worker| worker.takes(&task.tags, &task.requires))
                     // A team that has stopped says so itself, and how to continue.
                     && !task.facts().is_part_of_run()
@@ -84,9 +93,7 @@ impl Store {
                 .iter()
                 .map(|task| task.created_at.max(task.not_before.unwrap_or(0)))
                 .min();
-            if let Some(oldest) = oldest
-                && !self.has_stand_in(&vacancy, &workers).await?
-            {
+            if let Some(oldest) = oldest {
                 unserved.push(UnservedTasks {
                     count: ready.items.len(),
                     is_partial: ready.cursor.is_some(),
@@ -98,15 +105,16 @@ impl Store {
         Ok(unserved)
     }
 
-    /// Returns whether an agent without recorded tags, such as a coding agent, is working on a vacancy's tasks.
-    async fn has_stand_in(&self, vacancy: &Vacancy, workers: &[LiveWorker]) -> Result<bool> {
-        let claimed = filter_for(vacancy, &[TaskStatus::Claimed, TaskStatus::InProgress]);
-        let has_worker = |task: &Task| {
-            workers
+    /// Lists a vacancy's tasks that an agent without recorded tags is working on, such as a coding agent.
+    async fn list_taken_over(&self, vacancy: &Vacancy, workers: &[LiveWorker]) -> Result<Vec<Task>> {
+        let filter = filter_for(vacancy, &[TaskStatus::Claimed, TaskStatus::InProgress]);
+        let mut claimed = self.tasks().list(&filter).await?.items;
+        claimed.retain(|task| {
+            !workers
                 .iter()
                 .any(|worker| task.session.as_ref() == Some(&worker.session))
-        };
-        Ok(!self.tasks().list(&claimed).await?.items.iter().all(has_worker))
+        });
+        Ok(claimed)
     }
 }
 

@@ -2,8 +2,8 @@
 
 /// How many words of an error identify its cause.
 const MAX_WORDS: usize = 40;
-/// A word of this length is taken for a random ID, unless it's the first, which is usually the error's type.
-const ID_CHARS: usize = 20;
+/// A word that changes from lowercase to uppercase this often is taken for a random ID.
+const ID_CASE_CHANGES: usize = 4;
 const WILDCARD: &str = "*";
 
 /// Returns whether an error contains `pattern`, ignoring case and spacing. A `*` in the pattern matches any text.
@@ -20,14 +20,33 @@ pub fn error_matches(error: &str, pattern: &str) -> bool {
 /// Returns a text that's the same for all errors with this one's cause.
 #[must_use]
 pub fn identify_cause(error: &str) -> String {
-    let mask = |(index, word): (usize, _)| {
-        if is_variable(word) || (index > 0 && str::len(word) >= ID_CHARS) {
-            WILDCARD
-        } else {
-            word
-        }
+    let mut previous = ":";
+    let mask = |word| {
+        let is_kept = is_error_type(word) || is_http_status(previous, word) || !is_variable(word);
+        previous = word;
+        if is_kept { word } else { WILDCARD }
     };
-    words(error).enumerate().map(mask).collect::<Vec<_>>().join(" ")
+    words(error).map(mask).collect::<Vec<_>>().join(" ")
+}
+
+/// Recognizes a class such as `psycopg2.OperationalError:`, whose digits don't vary.
+fn is_error_type(word: &str) -> bool {
+    let class = word
+        .strip_suffix(':')
+        .and_then(|path| path.rsplit('.').next())
+        .unwrap_or_default();
+    class.starts_with(char::is_uppercase) && class.chars().all(char::is_alphabetic)
+}
+
+fn is_http_status(previous: &str, word: &str) -> bool {
+    let label = previous.trim_end_matches(':').to_lowercase();
+    let is_expected = ["", "http", "status", "code", "error"].contains(&label.as_str());
+    is_expected
+        && matches!(
+            word.trim_matches(|character: char| character.is_ascii_punctuation())
+                .parse(),
+            Ok(400..600u16)
+        )
 }
 
 fn words(error: &str) -> impl Iterator<Item = &str> {
@@ -35,7 +54,12 @@ fn words(error: &str) -> impl Iterator<Item = &str> {
 }
 
 fn is_variable(word: &str) -> bool {
-    word.contains(|character: char| character.is_ascii_digit() || "=/@\\".contains(character))
+    let case_changes = word
+        .as_bytes()
+        .windows(2)
+        .filter(|pair| pair[0].is_ascii_lowercase() && pair[1].is_ascii_uppercase());
+    case_changes.count() >= ID_CASE_CHANGES
+        || word.contains(|character: char| character.is_ascii_digit() || "=/@\\".contains(character))
 }
 
 /// Returns what errors with one cause have in common, with a `*` for each word that differs.
@@ -57,7 +81,13 @@ pub(super) fn merge<'a>(mut errors: impl Iterator<Item = &'a str>) -> String {
 mod tests {
     use super::*;
 
-    const CAUSES: [[&str; 2]; 5] = [
+    const CAUSES: [[&str; 2]; 11] = [
+        ["HTTP 401 for order 450", "HTTP 401 for order 7"],
+        ["HTTP 503 for order 450", "HTTP 503 for order 7"],
+        ["psycopg2.DataError: row 1", "psycopg2.DataError: row 2"],
+        ["psycopg2.InternalError: row 1", "psycopg2.InternalError: row 2"],
+        ["KeyError: 'PAYMENT_WEBHOOK_SECRET'"; 2],
+        ["KeyError: 'customer_billing_address'"; 2],
         [
             "anthropic.APIStatusError: Error code: 529 - {'message': 'Overloaded', 'request_id': 'req_011CRk'}",
             "anthropic.APIStatusError: Error code: 529 - {'message': 'Overloaded', 'request_id': 'req_qWeRtYuIoPaSdFgHjK'}",

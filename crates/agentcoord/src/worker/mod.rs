@@ -416,6 +416,8 @@ impl Worker {
         // That task only fails if the runtime is shutting down.
         if was_closed.await.unwrap_or(false) {
             failure.get_or_insert(slots.client().stale_session_error());
+        } else if failure.is_some() {
+            slots.client().report_crash("an error");
         }
 
         let summary = slots.summary();

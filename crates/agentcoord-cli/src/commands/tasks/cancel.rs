@@ -31,7 +31,7 @@ pub(crate) struct Args {
     /// Cancel the tasks with this tag, including unfinished ones unless you add --error; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG", value_parser = bulk::parse_filter, conflicts_with = "id")]
     tags: Vec<String>,
-    /// Cancel every task that has failed in the same way as this one
+    /// Cancel this task, and the others that have failed in the same way within the last day
     #[arg(long, value_name = "ID", conflicts_with = "id")]
     like: Option<String>,
     /// Don't ask before cancelling the tasks that --error, --like or --tag selects

@@ -41,7 +41,7 @@ pub(crate) struct Args {
     /// Retry the failed and dead tasks whose error contains this text, in which `*` matches anything
     #[arg(long, value_name = "TEXT", value_parser = bulk::parse_filter, allow_hyphen_values = true, conflicts_with = "ids")]
     error: Option<String>,
-    /// Retry every task that has failed in the same way as this one
+    /// Retry this task, and the others that have failed in the same way within the last day
     #[arg(long, value_name = "ID", conflicts_with = "ids")]
     like: Option<String>,
     /// Don't ask before retrying the tasks that --error, --like or --tag selects

@@ -21,7 +21,7 @@ pub(crate) struct Selection {
     pub(crate) statuses: Vec<TaskStatus>,
     pub(crate) tags: Vec<String>,
     pub(crate) error: Option<String>,
-    pub(crate) cause: Option<String>,
+    pub(crate) cause: Option<Cause>,
 }
 
 /// Refuses a blank filter, which usually comes from an unset variable, and would select everything.
@@ -37,12 +37,39 @@ pub(crate) fn has_error(task: &TaskRecord, pattern: Option<&str>) -> bool {
     pattern.is_none_or(|pattern| task.error.as_ref().is_some_and(|error| error_matches(error, pattern)))
 }
 
+/// The failures that share a row of the inbox. Older ones with the same error aren't among them.
+pub(crate) struct Cause {
+    identity: String,
+    keys: HashSet<String>,
+}
+
+impl Cause {
+    fn covers(&self, key: &str, task: &TaskRecord) -> bool {
+        self.keys.contains(key)
+            && task
+                .error
+                .as_deref()
+                .is_some_and(|error| identify_cause(error) == self.identity)
+    }
+}
+
 /// Returns the cause of the failure of the task that `--like` names.
-pub(crate) async fn find_cause(context: &Context, like: Option<&str>) -> Result<Option<String>, CliError> {
+pub(crate) async fn find_cause(context: &Context, like: Option<&str>) -> Result<Option<Cause>, CliError> {
     let Some(id) = like else { return Ok(None) };
     let task = find_task(context, id).await?.task;
     match &task.error {
-        Some(error) if FAILED_STATUSES.contains(&task.status) => Ok(Some(identify_cause(error))),
+        Some(error) if FAILED_STATUSES.contains(&task.status) => {
+            let backlog = context.backlog.read(&context.store().await?).await?;
+            let identity = identify_cause(error);
+            let groups = backlog.failure_groups().iter().filter(|group| group.cause == identity);
+            let keys = groups
+                .flat_map(|group| &group.tasks)
+                .map(|(key, _)| key)
+                .chain([&task.key])
+                .cloned()
+                .collect();
+            Ok(Some(Cause { identity, keys }))
+        }
         _ => {
             let message = format!(
                 "--like needs a failed or dead task, but {} is {}",
@@ -64,10 +91,10 @@ impl Selection {
         }
     }
 
-    fn matches(&self, task: &TaskRecord) -> bool {
+    fn matches(&self, key: &str, task: &TaskRecord) -> bool {
         self.statuses.contains(&task.status)
             && has_error(task, self.error.as_deref())
-            && (self.cause.is_none() || self.cause == task.error.as_deref().map(identify_cause))
+            && self.cause.as_ref().is_none_or(|cause| cause.covers(key, task))
     }
 
     pub(crate) async fn list(&self, context: &Context) -> Result<Vec<Task>, CliError> {
@@ -87,7 +114,7 @@ impl Selection {
             tasks.extend(
                 page.items
                     .into_iter()
-                    .filter(|task| self.matches(task) && seen.insert(task.key.clone())),
+                    .filter(|task| self.matches(&task.key, task) && seen.insert(task.key.clone())),
             );
             filter.cursor = page.cursor;
             if filter.cursor.is_none() {
@@ -99,7 +126,7 @@ impl Selection {
     /// Returns whether a task that was counted still matches. A person may have taken a while to answer.
     pub(crate) async fn still_has(&self, context: &Context, key: &String) -> Result<bool, CliError> {
         let mut records = context.store().await?.task_records(slice::from_ref(key)).await?;
-        Ok(records.pop().flatten().is_some_and(|task| self.matches(&task)))
+        Ok(records.pop().flatten().is_some_and(|task| self.matches(key, &task)))
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::iter;
 use std::time::Duration;
 
-use agentcoord::attention::{Need, NeedKind, Reason};
+use agentcoord::attention::{FailureGroup, Need, NeedKind, Reason};
 use agentcoord::core::agent::Tick;
 use agentcoord::core::op::Verb;
 use agentcoord::core::record::TaskRecord;
@@ -26,6 +26,7 @@ use crate::ui::runner::CommandRunner;
 
 /// A failure is news again if no task has failed with its cause for this long.
 const QUIET_CAUSE_MS: u64 = 3_600_000;
+const MAX_HOURLY_CAUSES: usize = 10;
 const RECHECK_PAUSE: Duration = Duration::from_secs(2);
 
 pub(super) struct RepositoryWatcher<'a> {
@@ -90,16 +91,23 @@ impl<'a> RepositoryWatcher<'a> {
             .collect();
         self.announced.retain(|key| current.contains(key));
 
+        self.causes
+            .retain(|cause, _| failures.iter().any(|group| group.cause == *cause));
+
         for row in &inbox.rows {
             let group = row
                 .failures()
                 .or_else(|| failures.iter().find(|group| group.tasks[0].0 == row.id));
-            let is_new = match group {
-                Some(group) => self
-                    .causes
-                    .get(&group.cause)
-                    .is_none_or(|last| group.tasks[0].1 > last + QUIET_CAUSE_MS),
-                None => self.announced.insert((row.label, row.id.clone())),
+            let is_new = match (group, &row.topic) {
+                (Some(group), _) => self.record_cause(group, channel),
+                (None, Topic::Agents) => {
+                    let members = inbox.needs.iter().filter(|view| view.label() == row.label);
+                    members
+                        .filter(|view| self.announced.insert((row.label, view.id.clone())))
+                        .count()
+                        > 0
+                }
+                (None, _) => self.announced.insert((row.label, row.id.clone())),
             };
             match &row.topic {
                 _ if !is_new => {}
@@ -113,10 +121,6 @@ impl<'a> RepositoryWatcher<'a> {
                 _ => channel.send(compose_summary(context, row)),
             }
         }
-        self.causes = failures
-            .into_iter()
-            .map(|group| (group.cause, group.tasks[0].1))
-            .collect();
 
         for view in inbox.requests() {
             let key = (view.label(), view.id.clone());
@@ -139,6 +143,30 @@ impl<'a> RepositoryWatcher<'a> {
             self.announced.insert(key);
         }
         Ok(())
+    }
+
+    /// Returns whether to announce these failures. Errors that quote their input may all seem to have different causes,
+    /// so only a few single ones are announced each hour.
+    fn record_cause(&mut self, group: &FailureGroup, channel: &Channel) -> bool {
+        let (_, latest) = group.tasks[0];
+        if group.tasks.len() == 1 && !self.causes.contains_key(&group.cause) {
+            let nearby = self
+                .causes
+                .values()
+                .filter(|at| at.abs_diff(latest) < QUIET_CAUSE_MS)
+                .count();
+            if nearby >= MAX_HOURLY_CAUSES {
+                return false;
+            }
+            if nearby + 1 == MAX_HOURLY_CAUSES {
+                let title = title_with_repository("Many different failures", self.runner.context());
+                let body = "For the next hour, only repeated errors are announced. See them all with agentcoord inbox.";
+                channel.send(Message::new(&title, body, String::new()));
+            }
+        }
+        self.causes
+            .insert(group.cause.clone(), latest)
+            .is_none_or(|last| latest > last + QUIET_CAUSE_MS)
     }
 
     /// Casts the vote behind a button, if it's one of this repository's. The user is notified if that doesn't work.
