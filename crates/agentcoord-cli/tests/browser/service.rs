@@ -44,19 +44,23 @@ fn second_tap_never_presses_another_button() {
         "agents/ann".to_owned(),
         "?open=failures:timed out".to_owned(),
     ] {
-        browser.visit(&format!("http://{}/{path}", server.address));
-        browser.find("//summary");
-        browser.script(
+        let open_page = || {
+            browser.visit(&format!("http://{}/{path}", server.address));
+            browser.find("//summary");
+            browser.script(
             "window.submitted = []; addEventListener('submit', event => submitted.push(event.target.dataset.action))",
         );
+        };
 
+        open_page();
         let forms = browser.script("return document.querySelectorAll('.actions details').length");
         for number in 1..=forms.as_u64().unwrap() {
             let form = format!("//*[@class='actions']/details[{number}]");
             browser.double_tap(&format!("{form}/summary"));
             browser.double_tap(&format!("{form}//button[.='go back']"));
             assert_eq!(browser.script("return submitted.join()"), "", "{path}");
-            browser.script("document.querySelector('.actions details[open]')?.removeAttribute('open')");
+            // The last tap may have opened another row.
+            open_page();
         }
     }
 }
