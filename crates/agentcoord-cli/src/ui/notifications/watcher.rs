@@ -9,6 +9,7 @@ use agentcoord::core::agent::Tick;
 use agentcoord::core::op::Verb;
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::table::Table;
+use agentcoord::core::task::ConfirmTask;
 use agentcoord::core::time::WallMs;
 use agentcoord::{Disposition, EventStream, StreamItem};
 use agentcoord_history::records::written_records;
@@ -181,7 +182,7 @@ impl<'a> RepositoryWatcher<'a> {
 fn is_recheck(item: &StreamItem) -> bool {
     let StreamItem::Event(event) = item else { return false };
     let is_routine = |table| matches!(table, Table::Task | Table::Key | Table::Ring | Table::Client);
-    event.verb == Tick::NAME
+    (event.verb == Tick::NAME || event.verb == ConfirmTask::NAME)
         && event.images.iter().all(|image| is_routine(image.table))
         && written_records::<TaskRecord>(event).all(|task| task.facts().wait().is_some())
 }
