@@ -17,7 +17,7 @@ def open_chat(coord: CoordinationClient) -> str:
 
 
 def read_transcript(coord: CoordinationClient, chat_id: str) -> dict[str, str]:
-    """Returns what has been said so far, by step name."""
+    """Returns the messages of the conversation, by step name."""
     lines = {}
     for step in coord.tasks.steps(chat_id):
         if step.kind == "receive" and step.result is not None:

@@ -29,7 +29,7 @@ pub struct SendHeartbeat {
     pub handlers: Vec<HandlerReport>,
     /// Whether to forget the session's other handlers.
     pub is_complete: bool,
-    /// Tags that the session claims tasks by from now on, such as [`ANY_TAG`]. The first 64 are kept.
+    /// Tags of the tasks that the session claims, such as [`ANY_TAG`]. The first 64 are kept.
     pub tags: Vec<String>,
 }
 

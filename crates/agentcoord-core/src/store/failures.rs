@@ -21,7 +21,7 @@ impl Store {
         self.refresh_failures(since, limit, Vec::new()).await
     }
 
-    /// Like [`Store::failures_since`], but doesn't read a long list of `known` tasks again, unless they've failed anew.
+    /// Like [`Store::failures_since`], but if there are many failures, reuses `known` tasks that haven't failed again.
     #[doc(hidden)]
     #[boxed]
     pub async fn refresh_failures(

@@ -47,7 +47,7 @@ def wrap_tool(steps: AgentSteps, tool: Tool) -> Tool:
     async def invoke(context: ToolContext[Any], arguments: str) -> object:
         return await steps.save(tool.name, lambda: _call_tool(original, context, arguments), context.tool_call_id)
 
-    # Errors and timeouts are handled inside the step, which saves what the model is told about them.
+    # Errors and timeouts are handled inside the step, which saves the error message that the model sees.
     durable = sdk.set_function_tool_failure_error_function(copy.copy(original), None)
     durable.timeout_seconds = None
     durable.on_invoke_tool = invoke

@@ -182,6 +182,7 @@ impl<'a> RepositoryWatcher<'a> {
 fn is_recheck(item: &StreamItem) -> bool {
     let StreamItem::Event(event) = item else { return false };
     let is_routine = |table| matches!(table, Table::Task | Table::Key | Table::Ring | Table::Client);
+    // Rechecks run on a tick, and when an idle worker confirms its place in the queue.
     (event.verb == Tick::NAME || event.verb == ConfirmTask::NAME)
         && event.images.iter().all(|image| is_routine(image.table))
         && written_records::<TaskRecord>(event).all(|task| task.facts().wait().is_some())
