@@ -118,8 +118,12 @@ async fn retry_one(context: &Context, actor: &Actor, id: &str, args: &Args) -> R
 
 /// Retries the selected tasks, or the ones that were named. A task that can't be retried doesn't stop the others.
 async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<View, CliError> {
-    // Scripts rely on `--dead` not asking, with or without `--tag`.
-    let is_bulk = args.ids.is_empty() && (args.error.is_some() || args.like.is_some() || !args.dead);
+    let is_bulk = if args.dead && args.error.is_none() && args.like.is_none() {
+        // Scripts rely on `--dead` not asking, with or without `--tag`.
+        false
+    } else {
+        args.ids.is_empty()
+    };
     let selection = Selection {
         statuses: if args.dead {
             vec![TaskStatus::Dead]
