@@ -75,11 +75,11 @@ class CoordinationClient:
         self._session = session
         self._has_worked = False
         self._assigned_name: str | None = None
-        self.agents = AgentRegistry(session)
-        self.tasks = TaskQueue(session)
-        self.board = Board(session)
-        self.approvals = ApprovalWorkflow(session)
-        self.audit = AuditLog(session)
+        self.agents: AgentRegistry = AgentRegistry(session)
+        self.tasks: TaskQueue = TaskQueue(session)
+        self.board: Board = Board(session)
+        self.approvals: ApprovalWorkflow = ApprovalWorkflow(session)
+        self.audit: AuditLog = AuditLog(session)
 
     @property
     def name(self) -> str:
@@ -109,6 +109,11 @@ class CoordinationClient:
         revoked_approvers: Path | None = None,
     ) -> CoordinationClient:
         """Opens a session.
+
+        ```python
+        with CoordinationClient.session("reviewer", use_settings=True) as coord:
+            coord.working_on("Reading the new pull requests")
+        ```
 
         Without Redis, the agents on this machine share a SQLite database. If you omit `redis_url`, `backend`,
         `namespace` or `state_dir`, it's read from the corresponding environment variable, such as
@@ -182,6 +187,11 @@ class CoordinationClient:
     ) -> Lock:
         """Locks one or more files. Either all of them are locked, or none are.
 
+        ```python
+        with coord.lock_file("src/api.py", "docs/", intent="Add /health", wait=60):
+            ...  # Edit the files here.
+        ```
+
         A directory such as `src/` covers everything in it, and a pattern such as `*.py` covers every matching file.
         `wait` is how long to wait for other agents (`None` for no limit), and `ttl` is how long the lock lasts before
         it expires. Pass `shared=True` for a read lock, which several agents can hold at once.
@@ -215,6 +225,11 @@ class CoordinationClient:
     def semaphore(self, name: str, permits: int) -> Semaphore:
         """Returns the semaphore with this name. `permits` is how many callers can hold it at once (1 to 64).
 
+        ```python
+        with coord.semaphore("model", 4):
+            ask_model("Write a haiku")
+        ```
+
         Semaphores are created and removed automatically. If callers pass different values for `permits`, the largest
         value applies.
         """
@@ -239,6 +254,11 @@ class CoordinationClient:
         not_before: datetime | None = None,
     ) -> str:
         """Creates a task and returns its ID. Tasks with priority 5 are claimed first, and tasks with priority 1 last.
+
+        ```python
+        draft = coord.create_task("Draft a reply", tags="draft", payload={"ticket": 42})
+        coord.create_task("Send the reply", tags="mail", depends_on=draft)
+        ```
 
         `payload` can be JSON, a model or a dataclass. `depends_on` lists the tasks that must complete before this one
         can be claimed. Repeating a call with the same `key` doesn't create a second task. `touches` lists the paths
@@ -325,7 +345,14 @@ class CoordinationClient:
             yield task
 
     def wait_task(self, task_id: str, *, timeout: Timeout = math.inf) -> TaskOutcome:
-        """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait."""
+        """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait.
+
+        ```python
+        outcome = coord.wait_task(task_id, timeout=60)
+        if outcome.is_completed:
+            print(outcome.result())
+        ```
+        """
         [outcome] = self.wait_tasks([parse.text("task_id", task_id)], timeout=timeout)
         return outcome
 
@@ -357,6 +384,13 @@ class CoordinationClient:
         strict: bool = False,
     ) -> Worked:
         """Claims tasks and calls your handler for each one. If you pass `tags`, a task must have at least one of them.
+
+        ```python
+        def draft(task: Task) -> str:
+            return ask_model(task.title)
+
+        coord.work(draft, "draft", concurrency=4, until_empty=True)
+        ```
 
         `concurrency` is how many handlers can run at once (1 to 1,000). The handler's return value is the task's
         result. If the handler raises `Fatal`, the task fails without a retry. If it raises `Snooze`, the task is
@@ -400,6 +434,11 @@ class CoordinationClient:
     ) -> Task | None:
         """Claims the highest-priority task that has any of the tags. If you pass no tags, any task qualifies.
 
+        ```python
+        if task := coord.claim_task("draft", wait=30):
+            task.complete(ask_model(task.title))
+        ```
+
         `wait` is how long to wait for a task. Returns `None` if no task becomes available in that time. `lease` is how
         long the claim lasts. By default, it lasts as long as the session.
         """
@@ -429,6 +468,10 @@ class CoordinationClient:
     ) -> str:
         """Posts a thread on the board, and returns its ID.
 
+        ```python
+        coord.post_thread("Which time zone?", "The ticket doesn't say.", to="@human")
+        ```
+
         `to` lists the recipients, such as `agent:ada`, `role:reviewer` or `human:eve`. A plain name, such as `ada` or
         `@ada`, means the agent with that name. If there's no such agent, it means the role with that name.
         `@human` reaches any person.
@@ -448,7 +491,14 @@ class CoordinationClient:
         run(call)
 
     def inbox(self, limit: int | None = 32) -> list[Message]:
-        """Returns the oldest unread messages for this agent. They stay unread until you call `mark_read`."""
+        """Returns the oldest unread messages for this agent. They stay unread until you call `mark_read`.
+
+        ```python
+        for message in coord.inbox():
+            coord.reply(message.thread, f"Thanks, {message.author}")
+            coord.mark_read(message)
+        ```
+        """
         return run(self._session.inbox(sys.maxsize if limit is None else parse.integer("limit", limit)))
 
     def mark_read(self, message: Message) -> None:
@@ -468,6 +518,11 @@ class CoordinationClient:
     ) -> Approval:
         """Asks people to approve an action. Call `wait` on the result to get their decision.
 
+        ```python
+        approval = coord.request_approval("deploy", "Deploy v2.0", expires_in=600)
+        print(f"To approve it, run: agentcoord approve {approval.id}")
+        ```
+
         Approvers are shown `payload` and `diff`, and a vote is only valid for that exact payload and diff. `quorum` is
         the number of people who must approve. `expires_in` is how long they have to decide (an hour by
         default). If you repeat a request with the same `key`, even after a restart, you get the existing approval.
@@ -484,7 +539,12 @@ class CoordinationClient:
         return Approval(run(call))
 
     def log_decision(self, decision_type: str, context: str, reason: str) -> int:
-        """Appends a decision to the audit log, and returns the entry's number."""
+        """Appends a decision to the audit log, and returns the entry's number.
+
+        ```python
+        coord.log_decision("deploy", "Backend v2.0", "All tests pass")
+        ```
+        """
         call = self._session.log_decision(
             parse.text("decision_type", decision_type), parse.text("context", context), parse.text("reason", reason)
         )
@@ -503,11 +563,17 @@ class TempWorkspace:
     """
 
     def __init__(self) -> None:
-        self.path = create_temporary()
+        self.path: str = create_temporary()
         """The directory, which relative lock paths start from."""
 
     def session(self, name: str, role: str = "agent", *, capabilities: Words = ()) -> CoordinationClient:
-        """Opens a session in this workspace."""
+        """Opens a session in this workspace. Call it again to add another agent.
+
+        ```python
+        with TempWorkspace().session("test") as coord:
+            assert coord.claim_task() is None
+        ```
+        """
         state_dir = f"{self.path}/.state"
         return CoordinationClient.session(
             name, role, backend="sqlite", directory=self.path, state_dir=state_dir, capabilities=capabilities
@@ -529,9 +595,9 @@ class Lock(WarnsIfUnused):
         super().__init__(session, f"the lock on {', '.join(lock.paths)}")
         self._session = session
         self._lock = lock
-        self.paths = lock.paths
+        self.paths: list[str] = lock.paths
         """The locked paths, relative to the workspace root."""
-        self.token = lock.token
+        self.token: int = lock.token
         """The lock's fencing token. Any later lock on the same file has a higher token."""
 
     def release(self) -> None:
@@ -593,17 +659,17 @@ class Task(WorkflowMethods):
         self._session = session
         self._task = task
         self._main_lane = lane()
-        self.id = task.id
-        self.parent_id = task.parent_id
+        self.id: str = task.id
+        self.parent_id: str | None = task.parent_id
         """The ID of the task that this is a subtask of, or `None`."""
-        self.title = task.title
-        self.description = task.description
+        self.title: str = task.title
+        self.description: str | None = task.description
         self.payload: Any = _json.decode(task.payload)
-        self.tags = task.tags
-        self.priority = task.priority
-        self.attempt = task.attempt
+        self.tags: list[str] = task.tags
+        self.priority: int = task.priority
+        self.attempt: int = task.attempt
         """The number of this attempt, starting at 1."""
-        self.token = task.token
+        self.token: int = task.token
         """The claim's fencing token. Any later claim on the same task has a higher token."""
         task.accept()
 
@@ -687,7 +753,7 @@ class Approval:
 
     def __init__(self, approval: _native.Approval) -> None:
         self._approval = approval
-        self.id = approval.id
+        self.id: str = approval.id
 
     def cancel(self) -> None:
         """Cancels the request. Raises `Refused` if it has already been decided."""

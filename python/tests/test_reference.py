@@ -21,8 +21,17 @@ Everything here can be imported from `agentcoord`, apart from `agentcoord.testin
 method except `locks`, `semaphore`, `watch_task`, `payload_as` and `EventStream.close`. `FileLock` is another name for
 `Lock`. The [guide](../guides/python.md) has examples.
 
-A `Duration` is a number of seconds or a `timedelta`. A `timeout`, `wait` or `grace` can also be `None`, which means no
-limit. `Words` and `Paths` are one string or path, or an iterable of them.
+In the examples, `coord` is an open session, and `ask_model` stands for your own code. The signatures use these aliases:
+
+| Alias | What you can pass |
+|---|---|
+| `Duration` | a number of seconds, or a `timedelta` |
+| `Timeout` | a `Duration`, or `None` for no limit |
+| `Words` | a string, or an iterable of strings |
+| `Path`, `Paths` | a string or a path object; for `Paths`, also an iterable of them |
+| `Priority` | 1 to 5, `"low"`, `"normal"` or `"high"` |
+| `Handler[Task]` | a function that takes a `Task` |
+| `StopEvent` | a `threading.Event`, or an `asyncio.Event` in `agentcoord.aio` |
 
 This page is generated from the package by `python/tests/test_reference.py`.
 """
@@ -39,16 +48,32 @@ def one_line(text):
     return " ".join((text or "").split())
 
 
-def signature(function):
-    """Formats a method without its parameters' types, which would triple its length."""
+def signature(name, function):
+    """Formats a method as it's called, with a line for each parameter if it's long."""
     arguments = function.args
-    del (arguments.posonlyargs or arguments.args)[0]
-    for argument in ast.walk(arguments):
-        if isinstance(argument, ast.arg):
-            argument.annotation = None
+    positional = [*arguments.posonlyargs, *arguments.args]
+    defaults = [None] * (len(positional) - len(arguments.defaults)) + arguments.defaults
 
-    returns = ast.unparse(function.returns).replace("builtins.", "")
-    return f"{function.name}({ast.unparse(arguments)})" + ("" if returns == "None" else f" -> {returns}")
+    parameters = list(map(parameter, positional[1:], defaults[1:]))
+    if arguments.posonlyargs:
+        parameters.insert(len(arguments.posonlyargs) - 1, "/")
+    if arguments.vararg:
+        parameters.append(f"*{parameter(arguments.vararg)}")
+    elif arguments.kwonlyargs:
+        parameters.append("*")
+    parameters += map(parameter, arguments.kwonlyargs, arguments.kw_defaults)
+    if arguments.kwarg:
+        parameters.append(f"**{parameter(arguments.kwarg)}")
+
+    returns = "" if function.name == "__init__" else f" -> {ast.unparse(function.returns)}".replace("builtins.", "")
+    text = f"{name}({', '.join(parameters)}){returns}"
+    if len(text) > 80:
+        text = "\n".join([f"{name}(", *(f"    {one}," for one in parameters), f"){returns}"])
+    return f"```python\n{text}\n```"
+
+
+def parameter(argument, default=None):
+    return ast.unparse(argument) + (f" = {ast.unparse(default)}" if default else "")
 
 
 def attributes(statements):
@@ -61,39 +86,56 @@ def attributes(statements):
         else:
             continue
 
+        # The fields of a dataclass, unlike what a constructor assigns, can have defaults.
+        if isinstance(statement.value, ast.Constant | ast.Tuple) and not name.startswith("self."):
+            annotation += f" = {ast.unparse(statement.value)}"
+
         name = name.removeprefix("self.")
         if not name.startswith("_"):
             has_docstring = isinstance(following, ast.Expr) and isinstance(following.value, ast.Constant)
             yield name + annotation, following.value.value if has_docstring else None
 
 
-def members(cls):
-    found = list(attributes(cls.body))
+def members(body):
+    """Returns the public attributes and methods in the body of a class."""
+    found = list(attributes(body))
     declares_attributes = bool(found)
+    methods = []
 
-    for function in (node for node in cls.body if isinstance(node, ast.FunctionDef)):
+    for function in (node for node in body if isinstance(node, ast.FunctionDef)):
+        decorators = list(map(ast.unparse, function.decorator_list))
         if function.name == "__init__" and not declares_attributes:
             found += attributes(function.body)
-        elif "property" in map(ast.unparse, function.decorator_list):
-            found.append((f"{function.name}: {ast.unparse(function.returns)}", ast.get_docstring(function)))
-        elif f"{function.name}.setter" in map(ast.unparse, function.decorator_list):
+        elif function.name.startswith("_") or f"{function.name}.setter" in decorators:
             continue
-        elif not function.name.startswith("_"):
-            found.append((signature(function), ast.get_docstring(function)))
-    return found
+        elif "property" in decorators:
+            found.append((f"{function.name}: {ast.unparse(function.returns)}", ast.get_docstring(function)))
+        else:
+            methods.append(function)
+    return found, methods
 
 
 def describe(cls):
-    found = members(cls)
+    body = cls.body
     if cls.name == "Task":
-        found += members(ast.parse((PACKAGE / "_sync/workflow.py").read_text()).body[-1])
-    paragraphs = [f"### {cls.name}", one_line(ast.get_docstring(cls))]
+        body = body + ast.parse((PACKAGE / "_sync/workflow.py").read_text()).body[-1].body
+    found, methods = members(body)
 
-    inherited = [f"everything in `{base.id}`" for base in cls.bases if base.id.endswith("Info")]
-    if plain := inherited + [f"`{declaration}`" for declaration, docstring in found if not docstring]:
-        paragraphs.append(f"Attributes: {', '.join(plain)}.")
-    if explained := [f"- `{declaration}`: {one_line(docstring)}" for declaration, docstring in found if docstring]:
-        paragraphs.append("\n".join(explained))
+    paragraphs = [f"### {cls.name}"]
+    # Programs get the other classes from a session.
+    if cls.name in {"Snooze", "TempWorkspace", "WorkflowTest"}:
+        paragraphs += [signature(cls.name, node) for node in body if getattr(node, "name", None) == "__init__"]
+    paragraphs.append(ast.get_docstring(cls))
+
+    items = [f"- Everything in [`{base.id}`](#{base.id.lower()})" for base in cls.bases if base.id.endswith("Info")]
+    for declaration, docstring in found:
+        items.append(f"- `{declaration}`: {one_line(docstring)}" if docstring else f"- `{declaration}`")
+    if items:
+        paragraphs.append("\n".join(items))
+
+    for method in methods:
+        assert ast.get_docstring(method), f"{cls.name}.{method.name} needs a docstring"
+        paragraphs += [f"#### {cls.name}.{method.name}", signature(method.name, method), ast.get_docstring(method)]
     return "\n\n".join(paragraphs)
 
 

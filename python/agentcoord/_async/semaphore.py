@@ -67,8 +67,8 @@ class Semaphore:
         self._session = session
         self._entered: list[tuple[str, Permit]] = []
         self._entered_lock = threading.Lock()
-        self.name = parse.text("name", name)
-        self.permits = parse.integer("permits", permits)
+        self.name: str = parse.text("name", name)
+        self.permits: int = parse.integer("permits", permits)
 
     @pending
     async def acquire(self, *, wait: Timeout = math.inf, intent: str | None = None) -> Permit:

@@ -68,8 +68,8 @@ class Semaphore:
         self._session = session
         self._entered: list[tuple[str, Permit]] = []
         self._entered_lock = threading.Lock()
-        self.name = parse.text("name", name)
-        self.permits = parse.integer("permits", permits)
+        self.name: str = parse.text("name", name)
+        self.permits: int = parse.integer("permits", permits)
 
     def acquire(self, *, wait: Timeout = math.inf, intent: str | None = None) -> Permit:
         """Waits in line for a permit. `wait` is the time limit. Raises `LockHeld` if time runs out."""

@@ -34,6 +34,12 @@ class WorkflowMethods:
     def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls `function` and saves its result, unless the task has already saved a step with this name.
 
+        ```python
+        def handle(task: Task) -> str:
+            outline = task.step("outline", ask_model, task.title)
+            return task.step("draft", ask_model, outline)
+        ```
+
         After a wait, a retry or a crash, the handler starts from the top, and saved steps return at once.
 
         A result that JSON can represent comes back as decoded JSON, so a tuple becomes a list. Any other result, such
@@ -95,6 +101,13 @@ class WorkflowMethods:
     ) -> ApprovalOutcome:
         """Asks people once to approve an action, and waits for their decision, in the way that `sleep` describes.
 
+        ```python
+        def handle(task: Task) -> str:
+            draft = task.step("draft", ask_model, task.title)
+            task.approval("publish", "Publish this post", payload=draft)
+            return draft
+        ```
+
         `name` is also the kind of action, and the options are the same as for `request_approval`. Make `payload` and
         `diff` in a step, because the task fails if they differ on a later run. Concurrent approvals take turns.
 
@@ -119,6 +132,14 @@ class WorkflowMethods:
     ) -> list[TaskOutcome]:
         """Creates subtasks once, and waits until each has finished or can never run, in the way that `sleep` describes.
 
+        ```python
+        def handle(task: Task) -> str:
+            if task.parent_id:
+                return ask_model(task.title)
+            outcomes = task.subtasks("research", ["Wind power", "Tidal power"])
+            return " ".join(outcome.result() for outcome in outcomes)
+        ```
+
         Returns their outcomes in the same order, including any failures. After `timeout`, the remaining subtasks carry
         on, and are returned as `unfinished`. Cancelling this task cancels its subtasks too.
         """
@@ -129,6 +150,12 @@ class WorkflowMethods:
 
     def receive(self, name: str, timeout: Timeout = None) -> Any:
         """Takes the task's oldest unread message, and saves it under `name`. Use `send_to_task` to send one.
+
+        ```python
+        def handle(task: Task) -> str:
+            question = task.receive("question", timeout=3600)
+            return task.step("answer", ask_model, question)
+        ```
 
         If there's none, this waits in the way that `sleep` describes. Raises `NoMessage` after `timeout`. If you don't
         catch that, the task fails without a retry.
@@ -158,7 +185,8 @@ class WorkflowMethods:
         In a worker, a wait raises `Suspended` to end the handler, which frees its slot without using an attempt. The
         handler runs again when the wait is over. With a task from `claim_task`, a wait simply blocks.
 
-        Raises `Fatal` if the wait is inside a step, beside another wait, or under one of the task's locks.
+        Raises `Fatal` if you call it from a step's function, at the same time as another wait, or while you hold a lock
+        from `task.lock_file`.
         """
         with open_wait(self._task, "sleep", name) as step:
             run(step.sleep(parse.time_left("duration", duration)))
