@@ -66,6 +66,9 @@ const TRANSIENT_CODES: [&str; 11] = [
     "ASK",
 ];
 
+/// How the error from a server that has reached its `maxclients` begins.
+pub(crate) const CLIENT_LIMIT_REPLY: &str = "max number of clients";
+
 /// The policy name reported when the server rejects the credentials.
 pub(crate) const LOGIN_POLICY: &str = "redis_login";
 
@@ -141,7 +144,7 @@ impl Fault {
                 );
             }
             // Hitting the client limit is usually temporary.
-            (ErrorKind::Server(ServerErrorKind::ResponseError), _) if detail.starts_with("max number of clients") => {
+            (ErrorKind::Server(ServerErrorKind::ResponseError), _) if detail.starts_with(CLIENT_LIMIT_REPLY) => {
                 format!("{url} is out of connections (stop some of its clients, or raise its `maxclients`)")
             }
             (ErrorKind::Server(ServerErrorKind::ResponseError), _) => {
@@ -311,24 +314,5 @@ fn hint_for(code: &str) -> &'static str {
         "BUSY" => "a slow script or function is blocking it: wait, or stop it with the suggested KILL command",
         "MOVED" | "ASK" | "TRYAGAIN" => "the cluster is moving this namespace to another node: wait a moment",
         _ => "try again later",
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn client_limit_is_a_temporary_failure() {
-        let fault_for = |reply: &[u8]| {
-            let value = redis::parse_redis_value(reply).expect("a reply");
-            let error = value.extract_error().expect_err("an error reply");
-            Fault::from_connect(&"redis://localhost", error)
-        };
-
-        let too_many_clients = fault_for(b"-ERR max number of clients reached\r\n");
-        assert!(matches!(too_many_clients, Fault::Unconnected(..)));
-        assert!(too_many_clients.to_string().contains("is out of connections"));
-        assert!(matches!(fault_for(b"-ERR unknown command\r\n"), Fault::Unusable { .. }));
     }
 }

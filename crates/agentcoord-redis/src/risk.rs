@@ -62,7 +62,8 @@ impl Risk {
             // A server that starts with this setting ignores its snapshot, so the log has to exist by then.
             Self::Unsaved => format!(
                 "run `CONFIG SET {setting}` on {server}, wait until `INFO persistence` shows no AOF rewrite in progress \
-                 or scheduled, and only then add `{setting}` to its configuration, or it will restart empty"
+                 or scheduled and `aof_last_bgrewrite_status:ok`, and only then add `{setting}` to its configuration, \
+                 or it will restart empty"
             ),
             Self::Evicts | Self::Splits => format!("set `{setting}` on {server}"),
         }

@@ -11,10 +11,11 @@ use agentcoord_core::{Error, boxed};
 use futures_util::future::select_ok;
 use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, Cmd, FromRedisValue, Pipeline, RedisError, Value};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinSet;
 
 use crate::config::{Deadlines, RedisUrl};
-use crate::error::{Fault, LOGIN_POLICY};
+use crate::error::{CLIENT_LIMIT_REPLY, Fault, LOGIN_POLICY};
 use crate::progress::Progress;
 use crate::wakes::PushReceiver;
 use crate::{cluster, scheme, socket};
@@ -280,8 +281,15 @@ async fn log_in(
     let (connection, driver) = match MultiplexedConnection::new_with_config(settings, socket, config).await {
         Ok(opened) => opened,
         Err(error) => {
-            let wrong_scheme = scheme::detect_tls_server(url, &error).await;
-            return Err(wrong_scheme.unwrap_or_else(|| Fault::from_connect(url, error)));
+            if let Some(wrong_scheme) = scheme::detect_tls_server(url, &error).await {
+                return Err(wrong_scheme);
+            }
+            if error.is_connection_dropped()
+                && let Some(refusal) = detect_client_limit(url, addresses).await
+            {
+                return Err(Fault::from_connect(url, refusal));
+            }
+            return Err(Fault::from_connect(url, error));
         }
     };
 
@@ -293,4 +301,17 @@ async fn log_in(
         progress,
         _driver: Arc::new(JoinSet::from_iter([driver])),
     })
+}
+
+/// Returns the error of a server that's out of connections. It hangs up straight after sending that, which is all that
+/// a login notices.
+async fn detect_client_limit(url: &RedisUrl, addresses: &[SocketAddr]) -> Option<RedisError> {
+    let mut socket = socket::connect(url, addresses, Progress::new()).await.ok()?;
+    // This makes any other server reply too. It fails if the server has hung up, but the error can still be read.
+    drop(socket.write_all(b"PING\r\n").await);
+
+    let mut reply = [0; 128];
+    let length = socket.read(&mut reply).await.ok()?;
+    let error = redis::parse_redis_value(&reply[..length]).ok()?.extract_error().err()?;
+    error.detail()?.starts_with(CLIENT_LIMIT_REPLY).then_some(error)
 }
