@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{IsTerminal, Read};
+use std::path::Path;
 
 use agentcoord::core::json::JsonText;
 use agentcoord::core::limits;
@@ -63,6 +64,10 @@ pub(crate) fn json(
     let Some(typed) = typed_as_text.or(typed) else {
         return Ok(None);
     };
+    let file = typed.strip_prefix('@').unwrap_or_default().to_owned();
+    let is_json_file = Path::new(&file)
+        .extension()
+        .is_some_and(|extension| extension.eq_ignore_ascii_case("json"));
     let text = text_or_file(context, field, typed)?;
 
     match serde_json::from_str::<IgnoredAny>(&text) {
@@ -71,6 +76,13 @@ pub(crate) fn json(
             Err(CliError::invalid(format!("{field} is not valid JSON: {cause}"))
                 .next("store it as text", format!("--{field}-text TEXT"))
                 .next("read from a file or stdin", "@FILE or -"))
+        }
+        Err(cause) if !is_text && is_json_file => {
+            output::logging::warn(&format!(
+                "`{file}` is not valid JSON ({cause}), so the {field} is stored as a string; if that's intended, use \
+                 --{field}-text"
+            ));
+            Ok(Some(JsonText::quote(&text).to_string()))
         }
         _ => Ok(Some(JsonText::quote(&text).to_string())),
     }

@@ -28,7 +28,8 @@ pub(crate) struct Args {
     /// Cancel the failed and dead tasks whose error contains this text, in which `*` matches anything
     #[arg(long, value_name = "TEXT", value_parser = bulk::parse_filter, allow_hyphen_values = true, conflicts_with = "id")]
     error: Option<String>,
-    /// Cancel the tasks with this tag, including unfinished ones unless you add --error; repeat to match any of several
+    /// Cancel the tasks with this tag, including unfinished ones unless you add --error or --like; repeat to match any
+    /// of several
     #[arg(long = "tag", value_name = "TAG", value_parser = bulk::parse_filter, conflicts_with = "id")]
     tags: Vec<String>,
     /// Cancel this task, and the others that have failed in the same way within the last day
@@ -119,24 +120,27 @@ async fn cancel_several(context: &Context, args: Args) -> Result<Fact, CliError>
     let connection = context.connection().await?;
     let mut cancelled = Vec::new();
     let summarize = |cancelled: &[String]| format!("cancelled {}", count(cancelled.len() as u64, "task"));
-    for task in tasks {
+    let cancel = async |task: &Task| -> Result<bool, CliError> {
         if !selection.still_has(context, &task.key).await? {
-            continue;
+            return Ok(false);
         }
-        make_cancellable(connection, &actor, &task).await?;
-        match connection
-            .run(
-                &actor,
-                CancelTask {
-                    key: task.key.clone(),
-                    reason: args.reason.clone(),
-                },
-            )
-            .await
-        {
-            Ok(_) => cancelled.push(task.key),
-            Err(Error::WrongState { .. } | Error::NotFound { .. }) => {}
-            Err(error) => return Err(CliError::from(error).notes(vec![summarize(&cancelled)])),
+        make_cancellable(connection, &actor, task).await?;
+
+        let request = CancelTask {
+            key: task.key.clone(),
+            reason: args.reason.clone(),
+        };
+        match connection.run(&actor, request).await {
+            Ok(_) => Ok(true),
+            Err(Error::WrongState { .. } | Error::NotFound { .. }) => Ok(false),
+            Err(error) => Err(error.into()),
+        }
+    };
+    for task in tasks {
+        match cancel(&task).await {
+            Ok(true) => cancelled.push(task.key),
+            Ok(false) => {}
+            Err(error) => return Err(error.notes(vec![summarize(&cancelled)])),
         }
     }
 

@@ -47,11 +47,12 @@ pub(crate) struct Args {
     /// Don't ask before retrying the tasks that --error, --like or --tag selects
     #[arg(long, short)]
     yes: bool,
-    /// Retry the failed and dead tasks with this tag, unless a person rejected them; repeat to match any of several
+    /// Retry the failed and dead tasks with this tag, skipping rejected ones unless you add --error; repeat to match
+    /// any of several
     #[arg(long = "tag", value_name = "TAG", conflicts_with = "ids")]
     tags: Vec<String>,
     /// Forget the saved steps, and cancel the task's pending approval and unfinished subtasks. This also works on a
-    /// task that's waiting for an approval, subtasks or a timer
+    /// task that's waiting for an approval, subtasks, a message or a timer
     #[arg(long)]
     from_start: bool,
     /// Like --from-start, but only forget this step or wait, and everything that was saved after it
