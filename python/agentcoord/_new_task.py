@@ -28,7 +28,7 @@ class NewTask:
     depends_on: Words = ()
     """The IDs of up to 256 tasks that have to complete first."""
     key: str | None = None
-    """An idempotency key. If you reuse it within 24 hours, you get the existing task's ID instead of a new task."""
+    """An idempotency key. Repeating the call returns the same task while it's unfinished, and for at least a day."""
     touches: Paths = ()
     """The paths that the work will change. AgentCoord tries not to hand out a task while its paths are in use."""
     requires: Words = ()

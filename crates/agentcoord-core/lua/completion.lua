@@ -33,7 +33,7 @@ function task.fail_task(actor, request)
     if request.retry and attempts < record.max_attempts then
         local pause = task.pause(record.backoff or task.DEFAULT_BACKOFF, attempts, request.chance)
         task.end_claim(key, record)
-        record.retry_at = now + pause
+        task.delay_task(key, record, pause)
         return {key = key, status = task.enqueue(key, record)}
     end
 

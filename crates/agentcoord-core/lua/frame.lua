@@ -109,8 +109,12 @@ function frame.begin()
     end
 
     state = packed_state and unpack_state(packed_state) or initial_state()
+    local last_epoch = state.clock.epoch
     advance()
     now = state.clock.now
+    if state.clock.epoch ~= last_epoch then
+        calendar.begin_epoch()
+    end
 
     cache_record('ring', replay_key, slot_name, slot)
     cache_record('client', CLIENT, client_name, client)

@@ -55,6 +55,8 @@ local check_fence
 local hand_over_paths
 -- The rules for workflows, and the `cues` that this step has left for them. Filled in by workflows.lua.
 local workflow = {}
+-- Corrects waits after the lease clock has been paused. Filled in by calendar.lua.
+local calendar = {}
 
 -- Returns an empty list with room for eight items. Growing a list to that size takes four slow reallocations.
 local function new_list()

@@ -62,3 +62,11 @@ function task.requeue(key, record)
     workflow.cue(workflow.record_retry, key)
     return status
 end
+
+-- Keeps a task out of the queue for a while. The caller then enqueues it.
+function task.delay_task(key, record, delay)
+    record.retry_at = now + delay
+    if delay > limits.SHORT_DELAY then
+        key_table.put(key_kinds.Delay, key, {retry_at = record.retry_at, ends_at = wall + delay}, record.retry_at)
+    end
+end

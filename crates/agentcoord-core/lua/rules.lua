@@ -120,7 +120,9 @@ function approval.same_name(one, other)
 end
 
 function approval.is_overdue(record)
-    return record.status == 'pending' and record.deadline <= now
+    -- The wall clock only counts after a pause, so that setting it doesn't expire anything.
+    return record.status == 'pending'
+        and (record.deadline <= now or (record.expires_at <= wall and calendar.is_catching_up()))
 end
 
 -- Refuses changes once the approval is decided or past its deadline. A step only processes a few due items, so an
@@ -180,9 +182,14 @@ local DUE_HANDLERS = {
     approval = approval.expire,
     client = delete_client,
     key = function(key)
-        local list = string.find(key, '^' .. key_kinds.Cancellation.prefix) and get('key', key)
-        if list then
-            workflow.cancel_subtasks(key, list.key, list.digest)
+        local record = get('key', key)
+        local prefix = record and string.match(key, '^[^/]*/')
+        if prefix == key_kinds.Cancellation.prefix then
+            workflow.cancel_subtasks(key, record.key, record.digest)
+        elseif prefix == key_kinds.CatchUp.prefix then
+            calendar.catch_up(key, record)
+        elseif prefix == key_kinds.TaskKey.prefix then
+            task.expire_key(key, record)
         else
             delete('key', key)
         end

@@ -38,13 +38,14 @@ function workflow.get_step(key)
         return nil
     end
 
-    local seq, at, ends, total, blob, took = string.match(record.digest, '^(%d+)/(%d+)/(%d+)/(%d+)/([^/]*)/?(%d*)')
+    local seq, at, ends, total, blob, took, ends_at =
+        string.match(record.digest, '^(%d+)/(%d+)/(%d+)/(%d+)/([^/]*)/?(%d*)/?(%d*)')
     if not seq then
         fail_corrupt(key)
     end
     return {
         targets = record.key, seq = tonumber(seq), at = tonumber(at), ends = tonumber(ends), total = tonumber(total),
-        blob = blob, took = tonumber(took),
+        blob = blob, took = tonumber(took), ends_at = tonumber(ends_at),
     }
 end
 
@@ -56,6 +57,9 @@ end
 
 function workflow.encode_step(step)
     local digest = string.format('%d/%d/%d/%d/%s/%d', step.seq, step.at, step.ends, step.total, step.blob, step.took or 0)
+    if step.ends_at then
+        digest = string.format('%s/%d', digest, step.ends_at)
+    end
     return {key = step.targets, digest = digest, expires = limits.NEVER}
 end
 
@@ -175,17 +179,23 @@ function workflow.may_still_run(key)
     return true, reads
 end
 
+-- Returns the lease time at which a wait times out, by whichever clock gets there first.
+function workflow.end_time(step)
+    return step.ends_at and math.min(step.ends, now + math.max(0, step.ends_at - wall)) or step.ends
+end
+
 -- Returns when to check a wait again, or nil if it's over.
 function workflow.find_next_check(parking)
     local step = workflow.get_step(parking.step_key)
     local id, kind = string.match(parking.step_key, '^%l+/(%x+)/(%l+)/')
-    if not step or step.ends <= now then
+    local ends = step and workflow.end_time(step)
+    if not step or ends <= now then
         return nil
     elseif kind == 'sleep' and step.total > 0 then
         local letter = get('key', key_kinds.Letter.prefix .. workflow.letter_name(id, step.total))
-        return not letter and math.min(step.ends, now + limits.DURATION) or nil
-    elseif kind == 'sleep' and step.ends < limits.NEVER then
-        return step.ends
+        return not letter and math.min(ends, now + limits.DURATION) or nil
+    elseif kind == 'sleep' and ends < limits.NEVER then
+        return ends
     end
 
     local reads = 0
@@ -206,7 +216,8 @@ function workflow.find_next_check(parking)
         if is_open then
             -- Pausing for as long as the wait has lasted doubles the pause each time.
             local pause = math.min(math.max(wall - step.at, limits.RECHECK_FIRST), limits.RECHECK_MOST)
-            return math.min(step.ends, now + pause)
+            local time = now + pause
+            return math.min(ends, time - time % limits.RECHECK_BATCH)
         end
         reads = reads + 1 + other_reads
         parking.offset = parking.offset + #key + 1

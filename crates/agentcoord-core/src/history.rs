@@ -1,4 +1,4 @@
-//! History retention: the request that deletes the oldest finished records.
+//! History retention: the requests that delete finished records.
 
 mod outcome;
 
@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::outcome::{OutcomeRecorded, RecordOutcome, StoredOutcome};
 use crate::error::Result;
+use crate::ids::IdPrefix;
 use crate::op::Verb;
 use crate::{check, limits};
 
@@ -22,6 +23,7 @@ use crate::{check, limits};
 /// - `a_task_is_kept_while_its_dependents_need_it`.
 /// - `kept_tasks_do_not_hold_up_the_rest`.
 /// - `kept_tasks_do_not_push_out_younger_ones`.
+/// - `pruning_by_count_takes_completed_tasks_first`.
 /// - `a_chain_of_cancelled_tasks_is_deleted_in_one_prune`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PruneHistory {
@@ -47,6 +49,47 @@ impl Verb for PruneHistory {
     fn validate(&self) -> Result<()> {
         check::range("older_than", self.older_than, 0, limits::DURATION)?;
         check::range("keep", self.keep, 0, crate::time::NEVER)
+    }
+}
+
+/// Deletes one finished task or decided approval, whatever its age.
+///
+/// The reply counts the record if it's gone afterwards. One that's unfinished, or that a task still needs, stays.
+///
+/// # Behavior
+/// - `erasing_leaves_what_is_unfinished_or_needed`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct EraseRecord {
+    /// Its short ID.
+    pub key: String,
+    /// Whether it's an approval, rather than a task.
+    pub is_approval: bool,
+}
+
+impl EraseRecord {
+    /// Builds the request for a task.
+    #[must_use]
+    pub fn task(key: String) -> Self {
+        Self {
+            key,
+            is_approval: false,
+        }
+    }
+
+    /// Builds the request for an approval.
+    #[must_use]
+    pub fn approval(key: String) -> Self {
+        Self { key, is_approval: true }
+    }
+}
+
+impl Verb for EraseRecord {
+    const NAME: &'static str = "history/erase";
+    type Reply = Pruned;
+
+    fn validate(&self) -> Result<()> {
+        IdPrefix::parse("id", &self.key).map(drop)
     }
 }
 

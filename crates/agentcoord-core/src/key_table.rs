@@ -47,6 +47,8 @@ key_kinds! {
 
     /// `task/KEY`.
     TaskKey = "task/",
+    /// `kept-task/KEY` takes over from that after a day. See `machine/task/keys.rs`.
+    KeptTaskKey = "kept-task/",
     /// `approval/KEY`.
     ApprovalKey = "approval/",
     /// `thread/KEY`.
@@ -64,7 +66,7 @@ key_kinds! {
     Successor = "successor/",
     /// `outcome/SUBJECT` is the subject's latest outcome. See `history/outcome.rs`.
     Outcome = "outcome/",
-    /// `history/prune` and `history/prune-approvals` say how far a prune has come. See `machine/history/pass.rs`.
+    /// `history/TABLE/AGE/COUNT` says how far a prune has come. See `machine/history/pass.rs`.
     PrunePass = "history/",
     /// `saved/TASK_ID/KIND/NAME` is a saved step. See `workflow/record.rs`. A release can't replay a task that has an
     /// unknown kind of step, so nothing else may go here.
@@ -74,6 +76,11 @@ key_kinds! {
     /// `cancel/TASK/FATE` lists subtasks that have yet to be cancelled. See `machine/workflow/cancellation.rs`.
     Cancellation = "cancel/",
 
+    // This one is always due, so as a typed record it would count as missing.
+
+    /// `catch-up/` has the index position from which waits have yet to be corrected. See `machine/calendar.rs`.
+    CatchUp = "catch-up/",
+
     // Typed records. New kinds go here.
 
     /// `calls/TASK_ID` is the record of a task's call log.
@@ -82,7 +89,9 @@ key_kinds! {
     Mailbox = "mailbox/" as crate::workflow::MailboxRecord,
     /// `letter/TASK_ID/NUMBER` is one of those messages.
     Letter = "letter/" as crate::workflow::LetterRecord,
-    /// `worker/SESSION` has the tags that a live session claims tasks by.
+    /// `delay/TASK` has the wall time at which a long snooze or retry delay ends.
+    Delay = "delay/" as crate::task::DelayRecord,
+    /// `worker/SESSION` has the tags that a live session claims tasks by. Every process has one.
     Worker = "worker/" as crate::agent::WorkerRecord,
     /// `vacancy/open/CAPABILITIES/TAG` says that a worker has been lost.
     Vacancy = "vacancy/" as crate::agent::Vacancy,

@@ -75,6 +75,12 @@ pub const SUBTASKS: usize = 10_000;
 pub const RECHECK_FIRST: u64 = 30_000; // ms
 /// Maximum time between those rechecks.
 pub const RECHECK_MOST: u64 = 3_600_000; // ms
+/// Rechecks are brought forward by up to this much, so that many can run together.
+pub const RECHECK_BATCH: u64 = 10_000; // ms
+/// A snooze or a retry delay up to this long doesn't count a backend's downtime.
+pub const SHORT_DELAY: u64 = 60_000; // ms
+/// Time until a task tries a wait again, if Redis was too full to store it.
+pub const FULL_SNOOZE: u64 = 30_000; // ms
 
 // Approvals
 
@@ -87,7 +93,7 @@ pub const SIGNATURE_BYTES: usize = 8_192; // bytes
 
 // Requests and events
 
-/// How long an idempotency key is remembered. Reusing the key within this time returns the original record.
+/// Minimum time that an idempotency key is remembered. Reusing the key within this time returns the original record.
 pub const KEY_TTL: u64 = 24 * 3_600_000; // ms
 /// Minimum time that a client's responses stay cached after its last write, in case it retries a request.
 pub const REPLAY_TTL: u64 = 3_600_000; // ms

@@ -119,6 +119,12 @@ impl MemoryEngine {
         }
     }
 
+    /// Returns a backend with the same rows in another epoch, as if it had restarted.
+    #[must_use]
+    pub fn in_epoch(&self, epoch: Epoch) -> Self {
+        Self { epoch, ..self.clone() }
+    }
+
     /// Returns a copy of everything that's stored, for comparing backends.
     #[must_use]
     pub fn dump(&self) -> MemoryRows {

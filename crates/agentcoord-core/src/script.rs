@@ -19,7 +19,7 @@ macro_rules! include_lua {
 
 /// The library's shared files, in order. Each may use the ones before it, and names the file in `machine/` that has the
 /// same rules. The generated constants come first, and the record shapes after the prelude.
-const SHARED_FILES: [&str; 25] = include_lua![
+const SHARED_FILES: [&str; 28] = include_lua![
     "order",
     "prelude",
     "scans",
@@ -39,12 +39,15 @@ const SHARED_FILES: [&str; 25] = include_lua![
     "dispatch",
     "dependencies",
     "retries",
+    "task_keys",
     "succession",
     "board",
     "workers",
     "rules",
     "completion",
     "workflows",
+    "calendar",
+    "deletion",
 ];
 /// How many of those files make up a step's frame. Only they use Redis keys, arguments and commands.
 #[cfg(test)]

@@ -23,6 +23,7 @@ use std::ops::Deref;
 pub use assign::AssignTask;
 use async_trait::async_trait;
 pub use backoff::Backoff;
+pub(crate) use backoff::DelayRecord;
 pub use claim::{Claim, ClaimRef, ClaimTask, ClaimedTask, ConfirmTask, WithdrawTask, Withdrawn};
 pub use create::{CreateTasks, Created, CreatedTask, NewTask};
 pub use dependency::{Blocker, Dependency, DependencyRecord, DependencyState, Dependent};

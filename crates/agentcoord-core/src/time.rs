@@ -6,6 +6,8 @@
 //!
 //! *Wall time* (milliseconds since the Unix epoch) is used for display and for calendar dates, such as task start times
 //! and audit timestamps.
+//!
+//! Lease time stands still between two epochs. A wait mustn't, so its [`Deadline`] is on both clocks.
 
 use std::time::{Duration, SystemTime};
 
@@ -151,6 +153,36 @@ impl LeaseClock {
     #[must_use]
     pub fn wall_at(&self, lease: LeaseMs) -> WallMs {
         (self.wall + lease).saturating_sub(self.now)
+    }
+}
+
+/// When a wait ends: at a lease time or at a wall time, whichever comes first. Either may be [`NEVER`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Deadline {
+    pub(crate) lease: LeaseMs,
+    pub(crate) wall: WallMs,
+}
+
+impl Deadline {
+    /// Returns the lease time at which it will be reached, unless that clock is paused again.
+    #[must_use]
+    pub fn lease_time(self, clock: &LeaseClock) -> LeaseMs {
+        if self.wall == NEVER {
+            return self.lease;
+        }
+        self.lease.min(clock.now + self.wall.saturating_sub(clock.wall))
+    }
+
+    /// Returns whether something that happened at these times was early enough.
+    #[must_use]
+    pub fn admits(self, lease: LeaseMs, wall: WallMs) -> bool {
+        lease <= self.lease && wall <= self.wall
+    }
+}
+
+impl From<LeaseMs> for Deadline {
+    fn from(lease: LeaseMs) -> Self {
+        Self { lease, wall: NEVER }
     }
 }
 

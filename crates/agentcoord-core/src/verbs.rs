@@ -64,6 +64,7 @@ macro_rules! with_all_verbs {
             audit/seal: SealAudit,
             history/record: RecordOutcome,
             history/prune: PruneHistory,
+            history/erase: EraseRecord,
             request/void: VoidRequest,
         }
     };

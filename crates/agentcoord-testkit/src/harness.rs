@@ -59,6 +59,17 @@ pub struct MemoryHarness {
     clock: Arc<ManualClock>,
 }
 
+impl MemoryHarness {
+    /// Returns a harness with the same data and clock in another epoch.
+    #[must_use]
+    pub fn in_epoch(&self, epoch: Epoch) -> Self {
+        Self {
+            engine: self.engine.in_epoch(epoch),
+            clock: self.clock.clone(),
+        }
+    }
+}
+
 #[async_trait]
 impl Harness for MemoryHarness {
     async fn start(_variant: &str) -> Self {

@@ -18,6 +18,7 @@ pub mod describe;
 pub mod differential;
 #[cfg(unix)]
 pub mod disturbance;
+pub mod downtime;
 #[cfg(unix)]
 pub mod fault_proxy;
 pub mod git;

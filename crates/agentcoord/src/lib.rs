@@ -86,6 +86,7 @@ mod checkout;
 mod config;
 mod connection;
 mod engine;
+mod erase;
 mod events;
 mod failover;
 mod host;

@@ -162,6 +162,11 @@ return run_step(function(request)
         capabilities = #capabilities > 0 and capabilities or nil, role = record.role,
     })
 
+    if request.kind == 'process' then
+        -- This tells it apart from the processes of earlier releases.
+        key_table.put(key_kinds.Worker, request.session, {}, limits.NEVER)
+    end
+
     record_heartbeat(request.session, true)
     wake('leader')
     return {agent = key, session = request.session, name = record.name, resumed = false}

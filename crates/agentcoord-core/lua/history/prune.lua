@@ -2,66 +2,6 @@
 -- request {older_than, keep}
 -- returns {tasks, threads, approvals, sessions, agents, more}
 
-local function delete_blobs(noun, record, fields)
-    for _, field in ipairs(fields) do
-        if record['has_' .. field] then
-            delete_blob(noun, record.id, field)
-        end
-    end
-end
-
--- Deletes an approval's idempotency key if it still refers to that approval. The verdict can no longer be consumed, so
--- a repeated request asks for a new one.
-local function delete_idempotency_key(record, key)
-    local idempotency_key = record.key and key_kinds.ApprovalKey.prefix .. record.key
-    local existing = idempotency_key and get('key', idempotency_key)
-    if existing and existing.key == key then
-        delete('key', idempotency_key)
-    end
-end
-
--- Whether this step has deleted a task that other records may have been kept for.
-local has_freed = false
-
--- Deletes a task, along with its dependencies, failure reasons and saved steps. Its idempotency key stays until it
--- expires, so that a repeated request doesn't recreate a task that's already done.
-local function delete_task(key)
-    local record = edit('task', key)
-    if record.dependents_due then
-        -- Some dependents haven't been updated with its outcome yet.
-        return 'postponed'
-    end
-
-    for _, entry in ipairs(scan_under(limits.WORK_PER_STEP, 'needs', key)) do
-        delete('dependency', entry[#entry])
-        has_freed = true
-    end
-    while record.failed_attempts and not is_full() do
-        delete('failed_attempt', key .. '/' .. format_int(record.failed_attempts))
-        record.failed_attempts = record.failed_attempts > 1 and record.failed_attempts - 1 or nil
-    end
-
-    if is_full() then
-        put('task', key, record)
-        return 'postponed'
-    end
-
-    -- These go at the same time as the task, or a retry could continue from half of them.
-    for _, step_key in ipairs(workflow.list_steps(limits.SAVED_STEPS + 1, record.id)) do
-        workflow.delete_step(record.id, step_key)
-        has_freed = true
-    end
-    workflow.delete_call_log(record.id)
-    workflow.delete_messages(record.id)
-
-    if record.has_description then
-        delete_blob('task', record.id, record.text or 'description')
-    end
-    delete_blobs('task', record, {'payload', 'result'})
-    delete('task', key)
-    return 'deleted'
-end
-
 local function has_mail(name)
     return scan_under(1, 'inbox', 'agent:' .. name)[1] ~= nil
 end
@@ -129,6 +69,8 @@ local function delete_session(key, pruned)
         return true
     end
     delete('session', key)
+    -- This is left behind if an earlier release has ended the session.
+    key_table.delete_if_stored(key_kinds.Worker.prefix .. key)
 
     local record = get('agent', session.agent)
     local is_last = record and record.session == key and not scan_under(1, 'live', session.agent)[1]
@@ -140,56 +82,9 @@ local function delete_session(key, pruned)
     return true
 end
 
--- Returns whether a task may still run. That includes a failed or cancelled one, which can be retried.
-local function may_run_again(key)
-    local record = key and get('task', key)
-    return record and record.status ~= 'completed'
-end
-
--- Returns whether any of a task's dependents may still run, or whether there are too many to check.
-local function is_needed(dependents)
-    if #dependents > limits.DEPENDENCIES then
-        return true
-    end
-
-    for _, entry in ipairs(dependents) do
-        if may_run_again(string.match(entry[4], '/(.*)$')) then
-            return true
-        end
-    end
-    return false
-end
-
--- Each of these deletes a record unless it's still needed. It returns 'deleted', 'kept' or 'postponed', and how many
--- other records it has read.
-
-local function visit_approval(key)
-    local record = get('approval', key)
-    if record and may_run_again(workflow.origin_task(record)) then
-        return 'kept', 0
-    elseif record then
-        delete_blobs('approval', record, {'payload', 'diff'})
-        delete_idempotency_key(record, key)
-        delete('approval', key)
-    end
-    return 'deleted', 0
-end
-
-local function visit_task(key)
-    local record = get('task', key)
-    if not record then
-        return 'deleted', 0
-    end
-
-    local dependents = scan_under(limits.DEPENDENCIES + 1, 'dep', key)
-    if is_needed(dependents) or may_run_again(workflow.origin_task(record)) then
-        return 'kept', #dependents
-    end
-    return delete_task(key), #dependents
-end
-
 -- A pass over a table's finished records can take several steps. src/machine/history/pass.rs explains its fields.
-local function load_pass(kind, key)
+local function load_pass(kind, request)
+    local key = string.format('%s%s/%d/%d', key_kinds.PrunePass.prefix, kind, request.older_than, request.keep)
     local pass = {kind = kind, key = key, kept = 0, must_repeat = false, deleted = 0}
     local saved = get('key', key)
     if saved then
@@ -217,11 +112,13 @@ local function advance_pass(pass, keeps, visit)
             return false
         end
 
-        local outcome, other_reads = visit(key)
+        local outcome, other_reads = visit(key, pass)
         reads = reads + 1 + other_reads
         if outcome == 'kept' then
             pass.last_kept = finished_at .. '/' .. key
             pass.kept = pass.kept + 1
+        elseif outcome == 'spared' then
+            pass.last_kept = finished_at .. '/' .. key
         elseif outcome == 'deleted' then
             pass.deleted = pass.deleted + 1
         else
@@ -233,7 +130,7 @@ end
 
 -- Saves the pass for the next step or, if it's complete, lets the next one start from the beginning. Returns whether
 -- there's more to do.
-local function close_pass(pass, is_complete)
+local function close_pass(pass, is_complete, has_freed)
     local must_repeat = pass.must_repeat or (has_freed and pass.kept > 0)
     if is_complete then
         key_table.delete_if_stored(pass.key)
@@ -262,6 +159,17 @@ return run_step(function(request)
         return tonumber(finished_at) > finished_by and count <= request.keep
     end
 
+    -- Over the count limit, other tasks go before failed ones. See src/machine/history/cutoff.rs.
+    local max_failures = request.keep - math.floor(request.keep / 10)
+    local function visit_task(key, pass)
+        local record = get('task', key)
+        local has_failed = record and (record.status == 'failed' or record.status == 'dead')
+        if has_failed and record.completed_at > finished_by and state.counts.failed + state.counts.dead <= max_failures then
+            return 'spared', 0
+        end
+        return deletion.visit_task(key, pass)
+    end
+
     local pruned = {tasks = 0, threads = 0, approvals = 0, sessions = 0, agents = 0, more = false}
     for _, noun in ipairs(NOUNS) do
         for _, entry in ipairs(scan_under(limits.WORK_PER_STEP + 1, 'final', noun.table)) do
@@ -277,13 +185,14 @@ return run_step(function(request)
         end
     end
 
-    local approvals = load_pass('approval', key_kinds.PrunePass.prefix .. 'prune-approvals')
-    local tasks = load_pass('task', key_kinds.PrunePass.prefix .. 'prune')
-    local is_complete = advance_pass(approvals, keeps, visit_approval) and advance_pass(tasks, keeps, visit_task)
+    local approvals = load_pass('approval', request)
+    local tasks = load_pass('task', request)
+    local is_complete = advance_pass(approvals, keeps, deletion.visit_approval)
+        and advance_pass(tasks, keeps, visit_task)
 
     pruned.approvals, pruned.tasks = approvals.deleted, tasks.deleted
     for _, pass in ipairs({approvals, tasks}) do
-        pruned.more = close_pass(pass, is_complete) or pruned.more
+        pruned.more = close_pass(pass, is_complete, tasks.has_freed) or pruned.more
     end
     return pruned
 end)

@@ -4,7 +4,7 @@
 
 local function create_task(new, created_by)
     local idempotency_key = new.key and key_kinds.TaskKey.prefix .. new.key
-    local existing = check_idempotency_key(idempotency_key, new.digest)
+    local existing = new.key and task.find_by_key(new)
     if existing then
         return {key = existing.key, duplicate = true}
     end

@@ -7,7 +7,7 @@ return run_step(function(request)
     task.end_claim(key, record)
 
     record.attempt = math.max(0, record.attempt - 1)
-    record.retry_at = now + request.delay
+    task.delay_task(key, record, request.delay)
     record.note = request.reason
     record.percent = nil
 

@@ -14,6 +14,7 @@ return run_step(function(request)
     workflow.put_step(record.id, step_key, {
         targets = workflow.targets(step_key), ends = ends, total = request.total, blob = request.blob or '',
         took = earlier and request.blob and math.max(0, wall - earlier.at) or request.took,
+        ends_at = request.timeout and wall + request.timeout,
     })
 
     if request.blob then

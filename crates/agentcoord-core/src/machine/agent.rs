@@ -78,6 +78,7 @@ pub(super) fn register(step: &mut Step<'_>, request: RegisterAgent) -> StepResul
     };
 
     step.put(request.session.as_str(), &session)?;
+    workers::mark_process(step, request.session.as_str(), &session)?;
     step.record_heartbeat(&request.session, true)?;
     step.wake(LEADER);
 

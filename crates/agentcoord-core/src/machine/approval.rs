@@ -126,8 +126,8 @@ pub(super) fn vote(step: &mut Step<'_>, request: CastVote) -> StepResult<Approva
 
 /// Refuses changes once an approval is decided or past its deadline. A step only processes a few due items, so an
 /// expired approval may still be stored as pending.
-fn require_pending(step: &Step<'_>, key: &str, approval: &ApprovalRecord) -> StepResult<()> {
-    let status = if is_overdue(step, approval) {
+fn require_pending(step: &mut Step<'_>, key: &str, approval: &ApprovalRecord) -> StepResult<()> {
+    let status = if is_overdue(step, approval)? {
         ApprovalStatus::Expired
     } else {
         approval.status
@@ -145,8 +145,12 @@ fn require_pending(step: &Step<'_>, key: &str, approval: &ApprovalRecord) -> Ste
     .into())
 }
 
-fn is_overdue(step: &Step<'_>, approval: &ApprovalRecord) -> bool {
-    approval.status == ApprovalStatus::Pending && approval.deadline <= step.now
+fn is_overdue(step: &mut Step<'_>, approval: &ApprovalRecord) -> StepResult<bool> {
+    if approval.status != ApprovalStatus::Pending {
+        return Ok(false);
+    }
+    // The wall clock only counts after a pause, so that setting it doesn't expire anything.
+    Ok(approval.deadline <= step.now || (approval.expires_at <= step.wall && step.is_catching_up()?))
 }
 
 pub(super) fn decide(step: &mut Step<'_>, key: &str, approval: &mut ApprovalRecord, status: ApprovalStatus) {
@@ -186,7 +190,7 @@ pub(super) fn consume(step: &mut Step<'_>, request: ConsumeApproval) -> StepResu
     }
 
     // A step only processes a few due items, so this one may have expired but still be pending.
-    if is_overdue(step, &approval) {
+    if is_overdue(step, &approval)? {
         decide(step, &key, &mut approval, ApprovalStatus::Expired);
         step.put(&key, &approval)?;
     }

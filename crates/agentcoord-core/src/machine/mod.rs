@@ -9,6 +9,7 @@ mod agent;
 mod approval;
 mod audit;
 mod board;
+mod calendar;
 mod history;
 mod lock;
 mod reap;

@@ -3,7 +3,7 @@
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
-use crate::machine::{approval, lock, session, task, workflow};
+use crate::machine::{approval, calendar, lock, session, task, workflow};
 use crate::record::{ClientRecord, KeyRecord, RingRecord};
 use crate::table::Table;
 
@@ -40,8 +40,12 @@ pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> StepResult<()> {
             Table::TaskTicket => task::time_out_waiter(step, key)?,
             Table::Approval => approval::expire(step, key)?,
             Table::Client => delete_client(step, key)?,
-            Table::Key if key.starts_with(KeyKind::Cancellation.prefix()) => workflow::continue_cancelling(step, key)?,
-            Table::Key => step.delete::<KeyRecord>(key)?,
+            Table::Key => match KeyKind::from_key(key) {
+                Some(KeyKind::Cancellation) => workflow::continue_cancelling(step, key)?,
+                Some(KeyKind::CatchUp) => calendar::catch_up(step)?,
+                Some(KeyKind::TaskKey) => task::expire_key(step, key)?,
+                _ => step.delete::<KeyRecord>(key)?,
+            },
             // The key belongs to a task whose state has changed, and whose dependents haven't all been updated yet.
             Table::Dependency => task::update_dependents(step, key)?,
             // These tables have no deadlines. They're listed so that adding a table forces a decision here.

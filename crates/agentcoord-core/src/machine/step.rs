@@ -116,9 +116,10 @@ pub(crate) struct Step<'a> {
 impl<'a> Step<'a> {
     pub(crate) fn begin(rows: &'a mut dyn Rows, call: &'a Call, reading: &'a Reading) -> StepResult<Self> {
         let mut state = rows.state()?;
+        let is_new_epoch = state.clock.epoch != call.epoch;
         state.advance(reading, call.epoch);
 
-        Ok(Self {
+        let mut step = Self {
             rows,
             now: state.clock.now,
             state,
@@ -133,7 +134,11 @@ impl<'a> Step<'a> {
             work: PendingWork::default(),
             claimed_tasks: Vec::new(),
             refused_blobs: BTreeSet::new(),
-        })
+        };
+        if is_new_epoch && step.state.counts.approvals + step.state.counts.scheduled > 0 {
+            step.catch_up_from(&Range::under(&["due"]))?;
+        }
+        Ok(step)
     }
 
     /// Returns a new deadline for an expired offer while clients may still be reconnecting. `None` means that the offer

@@ -1,12 +1,21 @@
 //! Records the tags of workers, and the vacancies that lost ones leave.
 
-use crate::agent::{ANY_TAG, Vacancy, WorkerRecord};
+use crate::agent::{ANY_TAG, SessionKind, Vacancy, WorkerRecord};
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
 use crate::record::SessionRecord;
 use crate::request::KeyRecord;
 use crate::time::NEVER;
+
+/// Gives a new process its record, which tells it apart from those of earlier releases. A shell session doesn't belong
+/// to any one release.
+pub(super) fn mark_process(step: &mut Step<'_>, key: &str, session: &SessionRecord) -> StepResult<()> {
+    if session.kind == SessionKind::Process {
+        step.put_typed(key, &WorkerRecord::default(), NEVER)?;
+    }
+    Ok(())
+}
 
 /// Adds to the tags that a session claims tasks by.
 pub(super) fn enlist(step: &mut Step<'_>, key: &str, session: &SessionRecord, tags: &[String]) -> StepResult<()> {

@@ -8,6 +8,7 @@ mod approval;
 mod audit;
 mod backlog;
 mod board;
+mod erasure;
 mod expired;
 mod failures;
 mod history;

@@ -1,5 +1,7 @@
 //! The task queue, for any backend.
 
+use std::collections::HashMap;
+
 use async_trait::async_trait;
 use futures_util::future::{try_join, try_join3};
 
@@ -13,7 +15,7 @@ use crate::page::{Page, decode_cursor, encode_cursor, invalid_cursor};
 use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
 use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::{ClaimRef, ClaimedTask, Dependency, Issue, Task, TaskDetail, TaskFilter, TaskQueue, TaskStatus};
-use crate::time::LeaseClock;
+use crate::time::{LeaseClock, NEVER};
 use crate::{boxed, limits};
 
 fn build_task(key: String, record: TaskRecord, clock: &LeaseClock) -> Task {
@@ -264,7 +266,7 @@ impl Store {
         Ok(records.into_iter().flatten().collect())
     }
 
-    /// Looks up what was created under each idempotency key, in the order given. An unused key yields `None`.
+    /// Looks up what was created under each idempotency key in the last day, in the order given.
     pub async fn task_keys(&self, keys: &[&str]) -> Result<Vec<Option<KeyRecord>>> {
         let (_, clock) = self.now().await?;
         let keys: Vec<String> = keys.iter().map(|key| KeyKind::TaskKey.key(key)).collect();
@@ -274,6 +276,34 @@ impl Store {
             .into_iter()
             .map(|key| key.filter(|key| key.expires > clock.now))
             .collect())
+    }
+
+    /// Like [`Store::task_keys`], but includes older keys, which only find their task if the digest is the same.
+    pub async fn held_task_keys(&self, names: &[&str]) -> Result<Vec<Option<KeyRecord>>> {
+        let keys_of = |kind: KeyKind| Vec::from_iter(names.iter().map(|name| kind.key(name)));
+        let ((_, clock), fresh, kept) = try_join3(
+            self.now(),
+            self.get_all::<KeyRecord>(&keys_of(KeyKind::TaskKey)),
+            self.get_all::<KeyRecord>(&keys_of(KeyKind::KeptTaskKey)),
+        )
+        .await?;
+
+        let is_current = |record: &KeyRecord| clock.now < record.expires && record.expires < NEVER;
+        let old = fresh.iter().chain(&kept).flatten().filter(|record| !is_current(record));
+        let keys = Vec::from_iter(old.map(|record| record.key.clone()));
+        let tasks = self.get_keyed::<TaskRecord>(keys).await?;
+        let tasks: HashMap<_, _> = tasks.into_iter().map(|task| (task.key, task.record)).collect();
+
+        let mut held = Vec::with_capacity(names.len());
+        for ((name, fresh), kept) in names.iter().zip(fresh).zip(kept) {
+            held.push(fresh.into_iter().chain(kept).find(|record| {
+                is_current(record)
+                    || tasks
+                        .get(&record.key)
+                        .is_some_and(|task| task.holds_key(name, clock.wall))
+            }));
+        }
+        Ok(held)
     }
 
     /// Looks up the task for each issue, in the order given. An issue without a task yields `None`.

@@ -7,11 +7,11 @@ use std::slice;
 use futures_util::future::try_join3;
 
 use super::{FETCH_PAGE_SIZE, Store, record_keys};
-use crate::agent::{ANY_TAG, LiveWorker, UnservedTasks, Vacancy, WorkerRecord};
+use crate::agent::{ANY_TAG, LiveWorker, SessionKind, UnservedTasks, Vacancy, WorkerRecord};
 use crate::ids::Id;
 use crate::key_table::KeyKind;
 use crate::record::SessionRecord;
-use crate::table::Range;
+use crate::table::{Keyed, Range};
 use crate::task::{Task, TaskFilter, TaskStatus};
 use crate::{Result, boxed};
 
@@ -19,20 +19,9 @@ impl Store {
     /// Lists the processes that claim tasks, apart from any that run a release which doesn't record its tags.
     #[boxed]
     pub async fn workers(&self) -> Result<Vec<LiveWorker>> {
-        let keys = record_keys(&self.scan_all(Range::under(&["live"])).await?);
-        let ids = keys.iter().map(|key| key.parse()).collect::<Result<Vec<Id>>>()?;
-        let (records, sessions, (live, _)) = try_join3(
-            self.get_typed::<WorkerRecord>(keys.iter().map(|key| KeyKind::Worker.key(key)).collect()),
-            self.get_all::<SessionRecord>(&keys),
-            self.filter_live_sessions(ids.iter().cloned().collect()),
-        )
-        .await?;
-
         let mut workers = Vec::new();
-        for ((id, record), session) in ids.into_iter().zip(records).zip(sessions) {
-            if let (Some(record), Some(session)) = (record, session)
-                && live.contains(&id)
-            {
+        for (id, session, record) in self.list_worker_records().await? {
+            if let Some(record) = record.filter(|record| !record.tags.is_empty()) {
                 workers.push(LiveWorker {
                     session: id,
                     name: session.name,
@@ -42,6 +31,37 @@ impl Store {
             }
         }
         Ok(workers)
+    }
+
+    /// Lists the sessions of the live processes that run release 6c188831 or an earlier one.
+    #[boxed]
+    pub async fn outdated_sessions(&self) -> Result<Vec<Keyed<SessionRecord>>> {
+        let mut outdated = Vec::new();
+        for (id, session, record) in self.list_worker_records().await? {
+            if session.kind == SessionKind::Process && record.is_none() {
+                outdated.push(Keyed {
+                    key: id.to_string(),
+                    record: session,
+                });
+            }
+        }
+        Ok(outdated)
+    }
+
+    /// Lists the live sessions, each with its record if it has one.
+    async fn list_worker_records(&self) -> Result<Vec<(Id, SessionRecord, Option<WorkerRecord>)>> {
+        let keys = record_keys(&self.scan_all(Range::under(&["live"])).await?);
+        let ids = keys.iter().map(|key| key.parse()).collect::<Result<Vec<Id>>>()?;
+        let (records, sessions, (live, _)) = try_join3(
+            self.get_typed::<WorkerRecord>(keys.iter().map(|key| KeyKind::Worker.key(key)).collect()),
+            self.get_all::<SessionRecord>(&keys),
+            self.filter_live_sessions(ids.iter().cloned().collect()),
+        )
+        .await?;
+
+        let all = ids.into_iter().zip(sessions).zip(records);
+        let stored = all.filter_map(|((id, session), record)| Some((id, session?, record)));
+        Ok(stored.filter(|(id, ..)| live.contains(id)).collect())
     }
 
     /// Finds the ready tasks whose last worker has been lost, by tag. Unless one has been, this is a single scan.

@@ -8,9 +8,10 @@ use crate::key_table::KeyKind;
 use crate::op::Blob;
 use crate::record::KeyRecord;
 use crate::table::Keyed;
+use crate::time::Deadline;
 use crate::workflow::{
     CallLogRecord, LetterRecord, MailboxRecord, RETRY_KIND, SavedStep, StepKind, StepRecord, TaskMessage, letter_name,
-    steps_of,
+    step_key, steps_of,
 };
 
 impl Store {
@@ -54,6 +55,16 @@ impl Store {
             }
         }
         Ok((log, None))
+    }
+
+    /// Reads when one of a task's waits times out.
+    #[doc(hidden)]
+    pub async fn wait_deadline(&self, task: &Id, kind: StepKind, name: &str) -> Result<Option<Deadline>> {
+        let key = step_key(task, kind.word(), name);
+        let stored = self.get::<KeyRecord>(&key).await?;
+        stored
+            .map(|record| Ok(StepRecord::decode(&key, record)?.deadline()))
+            .transpose()
     }
 
     /// Reads up to `limit` of the messages to the task with this full ID, skipping the first `after`.
@@ -155,6 +166,7 @@ impl Store {
                 targets: record.targets().map(str::to_owned).collect(),
                 total: record.total,
                 until: record.until,
+                deadline: record.deadline(),
                 retried_at: None,
             });
         }

@@ -268,6 +268,8 @@ impl From<NewTask> for TaskRecord {
 /// - `an_issue_has_one_task`, even when several agents create it.
 /// - `paths_that_cannot_be_locked_are_refused` in `touches`.
 /// - `an_expired_idempotency_key_is_free`.
+/// - `a_key_lasts_while_its_task_is_unfinished`.
+/// - `a_key_lasts_for_a_day_after_the_start_time`.
 /// - `task_waits_for_its_dependencies`: it's unblocked exactly once, when all its dependencies have completed.
 /// - `task_waits_for_its_start_time`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,6 +2,7 @@
 
 use super::{Backoff, Issue, TaskStatus};
 use crate::ids::{Id, Ticket, Token};
+use crate::limits;
 use crate::lock::LockPath;
 use crate::table::{Counts, Entry, Record, Table, index, join_words, pad, record};
 use crate::time::{LeaseMs, WallMs};
@@ -102,6 +103,17 @@ record! {
 impl TaskRecord {
     pub(crate) fn description_name(&self) -> &str {
         self.text.as_deref().unwrap_or("description")
+    }
+
+    /// Returns how long it is until a day after its start time, if it has one.
+    pub(crate) fn key_time_left(&self, wall: WallMs) -> u64 {
+        let ends_at = self.not_before.map_or(0, |start| start + limits::KEY_TTL);
+        ends_at.saturating_sub(wall).min(limits::DURATION)
+    }
+
+    /// Returns whether its idempotency key still finds it, however old that is.
+    pub(crate) fn holds_key(&self, name: &str, wall: WallMs) -> bool {
+        self.key.as_deref() == Some(name) && (!self.status.is_final() || self.key_time_left(wall) > 0)
     }
 
     /// Returns the task's sort key in a queue: highest priority first, then first in, first out.

@@ -106,7 +106,8 @@ impl NewTask {
         self
     }
 
-    /// Sets an idempotency key. For a day, creating a task with the same key returns the first task.
+    /// Sets an idempotency key. Creating the same task with it again returns the first one while that's unfinished, and
+    /// for a day after its creation or start time.
     #[must_use]
     pub fn key(mut self, key: impl Into<String>) -> Self {
         self.key = Some(key.into());

@@ -13,7 +13,7 @@ use crate::key_table::KeyKind;
 use crate::request::KeyRecord;
 use crate::string_enum::string_enum;
 use crate::table::Range;
-use crate::time::{LeaseMs, NEVER, WallMs, system_time};
+use crate::time::{Deadline, LeaseMs, NEVER, WallMs, system_time};
 
 string_enum! {
     /// The method that a handler called to save a step.
@@ -59,6 +59,8 @@ pub(crate) struct StepRecord {
     /// The task's blob that holds the value, or empty if there's none.
     pub(crate) blob: String,
     pub(crate) took: u64,
+    /// The wall time that corresponds to `until`. Earlier releases don't store it.
+    pub(crate) ends_at: Option<WallMs>,
 }
 
 impl StepRecord {
@@ -76,18 +78,27 @@ impl StepRecord {
             total: total.parse().map_err(corrupt)?,
             blob: blob.to_owned(),
             took: fields.get(5).and_then(|took| took.parse().ok()).unwrap_or(0),
+            ends_at: fields.get(6).and_then(|at| at.parse().ok()),
             targets: record.key,
         })
     }
 
     pub(crate) fn encode(self) -> KeyRecord {
+        let ends_at = self.ends_at.map(|at| format!("/{at}")).unwrap_or_default();
         KeyRecord {
             digest: format!(
-                "{}/{}/{}/{}/{}/{}",
+                "{}/{}/{}/{}/{}/{}{ends_at}",
                 self.seq, self.at, self.until, self.total, self.blob, self.took
             ),
             key: self.targets,
             expires: NEVER,
+        }
+    }
+
+    pub(crate) fn deadline(&self) -> Deadline {
+        Deadline {
+            lease: self.until,
+            wall: self.ends_at.unwrap_or(NEVER),
         }
     }
 
@@ -117,6 +128,8 @@ pub struct SavedStep {
     pub total: u32,
     /// When a sleep ends or a wait times out, on the [lease clock](crate::time). [`NEVER`] means that there's no limit.
     pub until: LeaseMs,
+    /// Like `until`, but it also counts the time during which the lease clock was paused.
+    pub deadline: Deadline,
     /// When the task was retried by hand, if this step is where it had stopped.
     pub retried_at: Option<WallMs>,
 }

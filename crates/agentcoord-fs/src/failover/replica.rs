@@ -169,15 +169,14 @@ fn gap_error(last: Csn, gap: Gap) -> Error {
 
 /// Sets every live session's heartbeat to the current time.
 fn refresh_heartbeats(txn: &Transaction<'_>, rows: &mut SqliteRows<'_>, reading: &Reading, epoch: Epoch) -> Result<()> {
-    let mut state = rows.state()?;
-    state.advance(reading, epoch);
+    // Only a step may store this clock, because it has to notice the new epoch.
+    let clock = rows.state()?.clock.at(reading, epoch);
 
     let heartbeat = PulseRecord {
-        beat: state.clock.now,
-        progress: state.clock.now,
+        beat: clock.now,
+        progress: clock.now,
     }
     .stored()?;
-    rows.set_state(&state)?;
 
     for entry in read_entries(txn, &Range::under(&["live"]), usize::MAX)? {
         rows.put(Table::Pulse, entry.key(), &heartbeat)?;

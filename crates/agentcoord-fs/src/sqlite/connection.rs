@@ -129,6 +129,8 @@ fn open(path: &Path, extra_flags: OpenFlags) -> Result<Connection> {
         conn.execute_batch(
             "PRAGMA temp_store = MEMORY; PRAGMA journal_size_limit = 67108864; PRAGMA cell_size_check = ON;",
         )?;
+        // Otherwise, deleted text stays readable in the file's free pages.
+        conn.pragma_update(None, "secure_delete", true)?;
         Ok(conn)
     };
     Ok(set_up().map_err(Fault::sqlite(OPEN_ACTION))?)

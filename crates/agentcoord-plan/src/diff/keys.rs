@@ -55,7 +55,7 @@ async fn replace_taken_keys(store: &Store, tasks: &mut [PlannedTask]) -> agentco
         }
 
         let keys: Vec<_> = unchecked.iter().map(|(_, key)| key.as_str()).collect();
-        let mut records = store.task_keys(&keys).await?.into_iter();
+        let mut records = store.held_task_keys(&keys).await?.into_iter();
 
         unchecked.retain_mut(|(original, key)| {
             let is_taken = records.next().flatten().is_some();

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use agentcoord::core::boxed;
 use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::record::KeyRecord;
 use agentcoord::core::task::NewTask;
 use agentcoord::{Error, Store};
 
@@ -126,24 +127,27 @@ pub(super) struct ResolvedTask {
 /// Replaces references with task ids during the second pass.
 #[derive(Debug)]
 pub(super) struct DependencyResolver {
-    /// The task id for each key that's referred to. Unless the task exists already, it's `None` until the second pass
-    /// reaches the key's line.
+    /// The task id for each key that's referred to. It's `None` until the second pass reaches the key's line.
     task_ids: BTreeMap<String, Option<String>>,
+    /// What those keys have been used for before.
+    used_keys: BTreeMap<String, KeyRecord>,
 }
 
 impl DependencyResolver {
     async fn load(keys: &[String], store: &Store) -> agentcoord::Result<Self> {
         let mut task_ids = BTreeMap::new();
+        let mut used_keys = BTreeMap::new();
 
         for batch in keys.chunks(LOOKUP_BATCH_KEYS) {
             let batch: Vec<&str> = batch.iter().map(String::as_str).collect();
-            let records = store.task_keys(&batch).await?;
+            let records = store.held_task_keys(&batch).await?;
 
             for (key, record) in batch.into_iter().zip(records) {
-                task_ids.insert(key.to_owned(), record.map(|record| record.key));
+                task_ids.insert(key.to_owned(), None);
+                used_keys.extend(record.map(|record| (key.to_owned(), record)));
             }
         }
-        Ok(Self { task_ids })
+        Ok(Self { task_ids, used_keys })
     }
 
     /// Resolves a line's references, and remembers its task for later lines. Lines must be passed in order.
@@ -158,8 +162,13 @@ impl DependencyResolver {
             .map(|reference| self.resolve_reference(reference))
             .collect::<Result<_, _>>()?;
 
-        if let Some(task_id) = task.key.as_ref().and_then(|key| self.task_ids.get_mut(key)) {
-            task_id.get_or_insert_with(|| task.id.as_str().to_owned());
+        if let Some(key) = &task.key
+            && let Some(task_id) = self.task_ids.get_mut(key)
+        {
+            *task_id = Some(match self.used_keys.remove(key) {
+                Some(used) if used.digest == task.digest => used.key,
+                _ => task.id.as_str().to_owned(),
+            });
         }
 
         Ok(ResolvedTask {

@@ -86,10 +86,10 @@ async fn drain_into_preview(
     preview: &mut Preview,
 ) -> agentcoord::Result<()> {
     let keys: Vec<&str> = batch.iter().filter_map(|line| line.task.key.as_deref()).collect();
-    let existing_tasks = store.task_keys(&keys).await?;
+    let existing_tasks = store.held_task_keys(&keys).await?;
 
     for (line, existing) in batch.drain(..).zip(existing_tasks) {
-        match existing {
+        match existing.filter(|record| record.digest == line.task.digest) {
             Some(_) => preview.report.duplicates += 1,
             None => preview.add(PlannedChange::create(line.task.title, line.references)),
         }

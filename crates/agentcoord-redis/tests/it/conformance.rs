@@ -8,10 +8,11 @@ use agentcoord_core::engine::Engine;
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::time::Clock;
 use agentcoord_redis::{Admission, Deadlines, Meta, RedisEngine, RedisUrl, create_namespace, server_info};
+use agentcoord_testkit::actor::Scene;
 use agentcoord_testkit::clock::ManualClock;
 use agentcoord_testkit::harness::{Harness, block_on};
 use agentcoord_testkit::redis_server::RedisServer;
-use agentcoord_testkit::{conformance, differential, lock_model, size};
+use agentcoord_testkit::{conformance, differential, downtime, lock_model, size};
 use async_trait::async_trait;
 
 /// Generous timeouts, so that tests don't fail on a busy machine.
@@ -21,8 +22,9 @@ const DEADLINES: Deadlines = Deadlines {
 };
 const NAMESPACE: &str = "conformance";
 
+#[derive(Clone)]
 struct RedisHarness {
-    server: RedisServer,
+    server: Arc<RedisServer>,
     admission: Admission,
     clock: Arc<ManualClock>,
     engine: Arc<dyn Engine>,
@@ -48,7 +50,7 @@ impl Harness for RedisHarness {
     }
 
     async fn start(variant: &str) -> Self {
-        let server = RedisServer::start_with(variant, &[]);
+        let server = Arc::new(RedisServer::start_with(variant, &[]));
         let url = RedisUrl::parse(&server.url()).unwrap();
 
         let meta = Meta::new(Epoch(1), Id::random().to_string(), "1", "owner");
@@ -92,6 +94,23 @@ impl Harness for RedisHarness {
 }
 
 conformance!(RedisHarness);
+
+#[test]
+fn only_leases_pause_during_downtime() {
+    block_on(async {
+        let mut harness = RedisHarness::start(&RedisHarness::variants()[0]).await;
+        let before = Scene::new(harness.clone());
+        let restart = || {
+            harness
+                .server
+                .command(&["HSET", &format!("ac:{{{NAMESPACE}}}:meta"), "epoch", "2"]);
+            harness.admission.epoch = Epoch(2);
+            harness.engine = RedisHarness::open(&harness.server, &harness.admission, &harness.clock);
+            Scene::new(harness)
+        };
+        downtime::run(&before, restart).await;
+    });
+}
 
 #[test]
 fn scripts_agree_with_the_lock_model() {

@@ -548,7 +548,7 @@ pub async fn kept_tasks_do_not_hold_up_the_rest(scene: Scene) {
     assert!(!list_titles(&scene).await.contains(&"unneeded".to_owned()));
     let saved = scene.store().engine().scan(&Range::under(&["idle"]), 100).await;
     let saved = saved.expect("readable");
-    assert!(saved.iter().all(|entry| entry.key() != "history/prune"));
+    assert!(saved.iter().all(|entry| !entry.key().starts_with("history/")));
 }
 
 /// Checks that the newest tasks stay, however many older ones have to be kept.

@@ -24,6 +24,7 @@ pub mod lock_leases;
 pub mod lock_queue;
 pub mod lock_waits;
 pub mod locks;
+pub mod long_tasks;
 pub mod names;
 pub mod outcomes;
 pub mod overlaps;

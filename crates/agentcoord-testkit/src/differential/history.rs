@@ -1,6 +1,6 @@
 //! Random prunes and outcomes.
 
-use agentcoord_core::history::{PruneHistory, RecordOutcome};
+use agentcoord_core::history::{EraseRecord, PruneHistory, RecordOutcome};
 use agentcoord_core::limits;
 
 use super::operations::{Generator, Request};
@@ -13,6 +13,15 @@ impl Generator {
             subject: ["agent:ada/refused", "human:zoë/landing"][self.random.below(2)].to_owned(),
             text: ["{}", "{\"path\":\"ü\"}"][self.random.below(2)].to_owned(),
             fold: self.random.one_in(2),
+        };
+        self.encode(actor, body)
+    }
+
+    pub(super) fn erase(&mut self) -> Request {
+        let actor = self.mostly_system(8);
+        let body = match self.known.approvals.pick(&mut self.random) {
+            Some((key, _)) if self.random.one_in(3) => EraseRecord::approval(key),
+            _ => EraseRecord::task(self.pick_task()),
         };
         self.encode(actor, body)
     }

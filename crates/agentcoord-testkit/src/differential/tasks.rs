@@ -102,7 +102,7 @@ impl Generator {
     }
 
     /// Returns a task to claim, cancel or retry, often one with many dependents.
-    fn pick_task(&mut self) -> String {
+    pub(super) fn pick_task(&mut self) -> String {
         let hub = self.known.hubs.pick(&mut self.random).filter(|_| self.random.one_in(3));
         let known = hub.or_else(|| self.known.tasks.pick(&mut self.random));
         self.typed_id(known)

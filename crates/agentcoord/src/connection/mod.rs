@@ -75,6 +75,8 @@ pub struct Connection {
     fence: Option<Token>,
     /// Calls are retried at least until this time, or forever if `None`.
     retries_until: Option<Instant>,
+    /// Whether a shared server that's full counts as an outage, and is waited for.
+    waits_for_room: bool,
 }
 
 impl fmt::Debug for Connection {
@@ -197,6 +199,7 @@ impl Connection {
             fence: None,
             // This is in the past by the first call, so only the configured patience applies.
             retries_until: Some(Instant::now()),
+            waits_for_room: true,
         }
     }
 

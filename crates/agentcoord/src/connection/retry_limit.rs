@@ -56,6 +56,12 @@ impl RetryLimit {
         }
     }
 
+    /// Makes the next failure final.
+    pub(crate) fn give_up(&mut self) {
+        self.patience = Duration::ZERO;
+        self.until = Some(self.started);
+    }
+
     /// Waits until the call may be retried. The first retry is immediate, because it looks up the backend again.
     ///
     /// # Errors

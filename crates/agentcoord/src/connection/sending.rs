@@ -35,6 +35,14 @@ impl Connection {
         self.unfenced().send(request.number, actor, body).await
     }
 
+    /// Returns a connection that doesn't wait for a full server to have room.
+    pub(crate) fn failing_when_full(&self) -> Self {
+        Self {
+            waits_for_room: false,
+            ..self.clone()
+        }
+    }
+
     /// Drops the fence, for requests that must succeed even after the lock is gone.
     pub(crate) fn unfenced(&self) -> Self {
         Self {
@@ -89,6 +97,7 @@ impl Connection {
     #[boxed]
     async fn retry_until_reply<'a>(&'a self, mut call: Call, decode: DecodeReply<'a>) -> Result<()> {
         let mut retries = self.retry_limit();
+        let mut has_trimmed = false;
 
         loop {
             let error = match self.send_once(&call).await {
@@ -107,6 +116,14 @@ impl Connection {
             // refusal.
             if matches!(error, Error::OutcomeUnknown { .. }) {
                 call.again = true;
+            }
+
+            // The first refusal trims the event log, which may be enough. A private server fails over instead.
+            if !self.waits_for_room && is_out_of_memory(&error) {
+                if has_trimmed && self.opened().await.is_ok_and(|opened| opened.serving.is_redis_only()) {
+                    retries.give_up();
+                }
+                has_trimmed = true;
             }
 
             if let Err(error) = retries.wait_or_fail(error).await {

@@ -329,6 +329,12 @@ impl CoordinationClient {
         }
     }
 
+    /// Returns a client that doesn't wait for a full server to have room.
+    pub(crate) fn failing_when_full(mut self) -> Self {
+        self.connection = self.connection.failing_when_full();
+        self
+    }
+
     /// Returns a client that waits indefinitely for an unreachable backend. See [`Connection::waiting_until`].
     pub(crate) fn retrying_forever(&self) -> Self {
         Self {

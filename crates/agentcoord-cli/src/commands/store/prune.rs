@@ -1,8 +1,9 @@
-//! `store prune`: deletes old finished records and, on request, old events.
+//! `store prune`: deletes old finished records and, on request, old events or chosen tasks.
 
 use std::time::Duration;
 
 use agentcoord::core::history::{PruneHistory, Pruned};
+use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::op::Actor;
 use agentcoord_caller::{person_name, require_person};
 use agentcoord_hooks::prune_hook_state;
@@ -11,6 +12,7 @@ use agentcoord_util::duration;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::runs::save_run_outcomes;
+use crate::operations::tasks::lookup::resolve_task_ids;
 use crate::output::Fact;
 use crate::output::text::count;
 
@@ -25,11 +27,14 @@ use crate::output::text::count;
      To free a Redis server that's full, run `agentcoord store prune --older-than 0s --events`."
 )]
 pub(crate) struct Args {
+    /// Delete only these finished tasks, with their steps, messages, approvals and subtasks
+    #[arg(value_name = "ID", conflicts_with_all = ["older_than", "keep", "events"])]
+    ids: Vec<String>,
     /// Delete records that finished more than this long ago [default: the `retention` setting, or 7d]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     older_than: Option<Duration>,
-    /// Keep only the newest N of each kind: tasks, threads, approvals and sessions [default: the `retained` setting, or
-    /// 100000]
+    /// Keep only N of each kind: tasks, threads, approvals and sessions. The oldest go first, and failed tasks last
+    /// [default: the `retained` setting, or 100000]
     #[arg(long, value_name = "N")]
     keep: Option<u64>,
     /// Apply the same limits to the event log, which `log`, `report` and `watch` read
@@ -44,6 +49,9 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     require_person(context.settings(), "store prune")?;
     let actor = Actor::Human(person_name(None, context.environment())?);
+    if !args.ids.is_empty() {
+        return erase_tasks(context, &actor, &args.ids).await;
+    }
 
     // The agents that prune in the background use the same settings.
     let retention = context.settings().retention();
@@ -119,6 +127,28 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         ("earlier_copy", earlier_copy.into()),
     ];
     Ok(Fact::from_lines(lines, data))
+}
+
+async fn erase_tasks(context: &Context, actor: &Actor, typed_ids: &[String]) -> Result<Fact, CliError> {
+    let keys = resolve_task_ids(context, typed_ids).await?;
+    let ids = keys
+        .iter()
+        .map(|key| IdPrefix::parse("id", key))
+        .collect::<Result<Vec<_>, _>>()?;
+
+    save_run_outcomes(context).await;
+    let Pruned { tasks, approvals, .. } = context.connection().await?.erase_tasks(actor, &ids).await?;
+
+    let lines = vec![
+        format!("deleted: {}, {}", count(tasks, "task"), count(approvals, "approval")),
+        "The event log keeps titles, keys, step names, notes, errors and approvals' descriptions until it's trimmed."
+            .to_owned(),
+        "The audit log keeps votes, approvals' descriptions, and failed tasks' titles and errors forever.".to_owned(),
+    ];
+    Ok(Fact::from_lines(
+        lines,
+        [("tasks", tasks.into()), ("approvals", approvals.into())],
+    ))
 }
 
 /// Deletes the hook state of conversations that have ended, and returns how many there were.

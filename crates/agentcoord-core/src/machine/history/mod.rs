@@ -1,4 +1,4 @@
-//! The rule that deletes old finished records, oldest first, along with everything that belongs only to them.
+//! The rules that delete finished records, along with everything that belongs only to them.
 
 mod cutoff;
 mod outcome;
@@ -8,8 +8,9 @@ mod tasks;
 use self::cutoff::Cutoff;
 pub(super) use self::outcome::record;
 use self::pass::{Pass, Visit, may_be_replayed};
+use crate::approval::ApprovalStatus;
 use crate::error::Policy;
-use crate::history::{PruneHistory, Pruned};
+use crate::history::{EraseRecord, PruneHistory, Pruned};
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::agent::has_mail;
@@ -17,7 +18,9 @@ use crate::machine::step::{Step, StepResult};
 use crate::machine::succession;
 use crate::op::Actor;
 use crate::principal::Principal;
-use crate::record::{AgentRecord, ApprovalRecord, InboxRecord, KeyRecord, MessageRecord, SessionRecord, ThreadRecord};
+use crate::record::{
+    AgentRecord, ApprovalRecord, InboxRecord, KeyRecord, MessageRecord, SessionRecord, TaskRecord, ThreadRecord,
+};
 use crate::table::{Range, Table, index};
 
 pub(super) fn prune(step: &mut Step<'_>, request: PruneHistory) -> StepResult<Pruned> {
@@ -29,6 +32,7 @@ pub(super) fn prune(step: &mut Step<'_>, request: PruneHistory) -> StepResult<Pr
         // This clock advances with the lease clock. With a wall clock, one caller with the wrong time could delete
         // everything.
         finished_by: step.state.clock.sure.saturating_sub(request.older_than),
+        older_than: request.older_than,
         keep: request.keep,
     };
     let mut pruned = Pruned::default();
@@ -50,16 +54,40 @@ pub(super) fn prune(step: &mut Step<'_>, request: PruneHistory) -> StepResult<Pr
     }
 
     // These come last, because a pass over them can take many steps without deleting anything.
-    let mut approvals = Pass::load(step, Table::Approval)?;
-    let mut tasks = Pass::load(step, Table::Task)?;
+    let mut approvals = Pass::load(step, Table::Approval, &cutoff)?;
+    let mut tasks = Pass::load(step, Table::Task, &cutoff)?;
     let mut has_freed = false;
-    let mut visit_task =
-        |step: &mut Step<'_>, key: &str, reads: &mut usize| tasks::visit(step, key, reads, &mut has_freed);
+    let mut visit_task = |step: &mut Step<'_>, key: &str, reads: &mut usize| {
+        if tasks::is_spared(step, key, &cutoff)? {
+            return Ok(Visit::Spared);
+        }
+        tasks::visit(step, key, reads, &mut has_freed)
+    };
 
     let is_complete = approvals.advance(step, &cutoff, &mut pruned.approvals, &mut visit_approval)?
         && tasks.advance(step, &cutoff, &mut pruned.tasks, &mut visit_task)?;
     for pass in [approvals, tasks] {
         pruned.more |= pass.close(step, is_complete, has_freed)?;
+    }
+    Ok(pruned)
+}
+
+pub(super) fn erase(step: &mut Step<'_>, request: EraseRecord) -> StepResult<Pruned> {
+    if matches!(step.call.actor, Actor::Session(_)) {
+        return Err(Policy::HumansOnly.into());
+    }
+
+    let key = &request.key;
+    let mut pruned = Pruned::default();
+    if request.is_approval {
+        let approval = step.get::<ApprovalRecord>(key)?;
+        if approval.is_none_or(|approval| approval.status != ApprovalStatus::Pending) {
+            pruned.approvals = matches!(visit_approval(step, key, &mut 0)?, Visit::Deleted).into();
+        }
+    } else if step.get::<TaskRecord>(key)?.is_none_or(|task| task.status.is_final()) {
+        let visit = tasks::visit(step, key, &mut 0, &mut false)?;
+        pruned.tasks = matches!(visit, Visit::Deleted).into();
+        pruned.more = matches!(visit, Visit::Postponed);
     }
     Ok(pruned)
 }
@@ -166,6 +194,8 @@ fn delete_session(step: &mut Step<'_>, key: &str, deleted_agents: &mut u64) -> S
         return Ok(true);
     };
     step.delete::<SessionRecord>(key)?;
+    // This is left behind if an earlier release has ended the session.
+    step.delete_if_stored::<KeyRecord>(&KeyKind::Worker.key(key))?;
 
     let Some(agent) = step.get::<AgentRecord>(&session.agent)? else {
         return Ok(true);

@@ -18,6 +18,8 @@ use crate::workflow::Origin;
 /// two fields: `12/1` means that 12 records were kept and that the pass must be repeated.
 pub(super) struct Pass {
     table: Table,
+    /// The key of that record. It includes the limits, because they determine what has been skipped.
+    key: String,
     /// The last record that was kept, as `time/key`. Every earlier one has been kept or deleted.
     last_kept: Option<String>,
     /// How many records were kept. They don't count towards the limit, or they'd push out younger ones.
@@ -31,6 +33,8 @@ pub(super) enum Visit {
     Deleted,
     /// A task still needs it.
     Kept,
+    /// It stays, but counts towards the limit, so a newer record goes instead.
+    Spared,
     /// It has to wait for a later step, for example because this one is full.
     Postponed,
 }
@@ -40,28 +44,22 @@ type Visitor<'a> = &'a mut dyn FnMut(&mut Step<'_>, &str, &mut usize) -> StepRes
 
 impl Pass {
     /// Continues the current pass over the tasks or the approvals, or starts one.
-    pub(super) fn load(step: &mut Step<'_>, table: Table) -> StepResult<Self> {
+    pub(super) fn load(step: &mut Step<'_>, table: Table, cutoff: &Cutoff) -> StepResult<Self> {
         let mut pass = Self {
             table,
+            key: KeyKind::PrunePass.key(format_args!("{}/{}/{}", table.name(), cutoff.older_than, cutoff.keep)),
             last_kept: None,
             kept: 0,
             must_repeat: false,
         };
 
-        if let Some(saved) = step.get::<KeyRecord>(&pass.key())? {
+        if let Some(saved) = step.get::<KeyRecord>(&pass.key)? {
             let (kept, must_repeat) = saved.digest.split_once('/').unwrap_or_default();
             pass.kept = kept.parse().unwrap_or(0);
             pass.must_repeat = must_repeat == "1";
             pass.last_kept = Some(saved.key);
         }
         Ok(pass)
-    }
-
-    fn key(&self) -> String {
-        match self.table {
-            Table::Approval => KeyKind::PrunePass.key("prune-approvals"),
-            _ => KeyKind::PrunePass.key("prune"),
-        }
     }
 
     /// Visits the old records, and counts the ones that are deleted. Returns whether it got to the end.
@@ -95,6 +93,7 @@ impl Pass {
                     self.last_kept = Some(format!("{finished_at}/{key}"));
                     self.kept += 1;
                 }
+                Visit::Spared => self.last_kept = Some(format!("{finished_at}/{key}")),
                 Visit::Postponed => return Ok(false),
             }
         }
@@ -115,7 +114,7 @@ impl Pass {
     ///
     /// `has_freed` says whether this step deleted a task that needed other records.
     pub(super) fn close(self, step: &mut Step<'_>, is_complete: bool, has_freed: bool) -> StepResult<bool> {
-        let key = self.key();
+        let key = self.key;
         let must_repeat = self.must_repeat || (has_freed && self.kept > 0);
         if is_complete {
             step.delete_if_stored::<KeyRecord>(&key)?;

@@ -1,12 +1,22 @@
 //! Deletes old tasks, except for those that other tasks still need.
 
+use super::cutoff::Cutoff;
 use super::pass::{Visit, may_be_replayed, may_run_again};
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
-use crate::machine::workflow;
+use crate::machine::{task, workflow};
 use crate::record::{DependencyRecord, FailedAttemptRecord, TaskRecord};
 use crate::table::{Entry, Range, index};
+use crate::task::TaskStatus;
 use crate::workflow::steps_of;
+
+/// Returns whether a task has failed, and other tasks should go first. Its saved steps may have been paid for.
+pub(super) fn is_spared(step: &mut Step<'_>, key: &str, cutoff: &Cutoff) -> StepResult<bool> {
+    Ok(step.get::<TaskRecord>(key)?.is_some_and(|task| {
+        matches!(task.status, TaskStatus::Failed | TaskStatus::Dead)
+            && cutoff.spares_failure(task.completed_at.unwrap_or(0), &step.state.counts)
+    }))
+}
 
 /// Deletes a task unless it's still needed. Sets `has_freed` if other records may have been kept for its sake.
 pub(super) fn visit(step: &mut Step<'_>, key: &str, reads: &mut usize, has_freed: &mut bool) -> StepResult<Visit> {
@@ -73,6 +83,7 @@ fn delete_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, has_freed: 
     }
     workflow::delete_call_log(step, &task.id)?;
     workflow::delete_messages(step, &task.id)?;
+    task::release_key(step, key, &task)?;
 
     let blobs = [
         (task.has_description, task.description_name()),

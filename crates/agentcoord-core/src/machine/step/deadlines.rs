@@ -6,6 +6,9 @@
 //! `next_calendar`.
 
 use super::{Step, StepResult};
+use crate::engine::LEADER;
+use crate::key_table::KeyKind;
+use crate::record::KeyRecord;
 use crate::table::{Entry, Range, index};
 use crate::time::NEVER;
 
@@ -33,6 +36,23 @@ impl Step<'_> {
     /// crashes.
     pub(crate) fn is_indexed(&self, entry: &Entry) -> bool {
         self.index_delta.get(entry).is_none_or(|sign| *sign >= 0)
+    }
+
+    /// Has the waits in this part of the `due` index [corrected](crate::machine::calendar) as soon as possible.
+    pub(crate) fn catch_up_from(&mut self, rest: &Range) -> StepResult<()> {
+        let position = KeyRecord {
+            key: String::from_utf8_lossy(&rest.from).into_owned(),
+            digest: String::new(),
+            expires: 0,
+        };
+        self.state.next_due = 0;
+        self.wake(LEADER);
+        self.put(KeyKind::CatchUp.prefix(), &position)
+    }
+
+    /// Returns whether some waits may still be due later than they should be.
+    pub(crate) fn is_catching_up(&mut self) -> StepResult<bool> {
+        Ok(self.get::<KeyRecord>(KeyKind::CatchUp.prefix())?.is_some())
     }
 
     /// Returns the earliest time in an index such as `due`, or [`NEVER`] if it's empty.

@@ -4,7 +4,7 @@
 use super::claimed::{changed_reply, end_claim, require_claim_by};
 use super::dependency::finish_task;
 use super::dispatch::{claim_best, enqueue};
-use super::retry::record_failure;
+use super::retry::{delay_task, record_failure};
 use crate::error::{Noun, Refusal};
 use crate::machine::audit;
 use crate::machine::step::{SessionActor, Step, StepError, StepResult};
@@ -118,7 +118,7 @@ fn fail_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, request: Fail
     if request.retry && attempts < task.max_attempts {
         let pause = task.backoff.unwrap_or_default().pause(attempts, request.chance);
         end_claim(step, key, &mut task)?;
-        task.retry_at = Some(step.now + pause);
+        delay_task(step, key, &mut task, pause)?;
         return enqueue(step, key, task);
     }
 

@@ -9,6 +9,7 @@ mod completion;
 mod dependency;
 mod dispatch;
 mod edit;
+mod keys;
 mod retry;
 
 pub(super) use assign::assign;
@@ -20,7 +21,8 @@ pub(super) use dependency::update_dependents;
 pub(super) use dispatch::{claim, confirm, enqueue, remove_waiter, time_out_waiter, withdraw};
 use dispatch::{hand_over_task, make_ready, notify_claim, suspend_waiter};
 pub(super) use edit::{edit, update};
-pub(super) use retry::{handle_crash, redrive, requeue};
+pub(super) use keys::{expire_key, release_key};
+pub(super) use retry::{delay_task, handle_crash, redrive, requeue};
 
 use crate::error::Noun;
 use crate::key_table::KeyKind;
@@ -45,7 +47,7 @@ pub(super) fn create(step: &mut Step<'_>, request: CreateTasks) -> StepResult<Cr
 
 fn create_task(step: &mut Step<'_>, new: NewTask, created_by: &str) -> StepResult<CreatedTask> {
     let idempotency_key = new.key.as_deref().map(|key| KeyKind::TaskKey.key(key));
-    if let Some(existing) = step.check_idempotency_key(idempotency_key.as_deref(), &new.digest)? {
+    if let Some(existing) = keys::find_by_key(step, &new)? {
         return Ok(CreatedTask {
             key: existing.key,
             duplicate: true,
@@ -191,7 +193,7 @@ pub(super) fn snooze(step: &mut Step<'_>, request: SnoozeTask) -> StepResult<Tas
     end_claim(step, &key, &mut task)?;
 
     task.attempt = task.attempt.saturating_sub(1);
-    task.retry_at = Some(step.now + request.delay);
+    delay_task(step, &key, &mut task, request.delay)?;
     task.note = request.reason;
     task.percent = None;
 

@@ -8,7 +8,25 @@ use crate::limits;
 use crate::machine::step::{Step, StepResult};
 use crate::machine::work::Cue;
 use crate::record::{FailedAttemptRecord, TaskRecord};
-use crate::task::{RedriveTask, TaskChanged, TaskStatus};
+use crate::task::{DelayRecord, RedriveTask, TaskChanged, TaskStatus};
+
+/// Keeps a task out of the queue for a while. The caller then enqueues it.
+pub(in crate::machine) fn delay_task(
+    step: &mut Step<'_>,
+    key: &str,
+    task: &mut TaskRecord,
+    delay: u64,
+) -> StepResult<()> {
+    let retry_at = step.now + delay;
+    task.retry_at = Some(retry_at);
+
+    // A short one isn't worth a record, since a pause can't extend it by more than its own length.
+    if delay > limits::SHORT_DELAY {
+        let ends_at = step.wall + delay;
+        step.put_typed(key, &DelayRecord { retry_at, ends_at }, retry_at)?;
+    }
+    Ok(())
+}
 
 /// Records why an attempt failed.
 pub(super) fn record_failure(

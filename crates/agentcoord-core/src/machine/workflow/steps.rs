@@ -24,6 +24,7 @@ pub(in crate::machine) fn save(step: &mut Step<'_>, request: SaveTimedStep) -> S
     let until = request.timeout.map_or(NEVER, |timeout| step.now + timeout);
     let record = StepRecord {
         until,
+        ends_at: request.timeout.map(|timeout| step.wall + timeout),
         took: match &earlier {
             Some(wait) if request.blob.is_some() => step.wall.saturating_sub(wait.at),
             _ => took,

@@ -13,7 +13,7 @@ use crate::machine::task;
 use crate::record::{ApprovalRecord, KeyRecord, TaskRecord};
 use crate::table::index;
 use crate::task::{TaskChanged, TaskStatus};
-use crate::time::{LeaseMs, NEVER};
+use crate::time::{Deadline, LeaseMs, NEVER};
 use crate::workflow::{ParkTask, StepKind, StepRecord, letter_name, step_key};
 
 /// The wait that a task is parked in.
@@ -115,6 +115,18 @@ pub(super) fn is_waiting(step: &mut Step<'_>, key: &str, task: &TaskRecord) -> S
     Ok(Parking::load(step, key, task)?.is_some())
 }
 
+/// Returns the deadline of the wait that a task is parked in.
+pub(in crate::machine) fn find_deadline(
+    step: &mut Step<'_>,
+    key: &str,
+    task: &TaskRecord,
+) -> StepResult<Option<Deadline>> {
+    let Some(parking) = Parking::load(step, key, task)? else {
+        return Ok(None);
+    };
+    Ok(get_step(step, &parking.step_key)?.map(|record| record.deadline()))
+}
+
 /// Deletes the record of a task's wait. Returns whether there was one.
 pub(super) fn forget_wait(step: &mut Step<'_>, key: &str) -> StepResult<bool> {
     step.delete_if_stored::<KeyRecord>(&wait_key(key))
@@ -144,16 +156,20 @@ fn check_wait(step: &mut Step<'_>, key: &str, mut task: TaskRecord, mut parking:
 ///
 /// A missing record ends the wait, which leaves it to the handler to repeat the step or to report the loss.
 fn find_next_check(step: &mut Step<'_>, task: &Id, parking: &mut Parking) -> StepResult<Option<LeaseMs>> {
-    let Some(record) = get_step(step, &parking.step_key)?.filter(|record| record.until > step.now) else {
+    let Some(record) = get_step(step, &parking.step_key)? else {
         return Ok(None);
     };
+    let until = record.deadline().lease_time(&step.state.clock);
+    if until <= step.now {
+        return Ok(None);
+    }
     if parking.is_for(StepKind::Sleep) && record.total > 0 {
         // Every sender checks the wait, so it needs no checks in between.
         let letter = step.get::<KeyRecord>(&KeyKind::Letter.key(letter_name(task, record.total)))?;
-        return Ok(letter.is_none().then(|| record.until.min(step.now + limits::DURATION)));
+        return Ok(letter.is_none().then(|| until.min(step.now + limits::DURATION)));
     }
-    if parking.is_for(StepKind::Sleep) && record.until < NEVER {
-        return Ok(Some(record.until));
+    if parking.is_for(StepKind::Sleep) && until < NEVER {
+        return Ok(Some(until));
     }
 
     let mut reads = 0;
@@ -175,7 +191,7 @@ fn find_next_check(step: &mut Step<'_>, task: &Id, parking: &mut Parking) -> Ste
             may_still_run(step, key, &mut reads)?
         };
         if is_open {
-            return Ok(Some(recheck_time(step, &record)));
+            return Ok(Some(until.min(recheck_time(step, &record))));
         }
         parking.offset += key.len() + 1;
     }
@@ -186,7 +202,8 @@ fn find_next_check(step: &mut Step<'_>, task: &Id, parking: &mut Parking) -> Ste
 fn recheck_time(step: &Step<'_>, record: &StepRecord) -> LeaseMs {
     let waited = step.wall.saturating_sub(record.at);
     let pause = waited.clamp(limits::RECHECK_FIRST, limits::RECHECK_MOST);
-    record.until.min(step.now + pause)
+    let time = step.now + pause;
+    time - time % limits::RECHECK_BATCH
 }
 
 /// Returns whether a subtask may still run, given that none of the earlier ones in its step can.

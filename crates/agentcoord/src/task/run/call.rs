@@ -10,6 +10,7 @@ use agentcoord_core::task::{StepWait, WaitCause};
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::{SavedStep, StepKind};
 use agentcoord_core::{Error, limits};
+use agentcoord_redis::is_out_of_memory;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::log::{FailedTry, Fault, Role};
@@ -152,12 +153,18 @@ impl Call {
             .halt_fatally(format!("step `{}`: {reason}", self.name))
     }
 
-    /// Makes an error fatal if another attempt would only repeat it.
+    /// Makes an error fatal if another attempt would only repeat it, and snoozes the task if Redis is full.
     pub(in crate::task) fn escalate(&self, error: WorkflowError) -> WorkflowError {
         match error {
             WorkflowError::Backend(
                 error @ (Error::Invalid { .. } | Error::NotFound { .. } | Error::Refused { .. }),
             ) => self.fail_task(error),
+            WorkflowError::Backend(error) if is_out_of_memory(&error) => {
+                let reason = format!("Redis is too full to start `{}`", self.name);
+                tracing::warn!(%error, "`{}` can't start, so its task will try again later", self.name);
+                let snooze = Failure::snooze(Duration::from_millis(limits::FULL_SNOOZE), reason);
+                to_error(self.run.state.lock().halt.get_or_insert(snooze))
+            }
             other => other,
         }
     }

@@ -172,7 +172,7 @@ impl State {
 
 fn to_error(halt: &Failure) -> WorkflowError {
     match halt.policy() {
-        RetryPolicy::Wait(_) => WorkflowError::Suspended,
+        RetryPolicy::Wait(_) | RetryPolicy::Snooze(_) => WorkflowError::Suspended,
         _ => WorkflowError::Fatal(halt.reason().to_owned()),
     }
 }

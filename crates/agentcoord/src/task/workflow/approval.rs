@@ -93,7 +93,7 @@ impl Task {
     }
 
     async fn ask(&self, mut request: RequestApproval) -> Result<Asked> {
-        let client = self.patient_client();
+        let client = self.creating_client();
         request.signed |= client.connection().config().approvers.is_some();
         let approval = request.seal();
         let digest = approval.digest.clone();

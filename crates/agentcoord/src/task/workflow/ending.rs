@@ -27,8 +27,12 @@ impl Task {
     #[doc(hidden)]
     #[must_use]
     pub fn is_suspended(&self) -> bool {
-        self.halt()
-            .is_some_and(|halt| matches!(halt.policy(), RetryPolicy::Wait(_) | RetryPolicy::PutBack))
+        self.halt().is_some_and(|halt| {
+            matches!(
+                halt.policy(),
+                RetryPolicy::Wait(_) | RetryPolicy::Snooze(_) | RetryPolicy::PutBack
+            )
+        })
     }
 
     /// Records that the worker is about to cancel the handler, so that its running steps don't count as failed.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::op::Verb;
 use agentcoord_core::task::WaitCause;
+use agentcoord_core::time::Deadline;
 use agentcoord_core::workflow::{SaveStep, SendToTask, StepKind, TaskMessage};
 use agentcoord_core::{Error, Result, boxed, json};
 use futures_util::future::BoxFuture;
@@ -129,18 +130,17 @@ impl Task {
             ..self.save_request(call)
         };
 
-        let until = match saved {
-            Some(saved) if saved.total == number && saved.retried_at.is_none() => saved.until,
+        let mut until = match saved {
+            Some(saved) if saved.total == number && saved.retried_at.is_none() => saved.deadline,
             // It's new, or a retry has reopened it, or a wait that a deploy has added has taken its message.
-            _ => {
-                client
-                    .run(SaveStep {
-                        timeout: timeout_millis(timeout),
-                        ..request.clone()
-                    })
-                    .await?
-                    .until
-            }
+            _ => client
+                .run(SaveStep {
+                    timeout: timeout_millis(timeout),
+                    ..request.clone()
+                })
+                .await?
+                .until
+                .into(),
         };
         self.run().history().record_saved(call.name());
 
@@ -151,11 +151,12 @@ impl Task {
             if message.is_some() || left.is_zero() {
                 // A worker that's late mustn't extend the timeout.
                 break message
-                    .filter(|message| message.arrived <= until)
+                    .filter(|message| until.admits(message.arrived, message.at))
                     .map(|message| message.json);
             }
             self.wait_for(call, WaitCause::Message, self.wait_for_message(number, left))
                 .await?;
+            until = self.read_deadline(call).await?.unwrap_or(until);
         };
 
         client
@@ -164,6 +165,14 @@ impl Task {
         let taken = message.is_some().then_some(number);
         self.run().history().record_answer(call.name(), taken);
         Ok(message)
+    }
+
+    /// The reply to a save only has the lease time, which would leave out an outage during the wait.
+    async fn read_deadline(&self, call: &Call) -> Result<Option<Deadline>> {
+        let store = self.patient_client().store().await?;
+        store
+            .wait_deadline(&self.detail.task.id, call.kind(), call.name())
+            .await
     }
 
     async fn read_message(&self, number: u32) -> Result<Option<TaskMessage>> {

@@ -89,6 +89,17 @@ impl Task {
         self.client.retrying_forever()
     }
 
+    /// Returns the client that creates a wait's approval or subtasks. A worker mustn't wait for a full server, because
+    /// it needs the slot for the tasks that can still finish.
+    fn creating_client(&self) -> CoordinationClient {
+        let client = self.patient_client();
+        if self.is_in_worker() {
+            client.failing_when_full()
+        } else {
+            client
+        }
+    }
+
     /// Runs part of a call for as long as the session lasts.
     async fn within_session<T>(
         &self,

@@ -39,7 +39,7 @@ impl Task {
         let client = self.patient_client();
         let until = match self.prepare_wait(call).await? {
             Some(saved) if saved.value.is_some() => return Ok(()),
-            Some(saved) => saved.until,
+            Some(saved) => saved.deadline,
             None => {
                 let timeout = Some(millis(duration));
                 client
@@ -49,6 +49,7 @@ impl Task {
                     })
                     .await?
                     .until
+                    .into()
             }
         };
         self.run().history().record_saved(call.name());

@@ -7,7 +7,7 @@ use std::time::Duration;
 use agentcoord_core::op::Verb;
 use agentcoord_core::task::WaitCause;
 use agentcoord_core::task::{CreateTasks, NewTask};
-use agentcoord_core::time::LeaseMs;
+use agentcoord_core::time::Deadline;
 use agentcoord_core::workflow::{SaveStep, SavedStep, SpawnSubtasks, StepKind};
 use agentcoord_core::{Error, Noun, Result, boxed, json, limits};
 use futures_util::future::BoxFuture;
@@ -156,8 +156,8 @@ impl Task {
         saved: Option<&'a SavedStep>,
         tasks: Vec<NewTask>,
         timeout: Duration,
-    ) -> Result<(Vec<String>, LeaseMs), WorkflowError> {
-        let client = self.patient_client();
+    ) -> Result<(Vec<String>, Deadline), WorkflowError> {
+        let client = self.creating_client();
         let saved = saved.filter(|saved| !saved.targets.is_empty());
         let mut keys = saved.map(|saved| saved.targets.clone()).unwrap_or_default();
         let total = saved.map_or(count(tasks.len()), |saved| saved.total);
@@ -174,7 +174,7 @@ impl Task {
         };
 
         let until = match saved {
-            Some(saved) if saved.retried_at.is_none() => saved.until,
+            Some(saved) if saved.retried_at.is_none() => saved.deadline,
             _ => {
                 // Saving the step uses up the retry, so it has to come last.
                 for retry in keys.chunks(limits::WORK_PER_STEP) {
@@ -196,6 +196,7 @@ impl Task {
                     })
                     .await?
                     .until
+                    .into()
             }
         };
         self.run().history().record_saved(call.name());

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use agentcoord_core::Result;
 use agentcoord_core::task::WaitCause;
-use agentcoord_core::time::{LeaseMs, NEVER};
+use agentcoord_core::time::{Deadline, NEVER};
 use agentcoord_core::workflow::SavedStep;
 
 use crate::task::Task;
@@ -63,12 +63,14 @@ impl Task {
         }
     }
 
-    /// Returns how long it is until a time on the lease clock.
-    pub(super) async fn time_left(&self, until: LeaseMs) -> Result<Duration> {
-        if until == NEVER {
+    /// Returns how long it is until a deadline.
+    pub(super) async fn time_left(&self, until: Deadline) -> Result<Duration> {
+        if until == NEVER.into() {
             return Ok(Duration::MAX);
         }
         let (_, clock) = self.patient_client().store().await?.now().await?;
-        Ok(Duration::from_millis(until.saturating_sub(clock.now)))
+        Ok(Duration::from_millis(
+            until.lease_time(&clock).saturating_sub(clock.now),
+        ))
     }
 }

@@ -1,0 +1,52 @@
+//! Deletes chosen tasks, without waiting for them to be pruned.
+
+use agentcoord_core::history::{EraseRecord, Pruned};
+use agentcoord_core::ids::IdPrefix;
+use agentcoord_core::op::Actor;
+use agentcoord_core::{Error, Result, boxed};
+
+use crate::connection::Connection;
+
+impl Connection {
+    /// Deletes finished tasks with their steps, messages, approvals and subtasks. The event log and the audit log keep
+    /// their entries.
+    ///
+    /// # Errors
+    /// `NotFound` for an unknown task. `Refused` if the actor is an agent, or if any of those records is unfinished or
+    /// is needed by another task.
+    #[boxed]
+    pub async fn erase_tasks(&self, actor: &Actor, ids: &[IdPrefix]) -> Result<Pruned> {
+        let mut requests = self.store().await?.plan_erasure(ids).await?;
+        let mut erased = Pruned::default();
+
+        // A failed task needs its subtasks for as long as it exists, so each generation may take another round.
+        while !requests.is_empty() {
+            let total_before = erased.total();
+            for request in std::mem::take(&mut requests) {
+                let outcome = self.erase_record(actor, &request).await?;
+                erased.add(&outcome);
+                if outcome.total() == 0 {
+                    requests.push(request);
+                }
+            }
+
+            if erased.total() == total_before {
+                let kept = Vec::from_iter(requests.into_iter().map(|request| request.key)).join(", ");
+                return Err(Error::Refused {
+                    policy: "still_needed",
+                    reason: format!("everything was deleted except {kept}, which other tasks still refer to"),
+                });
+            }
+        }
+        Ok(erased)
+    }
+
+    async fn erase_record(&self, actor: &Actor, request: &EraseRecord) -> Result<Pruned> {
+        loop {
+            let outcome = self.run(actor, request.clone()).await?;
+            if !outcome.more {
+                return Ok(outcome);
+            }
+        }
+    }
+}
