@@ -35,8 +35,8 @@ def data(*arguments):
     return json.loads(subprocess.run(["agentcoord", *arguments, "--json"], stdout=subprocess.PIPE).stdout)["data"]
 
 
-def on_terminal(*arguments, answer=None):
-    """Runs a command on an 80 by 24 terminal. If it asks for a yes or no, `answer` is called to reply."""
+def on_terminal(*arguments, answer=None, prompt="[y/N] "):
+    """Runs a command on an 80 by 24 terminal. If it shows `prompt`, `answer` is called to reply."""
     screen, device = pty.openpty()
     fcntl.ioctl(device, termios.TIOCSWINSZ, struct.pack("4H", 24, 80, 0, 0))
     environment = {**os.environ, "NO_COLOR": "1", "COLUMNS": "80", "LINES": "24"}
@@ -46,7 +46,7 @@ def on_terminal(*arguments, answer=None):
         with suppress(OSError):
             while chunk := os.read(screen, 4096):
                 shown += chunk
-                if shown.endswith(b"[y/N] "):
+                if shown.endswith(prompt.encode()):
                     os.write(screen, f"{answer()}\n".encode())
     os.close(screen)
     return shown.decode().replace("\r", "")
