@@ -27,6 +27,7 @@ mod semver;
 mod servers;
 mod setup;
 mod shared_build;
+mod site;
 mod soak;
 mod test;
 mod tidy;
@@ -59,6 +60,7 @@ cargo xtask lua                        checks the syntax of the Lua scripts
 cargo xtask macos                      compiles the workspace for macOS and tests the macOS code, without a Mac
 cargo xtask windows                    compiles AgentCoord for Windows and tests it under Wine
 cargo xtask docs [--check]             writes the generated pages and sources, or checks that they're up to date
+cargo xtask site [--serve]             builds the manual as a searchable website in target/site/html; --serve shows it
 cargo xtask python [--frameworks] [ARG...]
                                        builds the Python package and tests it; ARGs go to pytest; --frameworks tests the
                                        examples with real agent frameworks instead, which pip installs under target/
@@ -110,6 +112,7 @@ fn run(arguments: &[String]) -> Result<()> {
         ("windows", []) => windows::run(),
         ("docs", []) => docs::write(),
         ("docs", ["--check"]) => docs::check(),
+        ("site", rest) => site::build(rest),
         ("python", ["--frameworks", rest @ ..]) => python::FRAMEWORKS.run(rest),
         ("python", rest) => python::PACKAGE.run(rest),
         ("dist", ["--test", targets @ ..]) => dist::build(targets).and_then(|()| dist::test()),

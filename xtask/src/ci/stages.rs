@@ -6,7 +6,7 @@ use crate::agents::{self, Which};
 use crate::python::{DEPLOYMENT, FRAMEWORKS, Install, PACKAGE, versions};
 use crate::{
     api, browser, code_size, dist, docs, github, installers, lint, lua, macos, msrv, prerequisites, promtool, semver,
-    servers, shared_build, test, tidy, windows,
+    servers, shared_build, site, test, tidy, windows,
 };
 
 /// How thorough a run is. Each tier builds on the ones before it.
@@ -84,6 +84,7 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Full, "macos-check", macos::check).after(macos::prepare),
     Stage::new(Tier::Full, "windows-check", windows::check).after(windows::add_target),
     Stage::new(Tier::Full, "api", api::check),
+    Stage::new(Tier::Full, "site", site::test).after(site::prepare),
     Stage::new(Tier::Full, "semver", semver::check).after(semver::prepare),
     Stage::new(Tier::Full, "msrv", msrv::check).after(msrv::prepare),
     Stage::new(Tier::Full, "models", test::models),

@@ -1,0 +1,117 @@
+"""The website has the same pages as the repository, its links work, and its search finds the right ones."""
+
+import functools
+import re
+import shutil
+import threading
+from collections import Counter
+from html import unescape
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import urljoin, urlsplit
+
+import pytest
+from build_site import REPOSITORY, ROOT, build, read_navigation
+from markdown_it import MarkdownIt
+from selenium import webdriver
+from selenium.webdriver.common.by import By
+from selenium.webdriver.support.wait import WebDriverWait
+
+DOCS = ROOT / "docs"
+PAGES = sorted(page.relative_to(DOCS).as_posix() for page in DOCS.rglob("*.md"))
+SEARCHES = {
+    "rate limit": "guides/workflows.md",
+    "approve": "guides/approvals.md",
+    "hung": "guides/supervising.md",
+    "retry": "guides/tasks.md",
+}
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    output = tmp_path_factory.mktemp("site")
+    build(output)
+    return output / "html"
+
+
+@pytest.fixture(scope="module")
+def home(site):
+    """Serves the site under a path, as GitHub Pages does, and returns its URL."""
+    handler = functools.partial(SimpleHTTPRequestHandler, directory=site.parent)
+    with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+        threading.Thread(target=server.serve_forever).start()
+        yield f"http://127.0.0.1:{server.server_port}/{site.name}/"
+        server.shutdown()
+
+
+@pytest.fixture(scope="module")
+def browser():
+    options = webdriver.ChromeOptions()
+    offline = ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
+    options.arguments.extend(["--headless=new", "--no-sandbox", "--window-size=1400,1000", *offline])
+    driver = shutil.which("chromedriver")
+    assert driver, "`cargo xtask setup` installs chromedriver"
+    with webdriver.Chrome(options, webdriver.ChromeService(driver)) as chromium:
+        yield chromium
+
+
+def address_of(page):
+    return "" if page == "README.md" else page.removesuffix(".md") + "/"
+
+
+def read_article(site, page):
+    html = (site / address_of(page) / "index.html").read_text()
+    return re.search(r"<h1.*</article>", html, re.DOTALL)[0]
+
+
+def search(browser, home, query):
+    """Enters a query, and returns the URLs of the results."""
+    wait = WebDriverWait(browser, 60)
+    browser.get(home)
+    browser.find_element(By.CSS_SELECTOR, ".md-search__button").click()
+    field = wait.until(lambda _: browser.execute_script("return document.activeElement.shadowRoot?.activeElement"))
+    # Typing one letter at a time would first show the results for part of the query.
+    browser.execute_cdp_cmd("Input.insertText", {"text": query})
+
+    script = "return [...arguments[0].getRootNode().querySelectorAll('ol a')].map(link => link.href)"
+    return wait.until(lambda _: browser.execute_script(script, field))
+
+
+@pytest.mark.parametrize(("query", "page"), SEARCHES.items())
+def test_the_right_page_is_among_the_first_three_results(browser, home, query, page):
+    results = search(browser, home, query)[:3]
+    assert home + address_of(page) in [re.split("[?#]", url)[0] for url in results], results
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_a_page_has_the_same_structure_as_on_github(site, page):
+    def count_elements(html):
+        return Counter(re.findall(r"<(h\d|ol|ul|li|pre|table|td|em|strong|img)\b", html))
+
+    on_github = MarkdownIt().enable("table").render((DOCS / page).read_text())
+    assert count_elements(read_article(site, page)) == count_elements(on_github)
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_every_link_leads_to_the_site_or_the_repository(site, page):
+    sources = f"{REPOSITORY}/blob/main/"
+    for link in map(unescape, re.findall(r'(?:href|src)="([^"]+)"', read_article(site, page))):
+        if link.startswith(sources):
+            assert (ROOT / urlsplit(link.removeprefix(sources)).path).exists(), link
+        elif not urlsplit(link).scheme:
+            url = urlsplit(urljoin(f"/{site.name}/{address_of(page)}", link))
+            file = site.parent / url.path.lstrip("/")
+            file = file / "index.html" if file.is_dir() else file
+            assert file.is_file(), link
+            assert not url.fragment or f'id="{url.fragment}"' in file.read_text(), link
+
+
+def test_a_page_that_is_missing_from_the_index_is_still_in_the_navigation(tmp_path):
+    (tmp_path / "README.md").write_text("## Guides\n| Work | [a](guides/a.md), [b](guides/a.md#b), [c](../c.md) |")
+    (tmp_path / "guides").mkdir()
+    for page in ["guides/a.md", "guides/new.md", "other.md"]:
+        (tmp_path / page).touch()
+
+    assert read_navigation(tmp_path) == [
+        {"Home": ["README.md", "other.md"]},
+        {"Guides": [{"Work": ["guides/a.md"]}, "guides/new.md"]},
+    ]
