@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import ast
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -34,6 +36,11 @@ def test_basic_usage_runs_and_the_command_sees_what_it_did(
     assert ("backend redis" if server == "redis" else "backend sqlite") in status
     assert "Deployment Complete" in agentcoord("board")
     assert "New features tested and ready" in agentcoord("--json", "audit")
+
+
+def test_the_readme_starts_with_basic_usage() -> None:
+    first = re.findall(r"```python\n(.*?)```", (EXAMPLES.parent / "README.md").read_text(), re.DOTALL)[0]
+    assert ast.dump(ast.parse(first)) == ast.dump(ast.parse((EXAMPLES / "basic_usage.py").read_text()))
 
 
 def test_command_and_module_are_the_same_program(home: Path, agentcoord: Command) -> None:

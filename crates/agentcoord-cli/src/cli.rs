@@ -10,7 +10,7 @@ use crate::flags::Global;
 use crate::process::piped_args;
 use crate::synonyms;
 
-/// Coordinate AI coding agents and people who work on the same code base.
+/// Coordinate AI agents and people, in a code base or in a service.
 #[derive(Debug, Parser)]
 #[command(name = "agentcoord", version, arg_required_else_help = true, max_term_width = 100)]
 #[command(disable_help_subcommand = true)]

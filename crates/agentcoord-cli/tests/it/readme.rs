@@ -364,10 +364,10 @@ fn rust_block_is_the_quick_start_example() {
 }
 
 #[test]
-fn python_block_is_the_quick_start_example() {
-    // The Python package's tests run the example.
+fn python_workflow_is_the_quick_start_example() {
+    // The Python package's tests run the example, and check the first block.
     assert_eq!(
-        code_blocks("README.md", "python"),
+        code_blocks("README.md", "python")[1..],
         [read_file("examples/quick_start.py").trim_end()]
     );
 }
@@ -387,17 +387,16 @@ fn shell_blocks_are_known() {
         [
             "cargo demo",
             "cargo xtask test",
+            "pip install .",
             install,
             "agentcoord team PLAN.md --with claude-code:2 --with codex --allow-commands",
-            "agentcoord report team/plan",
-            "agentcoord tell T2 'Use UTC'",
-            "agentcoord land team/plan",
             "agentcoord status",
             "agentcoord locks",
             "agentcoord tasks",
             "agentcoord board",
             "agentcoord hung",
             "agentcoord approve ID",
+            "agentcoord audit",
             "docker compose up -d --wait",
         ]
     );

@@ -7,15 +7,16 @@ use clap::{Arg, Command};
 type Group = (&'static str, &'static [&'static str]);
 
 /// What a person needs in the first week.
-const EVERYDAY: [Group; 2] = [
+const EVERYDAY: [Group; 3] = [
     (
-        "Get work done",
-        &["demo", "init", "team", "tell", "report", "land", "doctor"],
+        "Work with coding agents",
+        &["demo", "init", "team", "tell", "report", "land"],
     ),
+    ("Run a service", &["tasks", "store", "notify"]),
     (
-        "Supervise it",
+        "Supervise them",
         &[
-            "status", "serve", "tasks", "board", "approve", "reject", "locks", "hung",
+            "status", "serve", "board", "approve", "reject", "locks", "hung", "audit", "doctor",
         ],
     ),
 ];
@@ -49,7 +50,9 @@ const ALL: [Group; 6] = [
     ("Other commands", &["mcp", "hook", "completions", "help", "version"]),
 ];
 
-const GETTING_STARTED: &str = "New here? Run `agentcoord demo`, then `agentcoord init` in your repository.";
+const GETTING_STARTED: &str = "\
+New here? Run `agentcoord demo`, then `agentcoord init` in your repository.
+To write a service in Python, see docs/getting-started/python-tutorial.md.";
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -64,7 +67,9 @@ Examples:
   agentcoord tasks show ID --follow     watch the agent on a task
   agentcoord tell ID Use UTC            redirect it, answer it, or ask for more
   agentcoord tasks cancel ID --revert   drop a task's result
-  agentcoord land team/plan             take the finished run to main";
+  agentcoord land team/plan             take the finished run to main
+  agentcoord tasks add Hi --tag mail    queue a task for a service's workers
+  agentcoord tasks retry --like ID      retry the tasks that failed the same way";
 
 const MORE_HELP: &str = "\
 Run `agentcoord help COMMAND` for details, or `agentcoord help --all` for the
