@@ -14,6 +14,7 @@ use std::path::Path;
 use agentcoord_system::programs::{self, USES_POWERSHELL};
 use agentcoord_util::environment::Environment;
 
+use self::javascript::has_build_script;
 use self::make::Makefile;
 use self::project::Project;
 use self::table::{LANGUAGES, Language, Sign, Tool};
@@ -36,6 +37,8 @@ const FORMER_CHECK: &str = "venv/bin/python -m pytest";
 pub struct Detected {
     /// Runs the tests of every language.
     pub check: Option<String>,
+    /// Whether the check only builds the project, because it has no tests.
+    pub is_build_only: bool,
     /// Installs the dependencies. Its inputs are listed only if they're all that it reads.
     pub setup: Option<Setup>,
 }
@@ -63,14 +66,23 @@ fn choose_commands(project: &Project, own_check: Option<&str>, is_installed: imp
     let is_missing =
         |tool: &str| makefile.calls("test", tool) && !is_installed(tool) && !python::depends_on(project, tool);
     let can_test = makefile.has_target("test") && !python::GLOBAL_TOOLS.into_iter().any(is_missing);
-    let check = join(list_checks(&parts, &makefile, can_test));
+    let mut check = join(list_checks(&parts, &makefile, can_test));
+    let is_build_only = check.is_none() && own_check.is_none() && has_build_script(project);
+    if is_build_only {
+        check = parts.iter().find_map(|part| part.tool.build).map(str::to_owned);
+    }
+    let own_check = if is_build_only { check.as_deref() } else { own_check };
 
     let installed: Vec<&Part> = parts
         .iter()
         .filter(|part| part.needs_setup(&makefile, own_check))
         .collect();
     let setup = combine_setups(&installed);
-    Detected { check, setup }
+    Detected {
+        check,
+        is_build_only,
+        setup,
+    }
 }
 
 /// Joins the setup commands of several parts. Returns `None` if there are no parts.

@@ -37,6 +37,8 @@ pub(super) struct Tool {
     pub(super) activation: &'static str,
     /// The commands that could run the tests. We use the first one whose condition holds.
     pub(super) checks: &'static [(Condition, &'static str)],
+    /// Runs the project's build script, which is the check if there are no tests.
+    pub(super) build: Option<&'static str>,
 }
 
 /// Something that shows which tool a project uses.
@@ -67,6 +69,7 @@ const TOOL: Tool = Tool {
     list_inputs: list_manifests_and_settings,
     activation: "",
     checks: &[],
+    build: None,
 };
 
 pub(super) const LANGUAGES: &[Language] = &[JAVASCRIPT, PYTHON, RUST, GO, JAVA, RUBY, DOTNET];
@@ -109,24 +112,28 @@ const JAVASCRIPT: Language = Language {
             signs: &[Sign::Lockfile("pnpm-lock.yaml")],
             setup: "pnpm install --frozen-lockfile",
             checks: PNPM_CHECKS,
+            build: Some("pnpm run build"),
             ..TOOL
         },
         Tool {
             signs: &[Sign::Lockfile(".yarnrc.yml")],
             setup: "yarn install --immutable",
             checks: YARN_CHECKS,
+            build: Some("yarn run build"),
             ..TOOL
         },
         Tool {
             signs: &[Sign::Lockfile("yarn.lock")],
             setup: "yarn install --frozen-lockfile",
             checks: YARN_CHECKS,
+            build: Some("yarn run build"),
             ..TOOL
         },
         Tool {
             signs: &[Sign::Lockfile("bun.lock"), Sign::Lockfile("bun.lockb")],
             setup: "bun install --frozen-lockfile",
             checks: BUN_CHECKS,
+            build: Some("bun run build"),
             ..TOOL
         },
         Tool {
@@ -136,18 +143,21 @@ const JAVASCRIPT: Language = Language {
             ],
             setup: "npm ci",
             checks: NPM_CHECKS,
+            build: Some("npm run build"),
             ..TOOL
         },
         Tool {
             signs: &[Sign::File("pnpm-workspace.yaml"), Sign::Text("\"pnpm@")],
             setup: "pnpm install --no-lockfile",
             checks: PNPM_CHECKS,
+            build: Some("pnpm run build"),
             ..TOOL
         },
         Tool {
             signs: &[Sign::File("package.json")],
             setup: "npm install --no-package-lock",
             checks: NPM_CHECKS,
+            build: Some("npm run build"),
             ..TOOL
         },
     ],
@@ -249,6 +259,7 @@ const PYTHON: Language = Language {
                 (suits_pytest, ".venv/bin/python -m pytest"),
                 (suits_unittest, ".venv/bin/python -m unittest"),
             ],
+            ..TOOL
         },
         // Nothing says what to install, so the user's own Python has to do.
         Tool {

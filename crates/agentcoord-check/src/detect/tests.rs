@@ -130,6 +130,24 @@ fn javascript_gets_a_setup_with_or_without_a_lockfile() {
 }
 
 #[test]
+fn build_is_the_check_only_if_nothing_has_tests() {
+    let app = ("package.json", r#"{"scripts": {"build": "vite build"}}"#);
+    for (files, setup, check) in [
+        (&[app][..], NPM_INSTALL, "npm run build"),
+        (
+            &[app, ("yarn.lock", "")],
+            "yarn install --frozen-lockfile",
+            "yarn run build",
+        ),
+        (&[app, ("go.mod", "")], "", "go test ./..."),
+    ] {
+        assert_detects(files, setup, check);
+        assert_eq!(detect(files, None).is_build_only, check.contains("build"));
+    }
+    assert_eq!(detect(&[app], Some("./test")), Detected::default());
+}
+
+#[test]
 fn pip_installs_the_project_and_what_its_tests_need() {
     let test = ("tests/test_a.py", "");
     let extras = "[project.optional-dependencies]\ndev = ['pytest', 'ruff']\ntests = ['mock']";

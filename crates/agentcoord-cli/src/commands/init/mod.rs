@@ -88,6 +88,10 @@ pub(crate) async fn run(context: &Context, mut args: Args) -> Result<View, CliEr
     let workspace = Workspace::discover(&settings.cwd, Some(&settings.state_dir))?;
     let own_check = find_configured(settings, CHECK);
     let mut proposal = detect_commands(&workspace.root, own_check);
+    if proposal.is_build_only && !args.remove {
+        context
+            .note("no tests were found, so the proposed check only builds the project; change it once you have some");
+    }
 
     // Nothing has connected yet, so this is the best time to opt out. The first command that does connect says it again.
     if let Some(adopted) = settings.adopted_redis()

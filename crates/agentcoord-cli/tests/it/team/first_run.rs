@@ -77,6 +77,19 @@ fn every_command_explains_a_base_that_only_fails_in_a_fresh_checkout() {
 }
 
 #[test]
+fn application_without_tests_is_checked_by_its_build() {
+    let project = Project::without_check(r#"change package.json '{"scripts": {"build": "x"}}'"#);
+
+    let output = run(
+        &project,
+        0,
+        "agentcoord init --host claude-code --yes; cat .agentcoord/config.toml",
+    );
+
+    output.assert_mentions(&["only builds", r#"check = "npm run build""#, r#"setup = "npm install"#]);
+}
+
+#[test]
 fn setting_moves_the_worktrees_of_checks_and_agents() {
     let project = project(&["One"], "pwd -P > one").with_check("pwd -P >> $TOP/checked");
     run(&project, 0, "agentcoord try --head; rm $TOP/checked; change x x");
