@@ -209,7 +209,11 @@ pub enum LandError {
     PullRequest(String),
 
     #[error("pull request {link} is open, but couldn't be merged: {reason}")]
-    PullRequestBlocked { link: String, reason: String },
+    PullRequestBlocked {
+        link: String,
+        reason: String,
+        needs_review: bool,
+    },
 
     #[error("your {onto} already has this work, but pull request {link} hasn't been merged")]
     PullRequestStillOpen { link: String, onto: String },

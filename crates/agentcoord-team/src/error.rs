@@ -91,6 +91,15 @@ pub enum TeamError {
     #[error("{branch} has been merged on the remote, and you haven't pulled that yet")]
     Unpulled { branch: String, command: String },
 
+    /// `command` moves the new plan to the path `spare`, which is quoted for a shell.
+    #[error("this is a new plan, but {branch} still has an open pull request for the last one: {link}")]
+    PullRequestTaken {
+        branch: String,
+        link: String,
+        command: String,
+        spare: String,
+    },
+
     #[error("{branch} has already been merged into {base}, with changes that landing it again could undo")]
     Superseded { branch: String, base: String },
 
@@ -117,7 +126,7 @@ pub enum TeamError {
     TargetCheckedOut {
         branch: String,
         root: PathBuf,
-        is_here: bool,
+        command: String,
     },
 
     #[error("git can't create branches called team/… while there's one called team")]

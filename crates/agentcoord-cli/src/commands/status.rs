@@ -249,6 +249,12 @@ fn render_run(run: &RunStanding, page: &mut Page) {
     let left = format!("{} of {} left", run.unfinished, count(run.tasks as u64, "task"));
     if run.is_running {
         page.line(format!("team    {branch} is running, with {left}"));
+    } else if let Some(command) = &run.leave_command {
+        page.toned(
+            Tone::Warn,
+            format!("team    {branch} is checked out, with {left}. To continue:"),
+        );
+        page.line(format!("        {command}"));
     } else if run.is_listening {
         page.line(format!("team    {branch} is waiting for your feedback, with {left}"));
     } else {

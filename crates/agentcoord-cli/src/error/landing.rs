@@ -146,6 +146,7 @@ impl Attempt<'_> {
 
     /// Explains an error in the form that a submission stores.
     pub(crate) fn explain_for_queue(self, error: LandError) -> WorkerError {
+        let awaits_review = matches!(error, LandError::PullRequestBlocked { needs_review: true, .. });
         let error = self.explain(error);
         let next = error.next.into_iter().map(|next| (next.purpose, next.command));
 
@@ -153,6 +154,7 @@ impl Attempt<'_> {
             exit: error.exit.code(),
             message: [&[error.message], &error.notes[..]].concat().join("\n"),
             next: next.collect(),
+            awaits_review,
         }
     }
 }

@@ -28,6 +28,8 @@ pub(crate) struct CliError {
     pub(crate) message: String,
     /// Whether the same call might succeed later.
     pub(crate) retryable: bool,
+    /// Whether a pull request only has to wait for its review, which people shouldn't see as an error.
+    pub(crate) awaits_review: bool,
     /// Whether a message was only refused because it seems to have a secret, which the person can overrule.
     #[cfg_attr(
         not(feature = "serve"),
@@ -66,6 +68,7 @@ impl CliError {
             code,
             message: message.into(),
             retryable: false,
+            awaits_review: false,
             is_about_secret: false,
             details: json!({}),
             notes: Box::default(),

@@ -27,16 +27,9 @@ impl From<TeamError> for CliError {
                     "use the same plan, or stop that run; one that was killed counts for 30 more seconds".to_owned(),
                 ])
                 .next("see where it's running", "agentcoord locks"),
-            TeamError::TargetCheckedOut { branch, root, is_here } => {
-                let leave = if is_here {
-                    "git switch -".to_owned()
-                } else {
-                    format!("git -C {} switch --detach", shell_quote(&root.to_string_lossy()))
-                };
-                refused
-                    .next("leave that branch there", leave)
-                    .next("or accept that, by adding", format!("--onto {}", shell_quote(&branch)))
-            }
+            TeamError::TargetCheckedOut { branch, command, .. } => refused
+                .next("leave that branch there", command)
+                .next("or accept that, by adding", format!("--onto {}", shell_quote(&branch))),
             TeamError::NoSuchRun { known, .. } => explain_unknown_run(message, &known, LandFlags::default()),
             TeamError::BranchGone(_) => Self::new(Exit::NotFound, "NOT_FOUND", message),
             TeamError::BranchBusy(_) => Self::new(Exit::Held, "LOCK_HELD", message)
@@ -113,6 +106,18 @@ impl From<TeamError> for CliError {
                     )
             }
             TeamError::Unpulled { command, .. } => refused.next("pull it", command),
+            TeamError::PullRequestTaken {
+                branch, command, spare, ..
+            } => refused
+                .notes(vec![
+                    "If you move a plan that you've just committed, amend that commit too.".to_owned(),
+                ])
+                .next("to keep them apart, give it its own file", command)
+                .next("and repeat your command with", spare)
+                .next(
+                    "or to join that pull request, omit any --fresh, and add",
+                    format!("--onto {}", shell_quote(&branch)),
+                ),
             TeamError::Superseded { branch, base } => {
                 let [branch, base] = [branch, base].map(|name| shell_quote(&name));
                 refused

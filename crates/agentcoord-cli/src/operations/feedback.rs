@@ -1,16 +1,22 @@
 //! Sends a person's feedback to a team's run, for `tell`, `tasks cancel --revert` and the dashboard.
 
-use agentcoord::core::task::Task;
+use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord_caller::{CallerError, require_person};
-use agentcoord_team::{Addressee, Dropped, Effect, MAX_MESSAGE_BYTES, RunStanding, TaskName, Told, find_run_name};
+use agentcoord_plan::TaskLabel;
+use agentcoord_team::{
+    Addressee, Dropped, Effect, MAX_MESSAGE_BYTES, RunStanding, RunTask, TaskName, Told, find_run_name,
+    list_waiting_runs,
+};
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::text::{shorten_title, summarize, truncate};
+use serde_json::json;
 
 use super::landings::Repository;
 use super::runs::refresh_report;
 use super::tasks::lookup::find_task;
 use crate::context::Context;
 use crate::error::{Attempt, CliError};
+use crate::exit::Exit;
 use crate::output::{Page, Tone};
 
 const MAX_TITLE_CHARS: usize = 60;
@@ -34,7 +40,40 @@ pub(crate) async fn find_target(context: &Context, typed: &str) -> Result<Target
     {
         return Ok(Target::Run(name));
     }
-    Ok(Target::Task(Box::new(find_task(context, typed).await?.task)))
+    Ok(Target::Task(Box::new(find_task_to_change(context, typed).await?)))
+}
+
+/// Finds a task by its ID or label. A label usually means the latest task, but two runs may both be under review.
+///
+/// # Errors
+/// `AMBIGUOUS` if several unmerged runs have a finished task with that label.
+pub(crate) async fn find_task_to_change(context: &Context, typed: &str) -> Result<Task, CliError> {
+    let task = find_task(context, typed).await?.task;
+    let is_finished = matches!(task.status, TaskStatus::Completed | TaskStatus::Cancelled);
+    let label = match TaskLabel::parse(typed) {
+        Some(label) if is_finished && task.facts().is_part_of_run() && !task.key.starts_with(typed) => label,
+        _ => return Ok(task),
+    };
+
+    let runs = list_waiting_runs(Repository::open(context)?.land_context(context)).await?;
+    let is_match = |one: &&RunTask| label.starts(&one.name.title) && !one.fate.is_unfinished();
+    let mut ids = Vec::new();
+    let mut lines = Vec::new();
+    for run in runs.iter().filter(|run| run.takes_feedback()) {
+        if let Some(RunTask { name, .. }) = run.tasks.iter().find(is_match) {
+            ids.push(&name.id);
+            lines.push(format!("{} on {}", name_task(name), run.target));
+        }
+    }
+    if ids.len() < 2 {
+        return Ok(task);
+    }
+
+    let message = format!("several unmerged runs have a task {typed}, so use one of these IDs instead");
+    let details = json!({"noun": "task", "prefix": typed, "candidates": ids});
+    Err(CliError::new(Exit::Invalid, "AMBIGUOUS", message)
+        .details(details)
+        .notes(lines))
 }
 
 /// Sends a message to a run or to one of its tasks.
@@ -170,16 +209,15 @@ pub(crate) fn describe_dropped(dropped: &Dropped) -> Vec<String> {
     lines
 }
 
-/// Returns the command without which nothing would happen.
-fn find_command_to_continue(run: &RunStanding) -> Option<&str> {
-    (!run.is_listening && run.unfinished > 0).then_some(&run.command)
-}
-
+/// Gives the command without which nothing would happen, if there is one.
 pub(crate) fn render_how_to_continue(run: &RunStanding, page: &mut Page) {
-    if let Some(command) = find_command_to_continue(run) {
-        page.toned(Tone::Warn, "The team isn't running. To continue:");
-        page.line(format!("  {command}"));
-    }
+    let (problem, command) = match &run.leave_command {
+        Some(command) => ("The team can't work while its branch is checked out", command),
+        None if !run.is_listening && run.unfinished > 0 => ("The team isn't running", &run.command),
+        None => return,
+    };
+    page.toned(Tone::Warn, format!("{problem}. To continue:"));
+    page.line(format!("  {command}"));
 }
 
 fn name_task(task: &TaskName) -> String {

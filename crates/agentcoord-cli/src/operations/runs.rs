@@ -181,9 +181,9 @@ pub(crate) async fn list_waiting_runs(context: &Context) -> Vec<RunState> {
         return Vec::new();
     };
     // These are only reminders, for a command that's about something else.
-    agentcoord_team::list_waiting_runs(repository.land_context(context))
-        .await
-        .unwrap_or_default()
+    let runs = agentcoord_team::list_waiting_runs(repository.land_context(context)).await;
+    let runs = runs.unwrap_or_default().into_iter();
+    runs.filter(|run| !run.standing.is_running).collect()
 }
 
 /// Adds the commands that change a team's finished work, if that's what someone has tried to retry or cancel.

@@ -62,7 +62,11 @@ pub(crate) fn brief_list(words: &[impl AsRef<str>], limit: usize) -> String {
 
 /// Formats an error with its next steps, for people.
 pub(crate) fn error(error: &CliError) -> String {
-    let mut out = format!("error: {}\n", escape_line(&error.message));
+    let mut out = if error.awaits_review {
+        "The pull request is open, and is waiting for a review.\n".to_owned()
+    } else {
+        format!("error: {}\n", escape_line(&error.message))
+    };
     for note in &error.notes {
         out.push_str(&format!("  {}\n", escape_line(note)));
     }

@@ -24,6 +24,10 @@ impl RunReport<'_> {
             Delivery::Unmerged if has_merged_work => format!("{branch} has more work that hasn't reached {base} yet."),
             Delivery::Unmerged => format!("This work is on {branch}, and hasn't reached {base} yet."),
             Delivery::Unpulled => format!("{branch} has been merged on the remote, and your {base} is behind."),
+            Delivery::Merged if !self.0.unmerged_commits.is_empty() => format!(
+                "{branch} has been merged into {base}, but these commits were left out or changed: {}.",
+                self.0.unmerged_commits.join("; ")
+            ),
             Delivery::Merged if has_missing_work => {
                 format!("{branch} has been merged into {base}, but some of its work was removed or changed.")
             }
@@ -76,6 +80,7 @@ impl RunReport<'_> {
             None | Some(NextStep::Land(_) | NextStep::AwaitPullRequest) => None,
             Some(NextStep::Wait) => Some(("Watch the team", "agentcoord status".to_owned())),
             Some(NextStep::Continue(command)) => Some(("Continue it", command)),
+            Some(NextStep::LeaveBranch(command)) => Some(("Free its branch for the team", command)),
             Some(NextStep::ConfirmRemoval(command)) => Some(("Confirm the removal", command)),
             Some(NextStep::Pull(command)) => Some(("Pull it", command)),
             Some(NextStep::TakeCommits(command)) => Some(("Pull its new commits", command)),

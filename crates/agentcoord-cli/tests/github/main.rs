@@ -232,7 +232,7 @@ fn a_required_review_stops_the_landing_until_it_is_given() {
     assert!(output.contains(REASON), "{output}");
 
     project.github.state().is_blocked = true;
-    let output = project.expect("topic", 5, "land --pr");
+    let output = project.expect("topic", 5, "land --pr --json");
     assert!(output.contains("base branch policy"), "{output}");
     project.assert_main_has("log");
 

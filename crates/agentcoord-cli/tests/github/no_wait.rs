@@ -39,7 +39,7 @@ fn the_task_is_handed_back_when_the_pull_request_is_blocked() {
     project.github.state().is_blocked = true;
 
     let output = project.expect("topic", 5, "agentcoord land --pr --no-wait; land --pr");
-    assert!(output.contains("base branch policy"), "{output}");
+    assert!(output.contains("waiting for a review"), "{output}");
     project.assert_main_has("log");
     assert_eq!(task_status(&project, &task), "claimed");
 

@@ -72,7 +72,7 @@ fn run_carries_on_in_review_and_takes_a_reviewers_commit_without_touching_main()
     project.sh("repo", &format!("echo draft >> log; {}", find_advice(&refusal, "git ")));
     assert_eq!(project.sh("repo", "tail -n 1 log; git restore log"), "draft");
     let waiting = project.expect("repo", 5, find_advice(&refusal, "agentcoord land"));
-    assert!(waiting.contains("/ann/shop/pull/1 is open"), "{waiting}");
+    assert!(waiting.contains("/ann/shop/pull/1"), "{waiting}");
     assert_eq!(project.sh("repo", "git branch --show-current"), "main");
     project.assert_main_has("log");
 
@@ -81,6 +81,41 @@ fn run_carries_on_in_review_and_takes_a_reviewers_commit_without_touching_main()
     project.assert_main_has("log one two");
     assert_eq!(project.on_server("git show main:one"), "better");
     assert_eq!(project.list_pull_requests(), ["team/plan into main: merged"]);
+}
+
+#[test]
+fn each_push_refreshes_the_description_until_a_person_edits_it() {
+    let project = Project::new("");
+    let push = |item| project.expect("repo", 5, &format!("{}; agentcoord land team/plan", run_item(item)));
+    let description = || project.github.state().pull_requests[0].body.clone();
+    open_run_for_review(&project);
+
+    project.github.state().edit_error = Some("not now");
+    let output = push("two");
+    assert!(
+        output.contains("not now") && output.contains("waiting for a review"),
+        "{output}"
+    );
+
+    let output = push("three");
+    assert!(description().contains("3 done"), "{output}");
+
+    project.github.state().pull_requests[0].body += "Closes #7";
+    assert!(push("four").contains("someone has edited it"));
+    assert!(description().ends_with("Closes #7"));
+}
+
+#[test]
+fn new_plan_is_refused_until_github_says_that_the_pull_request_is_closed() {
+    let project = Project::new("");
+    open_run_for_review(&project);
+    let new_plan = format!("rm PLAN.md; {}", run_item("two"));
+    project.github.state().pull_requests[0].is_closed = true;
+
+    project.expect("repo", 5, &format!("program $TOP/bin/gh false; {new_plan}"));
+    let output = project.sh("repo", &format!("rm $TOP/bin/gh; {new_plan}"));
+
+    assert!(!output.contains("/pull/1"), "{output}");
 }
 
 #[test]

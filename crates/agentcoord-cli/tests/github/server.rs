@@ -36,6 +36,8 @@ pub(crate) struct State {
     pub(crate) checks: Vec<Option<&'static str>>,
     /// The errors for the next merges, one each.
     pub(crate) merge_errors: Vec<&'static str>,
+    /// The error for the next edit.
+    pub(crate) edit_error: Option<&'static str>,
     /// A branch that someone else merges just before the next merge.
     pub(crate) rival: Option<&'static str>,
 }
@@ -136,6 +138,12 @@ impl State {
 
         if query.contains("createPullRequest(") {
             self.create_pull_request(input)
+        } else if query.contains("updatePullRequest(") {
+            if let Some(error) = self.edit_error.take() {
+                return Err(error.to_owned());
+            }
+            self.pull_requests[parse_index(input)].body = text(&input["body"]);
+            Ok(json!({ "updatePullRequest": { "__typename": "UpdatePullRequestPayload" } }))
         } else if query.contains("mergePullRequest(") {
             self.merge_pull_request(input)
         } else if query.contains("enablePullRequestAutoMerge(") {
@@ -143,6 +151,8 @@ impl State {
             Ok(json!({ "enablePullRequestAutoMerge": { "clientMutationId": "" } }))
         } else if query.contains("pullRequests(") {
             Ok(self.list_pull_requests(&repository, variables))
+        } else if query.contains("query PullRequestProjectItems") {
+            Ok(json!({ "repository": { "pullRequest": { "projectItems": { "nodes": [] } } } }))
         } else if query.contains("pullRequest(") {
             let index = variables["pr_number"].as_u64().unwrap() as usize - 1;
             let mut request = self.describe_pull_request(index);
@@ -220,6 +230,7 @@ impl State {
             "number": number,
             "url": format!("http://{HOST}/{}/pull/{number}", request.repository),
             "state": request.state(),
+            "body": request.body,
             "headRefName": request.head,
             "headRefOid": request.merged_commits.as_ref().map(|[head, _]| head),
             "mergeCommit": request.merged_commits.as_ref().map(|[_, merged]| json!({ "oid": merged })),

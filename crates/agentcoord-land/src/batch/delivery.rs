@@ -12,7 +12,7 @@ use crate::context::LandContext;
 use crate::custody::Custody;
 use crate::deliver::{Detached, FastForward, INQUIRY_LIMIT, PullRequest, ensure_movable, push};
 use crate::error::{LandError, Result};
-use crate::history::{LandedCommits, Lineage, sign};
+use crate::history::{LandedCommits, Lineage, record_merge, sign};
 use crate::queue::Notice;
 use crate::reinstall::record_dependency_changes;
 use crate::shared_checkout::SharedCheckout;
@@ -252,6 +252,8 @@ impl Deliverer<'_> {
         let target = &self.own.target;
         let interrupt = self.environment.interrupt;
         let Submission { branch, tip, .. } = &one.submission;
+        let queue = self.environment.context.queue;
+        let versions = queue.submissions()?.into_iter().filter(|other| other.branch == *branch);
 
         let request = PullRequest {
             git,
@@ -262,11 +264,16 @@ impl Deliverer<'_> {
             commit,
             title: one.submission.options.title.as_deref(),
             description: one.submission.options.description.as_deref(),
+            own_descriptions: versions.filter_map(|version| version.options.description).collect(),
             interrupt,
             max_wait: self.environment.context.settings().duration(LAND_TIMEOUT),
         };
-        let queue = self.environment.context.queue;
-        let record = |pushed| queue.update_one(&one.submission.id, |stored| stored.pull_request = Some(pushed));
+        let record = |pushed, warning: Option<String>| {
+            queue.update_one(&one.submission.id, |stored| {
+                stored.pull_request = Some(pushed);
+                stored.notes.extend(warning);
+            })
+        };
         let set_obstacle = |obstacle| queue.update_one(&one.submission.id, |stored| stored.obstacle = obstacle);
         let announce_wait = |number| set_obstacle(Some(format!("the checks of pull request #{number} are running")));
 
@@ -281,7 +288,9 @@ impl Deliverer<'_> {
 
         // GitHub has squashed or rebased it.
         if !git.is_ancestor(commit, &merged)? {
-            LandedCommits::record(git, one.series.ids().chain([tip, commit]), &merged)?;
+            LandedCommits::record(git, one.series.ids().chain([tip]), &merged)?;
+            // This includes any commits that only the local target had.
+            record_merge(git, commit, &merged)?;
             record_dependency_changes(&worktree, &one.submission, [&self.state.base, &merged]);
         }
         if git.tree_of(&merged)? != one.replayed.tree {

@@ -11,7 +11,7 @@ const QUERY: &str = "query($owner: String!, $repo: String!, $headRefName: String
   repository(owner: $owner, name: $repo) {
     mergeCommitAllowed squashMergeAllowed
     pullRequests(headRefName: $headRefName, first: 50, orderBy: {field: CREATED_AT, direction: DESC}) {
-      nodes { number state baseRefName isCrossRepository headRefOid mergeCommit { oid } }
+      nodes { number state body baseRefName isCrossRepository headRefOid mergeCommit { oid } }
     }
   }
 }";
@@ -44,6 +44,8 @@ struct Nodes {
 struct Node {
     number: u64,
     state: String,
+    #[serde(default)]
+    body: String,
     base_ref_name: String,
     #[serde(default)]
     is_cross_repository: bool,
@@ -61,6 +63,12 @@ impl Listing {
     pub(crate) fn find_open(&self, base: &str) -> Option<u64> {
         let is_ours = |node: &&Node| node.state == "OPEN" && node.base_ref_name == base && !node.is_cross_repository;
         self.pull_requests.nodes.iter().find(is_ours).map(|node| node.number)
+    }
+
+    /// Returns whether an open pull request has this description. GitHub may change its line endings.
+    pub(super) fn has_description(&self, number: u64, text: &str) -> bool {
+        self.find(number, "OPEN")
+            .is_some_and(|node| node.body.trim().lines().eq(text.trim().lines()))
     }
 
     /// Finds the pull request whose branch is at `head`, or was when it was merged or closed.
@@ -172,6 +180,12 @@ impl GitHub {
             .map_err(explain)
     }
 
+    pub(super) fn set_description(&self, number: u64, body: &str, interrupt: &Interrupt) -> Result<()> {
+        let edit = self.git.tool("gh", ["pr", "edit", &number.to_string()]);
+        let edit = edit.args(["--repo", &self.full_name(), "--body-file", "-"]);
+        edit.stdin(body).until(interrupt).run().map(drop).map_err(explain)
+    }
+
     /// Asks for a merge, which GitHub refuses if the branch is no longer at `head`.
     pub(super) fn merge(&self, number: u64, method: &str, head: &CommitId, interrupt: &Interrupt) -> Result<()> {
         let merge = self.git.tool(
@@ -187,7 +201,7 @@ impl GitHub {
             .map_err(explain)
     }
 
-    pub(super) fn link_to(&self, number: u64) -> String {
+    pub(crate) fn link_to(&self, number: u64) -> String {
         format!("https://{}/pull/{number}", self.full_name())
     }
 

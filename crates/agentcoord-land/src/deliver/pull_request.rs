@@ -42,6 +42,8 @@ pub(crate) struct PullRequest<'a> {
     pub(crate) commit: &'a CommitId,
     pub(crate) title: Option<&'a str>,
     pub(crate) description: Option<&'a str>,
+    /// The descriptions that the branch has been submitted with. Any other is a person's, and stays.
+    pub(crate) own_descriptions: Vec<String>,
     pub(crate) interrupt: &'a Interrupt,
     /// How long to wait for its CI.
     pub(crate) max_wait: Duration,
@@ -49,12 +51,12 @@ pub(crate) struct PullRequest<'a> {
 
 impl PullRequest<'_> {
     /// Returns the target's new commit on the remote, or `None` if someone else moved it before we could merge.
-    /// `on_open` gets the pull request once it has our commit, and `on_wait` gets its number if its CI has to finish
-    /// first.
+    /// `on_open` gets the pull request once it has our commit, along with any warning. `on_wait` gets its number if its
+    /// CI has to finish first.
     pub(crate) async fn land(
         &self,
         state: &TargetState,
-        on_open: impl Fn(PushedRequest) -> Result<()>,
+        on_open: impl Fn(PushedRequest, Option<String>) -> Result<()>,
         on_wait: impl Fn(u64) -> Result<()>,
     ) -> Result<Option<CommitId>> {
         let github = GitHub::for_remote(self.git, self.remote, self.interrupt)?;
@@ -69,13 +71,15 @@ impl PullRequest<'_> {
         let not_found = || LandError::PullRequest("gh opened a pull request, but GitHub doesn't list it".to_owned());
         let number = listing.find_open(&self.target.branch).ok_or_else(not_found)?;
         let link = github.link_to(number);
-        on_open(PushedRequest {
+        let pushed = PushedRequest {
             number,
             commit: self.commit.clone(),
             open_link: Some(link.clone()),
-        })?;
+        };
+        on_open(pushed, self.refresh_description(&github, &earlier))?;
 
-        let response = match self.wait_for_checks(&github, number, on_wait).await? {
+        let readiness = self.wait_for_checks(&github, number, on_wait).await?;
+        let response = match readiness {
             // A person has merged it while we were waiting.
             Readiness::Merged => MergeResponse::Accepted,
             _ => self.request_merge(&github, number, listing.merge_method(), state)?,
@@ -87,7 +91,11 @@ impl PullRequest<'_> {
             MergeResponse::TargetMoved => Ok(None),
             MergeResponse::Failed(error) => match (self.confirm_merge(&github, number, state, &inquiry)?, *error) {
                 (Some(commit), _) => Ok(Some(commit)),
-                (None, LandError::PullRequest(reason)) => Err(LandError::PullRequestBlocked { link, reason }),
+                (None, LandError::PullRequest(reason)) => Err(LandError::PullRequestBlocked {
+                    link,
+                    reason,
+                    needs_review: readiness == Readiness::NeedsReview,
+                }),
                 (None, error) => Err(error),
             },
             MergeResponse::Accepted => {
@@ -115,6 +123,26 @@ impl PullRequest<'_> {
         let body = self.description.unwrap_or(&body);
         github.create([self.branch, &self.target.branch], title, body, self.interrupt)?;
         github.list(self.branch, self.interrupt)
+    }
+
+    /// Updates the description of a pull request that was open before the push. Returns a warning if it stays as it was.
+    fn refresh_description(&self, github: &GitHub, earlier: &Listing) -> Option<String> {
+        let number = earlier.find_open(&self.target.branch)?;
+        let description = self.description?;
+        if earlier.has_description(number, description) {
+            return None;
+        }
+
+        let is_ours = |text: &String| earlier.has_description(number, text);
+        let reason = if self.own_descriptions.iter().any(is_ours) {
+            let updated = github.set_description(number, description, self.interrupt);
+            updated.err()?.to_string()
+        } else {
+            "someone has edited it".to_owned()
+        };
+        Some(format!(
+            "the description of pull request #{number} wasn't updated: {reason}"
+        ))
     }
 
     /// Asks GitHub to merge the pull request, and asks again if GitHub hasn't caught up with a recent push.
@@ -179,7 +207,7 @@ impl PullRequest<'_> {
                 }
                 Readiness::ChecksPending => on_wait(number)?,
                 Readiness::NoChecksYet if started.elapsed() < MAX_CHECKS_DELAY.min(self.max_wait) => {}
-                Readiness::NoChecksYet | Readiness::Decided | Readiness::Merged => return Ok(readiness),
+                _ => return Ok(readiness),
             }
 
             let next_look = Instant::now() + interval;

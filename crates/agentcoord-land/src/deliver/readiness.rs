@@ -26,6 +26,8 @@ pub(super) struct Status {
 pub(super) enum Readiness {
     /// Waiting would change nothing. GitHub will either merge it or say why not.
     Decided,
+    /// It can't be merged until someone approves it.
+    NeedsReview,
     /// It can't be merged, and some of its checks haven't finished.
     ChecksPending,
     /// It can't be merged, and has no checks. They take a moment to appear after a push.
@@ -46,9 +48,11 @@ impl Status {
 
         // Checks that aren't required don't block a merge, and a review can take days.
         let may_be_blocked = is_one_of(&request["mergeStateStatus"], &["BLOCKED", "UNKNOWN"]);
-        let needs_review = is_one_of(&request["reviewDecision"], &["REVIEW_REQUIRED", "CHANGES_REQUESTED"]);
-        if !may_be_blocked || needs_review {
+        if !may_be_blocked || request["reviewDecision"] == "CHANGES_REQUESTED" {
             return Readiness::Decided;
+        }
+        if request["reviewDecision"] == "REVIEW_REQUIRED" {
+            return Readiness::NeedsReview;
         }
 
         let commit = &request["commits"]["nodes"][0]["commit"];
@@ -87,7 +91,7 @@ mod tests {
 
     #[test]
     fn only_a_merge_that_unfinished_checks_may_be_blocking_is_worth_waiting_for() {
-        use Readiness::{ChecksPending, Decided, NoChecksYet};
+        use Readiness::{ChecksPending, Decided, NeedsReview, NoChecksYet};
 
         let head = CommitId::parse("a".repeat(40)).expect("a commit ID");
         let failed_with = |check: Value| json!({"state": "FAILURE", "contexts": {"nodes": [check]}});
@@ -97,7 +101,13 @@ mod tests {
             ("BLOCKED", Some("APPROVED"), json!({"state": "EXPECTED"}), ChecksPending),
             ("BLOCKED", None, failed_with(json!({"status": "QUEUED"})), ChecksPending),
             ("BLOCKED", None, failed_with(json!({"status": "COMPLETED"})), Decided),
-            ("BLOCKED", Some("REVIEW_REQUIRED"), json!({"state": "PENDING"}), Decided),
+            (
+                "BLOCKED",
+                Some("REVIEW_REQUIRED"),
+                json!({"state": "PENDING"}),
+                NeedsReview,
+            ),
+            ("BLOCKED", Some("CHANGES_REQUESTED"), Value::Null, Decided),
             ("UNSTABLE", None, json!({"state": "PENDING"}), Decided),
             ("UNKNOWN", None, Value::Null, NoChecksYet),
             ("CLEAN", None, Value::Null, Decided),

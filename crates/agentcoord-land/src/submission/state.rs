@@ -211,6 +211,9 @@ pub struct WorkerError {
     /// Next steps, each as a purpose and a command.
     #[serde(default)]
     pub next: Vec<(String, String)>,
+    /// Whether the landing only has to wait for the review of its pull request.
+    #[serde(default)]
+    pub awaits_review: bool,
 }
 
 #[cfg(test)]

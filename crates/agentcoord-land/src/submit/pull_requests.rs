@@ -3,10 +3,10 @@
 //! Whatever a reviewer does to one, its state on GitHub decides. Until it's merged, its work can't land any other way.
 
 use agentcoord_caller::Caller;
-use agentcoord_git::{CommitId, branch_ref};
+use agentcoord_git::{CommitId, Interrupt, branch_ref};
 
 use crate::context::LandContext;
-use crate::deliver::{GitHub, pushed_ref};
+use crate::deliver::{GitHub, INQUIRY_LIMIT, pushed_ref};
 use crate::error::{LandError, Result};
 use crate::history::{LandedCommits, has_landed, record_merge, share_commits};
 use crate::submission::{State, Submission};
@@ -56,6 +56,37 @@ impl LandContext<'_> {
             }))
         } else {
             Ok(None)
+        }
+    }
+
+    /// Finds the latest submission that has pushed a branch to a pull request.
+    pub fn find_last_push(self, branch: &str) -> Result<Option<Submission>> {
+        let mut submissions = self.queue.submissions()?.into_iter();
+        Ok(submissions.rfind(|one| one.branch == branch && one.pull_request.is_some()))
+    }
+
+    /// Asks GitHub whether a branch that we've pushed still has an open pull request, and returns its link. This works
+    /// even if the local branch has been rewritten or deleted.
+    pub fn confirm_open_pull_request(self, branch: &str) -> Result<Option<String>> {
+        let Some(last) = self.find_last_push(branch)? else {
+            return Ok(None);
+        };
+        let limit = &Interrupt::after(INQUIRY_LIMIT);
+        let ask = |remote| -> Result<Option<String>> {
+            let github = GitHub::for_remote(&self.checkout.git, remote, limit)?;
+            let number = github.list(branch, limit)?.find_open(&last.target.branch);
+            Ok(number.map(|number| github.link_to(number)))
+        };
+
+        match last.target.remote().map(ask) {
+            Some(Ok(Some(link))) => Ok(Some(link)),
+            Some(Ok(None)) => {
+                // It may have been merged. If this fetch fails, the next landing finds that out.
+                drop(last.target.fetch(&self.checkout.git, limit));
+                self.forget_pull_request(branch).map(|()| None)
+            }
+            // If GitHub can't be reached, what we last saw stands.
+            _ => Ok(last.pull_request.and_then(|request| request.open_link)),
         }
     }
 

@@ -24,7 +24,7 @@ use crate::git::refs::Refs;
 use crate::handover::review::close_review;
 use crate::record::dir::name_task_branch;
 use crate::record::{EntryKind, Records, RunRecord};
-use crate::state::{self, RunState, ensure_base_is_intact, read_state};
+use crate::state::{self, Delivery, RunState, ensure_base_is_intact, read_state};
 use crate::team::lock_runner;
 
 /// A run that's about to be landed. No runner can start on it in the meantime.
@@ -59,9 +59,7 @@ impl<'a> Handover<'a> {
 
         let tip = guards::find_reviewed_tip(&refs, branch)?;
         let on_base = context.landing_on(&base);
-        if !options.keeps_removed {
-            ensure_base_is_intact(&refs, &record, (branch, &tip), (&base, &on_base.resolve_target()?))?;
-        }
+        let known_base = on_base.resolve_target()?;
         let base_tip = on_base.fetch_target_for(options.uses_pull_request)?;
 
         // A runner that was killed hasn't recorded its landings.
@@ -69,6 +67,12 @@ impl<'a> Handover<'a> {
         record.copy_outcomes(&store, refs.git(), Some(&tip)).await?;
         let tips = state::Tips::read(context, &record)?.at(Some(&tip), Some(&base_tip));
         let state = read_state(context, &record, tips.clone())?;
+
+        // The base's unpushed commits may have been replaced by the pull request's squash.
+        let is_merged_by_request = state.delivery == Delivery::Merged && tips.pull_request.is_some();
+        if !options.keeps_removed && !is_merged_by_request {
+            ensure_base_is_intact(&refs, &record, (branch, &tip), (&base, &known_base))?;
+        }
 
         // A pull request gets its own review, and its branch may have been deleted by merging it.
         if !options.uses_pull_request {

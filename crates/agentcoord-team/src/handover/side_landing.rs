@@ -159,6 +159,7 @@ pub(crate) async fn settle_interrupted_revert(context: LandContext<'_>, run: &st
 /// Describes an error for a landing whose outcome no person reads directly, so it has no next steps.
 pub(crate) fn explain_plainly(error: LandError) -> WorkerError {
     WorkerError {
+        awaits_review: false,
         exit: 1,
         message: error.to_string(),
         next: Vec::new(),

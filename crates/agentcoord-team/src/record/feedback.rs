@@ -146,7 +146,7 @@ impl Entry {
     }
 
     /// Returns whether it stands for the same item as `other`, which may have been moved or reworded.
-    pub(crate) fn is_same_item_as(&self, other: &Self) -> bool {
+    fn is_same_item_as(&self, other: &Self) -> bool {
         let is_same_part = self.part.key == other.part.key || self.part.title == other.part.title;
         is_same_part || self.shares_label_with(other)
     }

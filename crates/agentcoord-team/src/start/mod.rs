@@ -21,6 +21,7 @@ mod revision;
 mod split;
 pub(crate) mod started;
 mod survey;
+mod takeover;
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -55,13 +55,17 @@ pub struct PlannedTask {
 }
 
 impl Team {
-    /// Works out what a run would do. This changes nothing, and starts no agent.
+    /// Works out what a run would do. This leaves the run as it is, and starts no agent.
     pub async fn look_ahead(&self, context: LandContext<'_>) -> Result<Outlook> {
         let survey = self.survey(context, Role::First).await?;
         self.ensure_plan_is_current(&survey)?;
+        let warning = self.guard_pull_request(context, &survey)?;
         let revision = self.revise(&context.invocation.store().await?, &survey).await?;
         self.ensure_runnable(&survey, &revision)?;
-        self.describe(context, &survey, &revision)
+
+        let mut outlook = self.describe(context, &survey, &revision)?;
+        outlook.notes.extend(warning);
+        Ok(outlook)
     }
 
     pub(super) fn describe(&self, context: LandContext<'_>, survey: &Survey, revision: &Revision) -> Result<Outlook> {

@@ -81,6 +81,7 @@ impl Team {
             return Ok(());
         }
 
+        self.guard_pull_request(context, &survey)?;
         self.create_dirs()?;
         let earlier = self.describe_last_run(&survey);
         let prompt = self.write_split_prompt(file, &earlier)?;

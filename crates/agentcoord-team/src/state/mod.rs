@@ -30,7 +30,7 @@ pub(crate) use self::left_out::list_left_out;
 pub(crate) use self::rewritten_base::ensure_base_is_intact;
 pub use self::run::{Delivery, Ending, NextStep, RunState};
 pub use self::task::{Fate, RunTask};
-pub(crate) use self::tips::{PushedCopy, Tips};
+pub(crate) use self::tips::{PushedCopy, Tips, find_upstream};
 use crate::error::Result;
 use crate::record::RunRecord;
 

@@ -47,6 +47,9 @@ pub struct RunState {
     pub abandoned: Vec<RunTask>,
     /// The tasks whose work would land with the run, although their items have left the plan.
     pub unplanned: Vec<TaskName>,
+    /// The person's own commits on its branch that it has been merged without, each as `id subject (author)`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unmerged_commits: Vec<String>,
     /// Why it stopped early, if it did.
     pub stopped: Option<Stop>,
     /// The kinds of agent that it has given up on.
@@ -73,6 +76,9 @@ pub struct RunState {
     /// The command that lands it, if nothing is known to stand in the way.
     #[serde(skip)]
     pub land_command: Option<String>,
+    /// The command that updates its base, if that's behind the remote.
+    #[serde(skip)]
+    pub pull_command: Option<String>,
     /// Whether it belongs in the inbox.
     #[serde(skip)]
     pub awaits_review: bool,
@@ -109,6 +115,8 @@ pub enum NextStep {
     Wait,
     /// It has tasks that no team is working on.
     Continue(String),
+    /// A team would work on it, but its branch is checked out.
+    LeaveBranch(String),
     /// It can only continue once the person has confirmed that they don't want the work that they've removed.
     ConfirmRemoval(String),
     /// Its work is ready for the base.

@@ -11,11 +11,11 @@ use agentcoord_land::LandContext;
 use agentcoord_system::quote::shell_quote;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Result;
+use crate::error::{Result, TeamError};
 use crate::git::refs::Refs;
 use crate::record::dir::RUNS_DIR;
 use crate::record::{Entry, Records, RunRecord};
-use crate::team::{Team, is_shared};
+use crate::team::{Team, ensure_not_checked_out, is_shared};
 
 /// Where a run stands.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -36,6 +36,9 @@ pub struct RunStanding {
     pub unfinished: usize,
     /// The shell command that continues it, with the agents and options that it last had on this machine.
     pub command: String,
+    /// The command that frees its branch, if a team can't act on feedback while that's checked out.
+    #[serde(skip)]
+    pub leave_command: Option<String>,
 }
 
 /// How a run was last started on this machine. It has paths and arguments that don't belong in the pushed record.
@@ -47,6 +50,9 @@ struct LastStart {
     runner: Option<ProcessIdentity>,
     /// The same process, for as long as it would start another round for feedback.
     listener: Option<ProcessIdentity>,
+    /// Whether the person has named the target, and so lets the team work while that's checked out.
+    #[serde(default)]
+    has_named_target: bool,
 }
 
 impl Team {
@@ -80,6 +86,7 @@ impl Team {
             dir: self.settings.cwd.clone(),
             runner,
             listener: is_listening.then(process::own_identity),
+            has_named_target: self.options.onto.is_some(),
         })?)
     }
 }
@@ -136,6 +143,15 @@ pub(super) fn read_local_standing(context: LandContext<'_>, record: &RunRecord) 
     let listener = start.as_ref().and_then(|start| start.listener.as_ref());
     let is_alive = |one: &ProcessIdentity| process::is_alive(one) == Liveness::Alive;
     let is_running = runner.is_some_and(is_alive);
+    let is_waiting = !is_running && listener.is_some_and(is_alive);
+    let mut leave_command = None;
+    if is_waiting
+        && start.as_ref().is_some_and(|start| !start.has_named_target)
+        && let Err(TeamError::TargetCheckedOut { command, .. }) =
+            ensure_not_checked_out(context, &record.name, &record.target)
+    {
+        leave_command = Some(command);
+    }
     let own = || {
         record
             .entries
@@ -147,10 +163,11 @@ pub(super) fn read_local_standing(context: LandContext<'_>, record: &RunRecord) 
         branch: record.target.clone(),
         base: record.base.clone(),
         is_running,
-        is_listening: is_running || listener.is_some_and(is_alive),
+        is_listening: is_running || is_waiting,
         tasks: own().count(),
         unfinished: own().filter(|entry| !entry.is_finished()).count(),
         command: write_command(context, record, start),
+        leave_command,
     }
 }
 

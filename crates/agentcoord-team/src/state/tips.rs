@@ -153,7 +153,7 @@ impl Tips {
 }
 
 /// Looks on `land.remote`, or else at the branch's upstream, or else on `origin`, as after a push without `-u`.
-fn find_upstream(refs: &Refs, branch: &str) -> Result<Option<Upstream>> {
+pub(crate) fn find_upstream(refs: &Refs, branch: &str) -> Result<Option<Upstream>> {
     let git = refs.git();
     if git.list_refs("refs/remotes/")?.is_empty() {
         return Ok(None);

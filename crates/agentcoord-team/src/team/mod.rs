@@ -20,6 +20,7 @@ use agentcoord_land::{LandContext, LandError, Queue, TeamRunner};
 use agentcoord_plan::{PartKey, PlanFile, Ruling};
 use agentcoord_system::files;
 use agentcoord_system::locks::{self, LockFile};
+use agentcoord_system::quote::shell_quote;
 use agentcoord_util::digest::short_digest;
 use agentcoord_util::duration::now_millis;
 use parking_lot::Mutex;
@@ -361,8 +362,14 @@ pub(crate) fn ensure_not_checked_out(context: LandContext<'_>, name: &str, targe
         return Ok(());
     }
 
+    // A linked worktree may never have had another branch.
+    let command = if holder.root == context.checkout.root && holder.git_dir == holder.common_dir {
+        "git switch -".to_owned()
+    } else {
+        format!("git -C {} switch --detach", shell_quote(&holder.root.to_string_lossy()))
+    };
     Err(TeamError::TargetCheckedOut {
-        is_here: holder.root == context.checkout.root,
+        command,
         branch: target.to_owned(),
         root: holder.root,
     })

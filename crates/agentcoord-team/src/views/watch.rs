@@ -38,7 +38,7 @@ pub async fn read_brief_state(context: LandContext<'_>, branch: &str) -> Result<
     }
 }
 
-/// Lists the stopped runs that are waiting for a review, newest first. Like [`read_brief_state`], it leaves out details.
+/// Lists the runs that have work waiting for a review, newest first. Like [`read_brief_state`], it leaves out details.
 pub async fn list_waiting_runs(context: LandContext<'_>) -> Result<Vec<RunState>> {
     let mut runs = Vec::new();
     for record in Records(&Refs::new(context)).list()? {
@@ -46,7 +46,7 @@ pub async fn list_waiting_runs(context: LandContext<'_>) -> Result<Vec<RunState>
             runs.push(RunWatch::default().read_briefly(context, record).await?.1);
         }
     }
-    runs.retain(|run| run.awaits_review && !run.standing.is_running);
+    runs.retain(|run| run.awaits_review);
     runs.sort_by_key(|run| Reverse(run.finished_at));
     Ok(runs)
 }

@@ -1,8 +1,10 @@
 //! `land BRANCH`: lands the branch of a team's run on its base, and cleans up after the run.
 
-use agentcoord_land::{AutoMergeScope, LandContext, LandingFailure, Options, State, describe_outcome};
+use agentcoord_land::{AutoMergeScope, LandContext, LandError, LandingFailure, Options, State, describe_outcome};
 use agentcoord_system::quote::shell_quote;
-use agentcoord_team::{Fate, Handover, Landing, PlanOutcome, RunState, TaskName};
+use agentcoord_team::{
+    Fate, Handover, Landing, NextStep, PlanOutcome, RunState, TaskName, TeamError, read_brief_state,
+};
 use agentcoord_util::text::{summarize, summarize_paths};
 
 use super::args::Args;
@@ -33,12 +35,14 @@ pub(super) async fn land_run(
         auto_merge: AutoMergeScope::of(context.settings()),
         ..Options::default()
     };
-    let handover = Handover::open(queue, branch, &options).await;
-    let handover = handover.map_err(|error| attempt.explain_team_error(error))?;
+    let handover = match Handover::open(queue, branch, &options).await {
+        Ok(handover) => handover,
+        Err(error) => return Err(explain_refusal(queue, attempt, branch, error).await),
+    };
     let base = &handover.base;
 
     // The run's report becomes the pull request's description. A run can land without one.
-    if args.pr
+    if (args.pr || queue.find_last_push(branch)?.is_some())
         && let Ok(run) = read_run(context, branch).await
     {
         options.description = Some(RunReport(&run).to_markdown());
@@ -58,8 +62,16 @@ pub(super) async fn land_run(
     let result = handover.land(options, args.allow_revert, explain, stop).await;
     drop(progress_row);
 
-    let landing = result.map_err(|error| attempt.explain_team_error(error))?;
-    let view = view_landing(queue, &handover, branch, &landing, &attempt.command())?;
+    let landing = match result {
+        Ok(landing) => landing,
+        Err(error) => return Err(explain_refusal(queue, attempt, branch, error).await),
+    };
+    if let Landing::Finished(submission) = &landing {
+        for note in &submission.notes {
+            context.note(note);
+        }
+    }
+    let view = view_landing(queue, &handover, branch, &landing, &attempt.command()).await?;
 
     if let Err(error) = clean_up(context, &handover, branch, &landing).await {
         context.note(&format!(
@@ -67,12 +79,33 @@ pub(super) async fn land_run(
             error.message
         ));
     }
+    if let Some(command) = find_pull_command(queue, branch).await {
+        context.note(&format!("your {base} is behind the remote; to update it:  {command}"));
+    }
     Ok(view)
+}
+
+/// Returns the command that updates the run's base, if that's behind what the landing has fetched.
+async fn find_pull_command(queue: LandContext<'_>, branch: &str) -> Option<String> {
+    // This is only advice, so an error mustn't hide the landing's own result.
+    read_brief_state(queue, branch).await.ok()??.pull_command
+}
+
+async fn explain_refusal(queue: LandContext<'_>, attempt: Attempt<'_>, branch: &str, error: TeamError) -> CliError {
+    // A squash that includes the base's unpushed commits makes it diverge, and the usual advice would then conflict.
+    if matches!(error, TeamError::Land(LandError::Diverged { .. }))
+        && let Ok(Some(run)) = read_brief_state(queue, branch).await
+        && let Some(NextStep::Pull(command)) = run.next
+    {
+        let branch = run.target;
+        return CliError::from(TeamError::Unpulled { branch, command }).next("and then", attempt.command());
+    }
+    attempt.explain_team_error(error)
 }
 
 /// Builds the result for a branch that has landed or didn't need to, and an error for any other outcome. `again` is the
 /// command that retries the landing.
-fn view_landing(
+async fn view_landing(
     queue: LandContext<'_>,
     handover: &Handover<'_>,
     branch: &str,
@@ -88,7 +121,7 @@ fn view_landing(
                 summarize_paths(paths)
             );
             let error = CliError::new(Exit::Conflict, "CONFLICT", message);
-            return Err(suggest_merging_base(error, handover, branch, again));
+            return Err(suggest_merging_base(queue, error, handover, again).await);
         }
         Landing::Finished(submission) => submission,
     };
@@ -103,7 +136,7 @@ fn view_landing(
             if failure.is_target_broken {
                 Err(error.with_broken_base(base).next("and then", again))
             } else {
-                Err(suggest_merging_base(error, handover, branch, again))
+                Err(suggest_merging_base(queue, error, handover, again).await)
             }
         }
         _ => Err(CliError::new(Exit::Expired, "CANCELLED", describe_outcome(submission)).next("try again", again)),
@@ -111,7 +144,17 @@ fn view_landing(
 }
 
 /// Adds the two ways of bringing a run's branch up to date with its base.
-fn suggest_merging_base(error: CliError, handover: &Handover<'_>, branch: &str, again: &str) -> CliError {
+async fn suggest_merging_base(
+    queue: LandContext<'_>,
+    mut error: CliError,
+    handover: &Handover<'_>,
+    again: &str,
+) -> CliError {
+    let branch = &handover.state.target;
+    if let Some(command) = find_pull_command(queue, branch).await {
+        error = error.next(format!("first update your {}", handover.base), command);
+    }
+
     // Each start of a run merges its base, with an agent's help if that conflicts or fails the check.
     error
         .next(
@@ -131,11 +174,6 @@ fn suggest_merging_base(error: CliError, handover: &Handover<'_>, branch: &str, 
 }
 
 async fn clean_up(context: &Context, handover: &Handover<'_>, target: &str, landing: &Landing) -> Result<(), CliError> {
-    if let Landing::Finished(submission) = landing {
-        for note in &submission.notes {
-            context.note(note);
-        }
-    }
     // This comes first, because the command can be repeated for as long as the branch is there.
     match handover.tick_plan(landing).await {
         Ok(outcome) => describe_plan(context, &outcome),

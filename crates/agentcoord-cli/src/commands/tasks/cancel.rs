@@ -9,7 +9,9 @@ use serde::Serialize;
 use super::view::OneTask;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::operations::feedback::{describe_dropped, drop_result, render_how_to_continue, require_person_outside_team};
+use crate::operations::feedback::{
+    describe_dropped, drop_result, find_task_to_change, render_how_to_continue, require_person_outside_team,
+};
 use crate::operations::runs::point_to_feedback;
 use crate::operations::tasks::bulk::{self, Selection};
 use crate::operations::tasks::lookup::{change_task, find_task};
@@ -77,7 +79,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     let Some(id) = &args.id else {
         return Ok(cancel_several(context, args).await?.into_answer());
     };
-    let task = find_task(context, id).await?.task;
+    let task = if args.revert {
+        find_task_to_change(context, id).await?
+    } else {
+        find_task(context, id).await?.task
+    };
     if args.revert {
         require_person_outside_team(context, "tasks cancel --revert")?;
         if task.status == TaskStatus::Completed {

@@ -59,6 +59,10 @@ pub(crate) fn derive(facts: &RunFacts) -> RunState {
         } else {
             Vec::new()
         },
+        unmerged_commits: match delivery {
+            Delivery::Merged => facts.evidence.on_base.unmerged_commits.clone(),
+            _ => Vec::new(),
+        },
         tasks,
         left_out: list_left_out(record),
         earlier,
@@ -75,6 +79,7 @@ pub(crate) fn derive(facts: &RunFacts) -> RunState {
         dir: facts.dir.clone(),
         tip: facts.tips.branch.clone(),
         land_command: None,
+        pull_command: facts.to_pull_base(),
         awaits_review: delivery == Delivery::Unpulled || (is_pending && facts.tips.has_local_branch),
         is_superseded: comparison.is_superseded(),
     };
@@ -191,13 +196,14 @@ impl RunFacts {
 
     fn list_unplanned(&self, tasks: &[RunTask]) -> Vec<TaskName> {
         let record = &self.record;
-        // An item that was reworded or is being done again is still in the plan, and builds on its earlier work.
         let retired = record
             .retired
             .iter()
             .filter(|old| self.evidence.leftovers.contains(&old.mark));
-        let retired =
-            retired.filter(|old| !old.part.is_ticked && !record.list_items().any(|new| old.is_same_item_as(new)));
+        // Work that's being done again is listed already. A label wouldn't show that, since every plan has a `T1`.
+        let wanted = || record.list_items().filter(|new| new.outcome.is_none() || new.is_done());
+        let is_redone = |old: &Entry| wanted().any(|new| new.part.title == old.part.title);
+        let retired = retired.filter(|old| !is_redone(old));
 
         let landed = tasks
             .iter()

@@ -6,7 +6,7 @@ use crate::state::facts::RunFacts;
 use crate::state::run::{Delivery, NextStep, RunState};
 use crate::state::standing::leave_branch_first;
 use crate::state::task::Fate;
-use crate::state::tips::PushedCopy;
+use crate::state::tips::{PushedCopy, Upstream};
 
 /// Returns the next step, and the command that lands the run if that would work.
 pub(super) fn choose_next_step(facts: &RunFacts, state: &RunState) -> (Option<NextStep>, Option<String>) {
@@ -40,9 +40,9 @@ fn find_obstacle(facts: &RunFacts, state: &RunState) -> Option<NextStep> {
         return Some(NextStep::Wait);
     }
     if state.delivery == Delivery::Unpulled
-        && let (Some(base), Some(fetched)) = (&state.base, &facts.tips.fetched_base)
+        && let Some(command) = &state.pull_command
     {
-        return Some(NextStep::Pull(facts.to_pull(base, &fetched.remote, &fetched.branch)));
+        return Some(NextStep::Pull(command.clone()));
     }
     // A pushed record may name a landing that this clone has yet to fetch.
     if state.delivery == Delivery::Deleted
@@ -95,7 +95,11 @@ impl RunFacts {
     fn to_continue(&self) -> NextStep {
         // A team that's waiting for feedback picks up new work by itself, but doesn't retry what has failed.
         if self.standing.is_listening && self.record.entries.iter().any(|entry| entry.outcome.is_none()) {
-            return NextStep::Wait;
+            return self
+                .standing
+                .leave_command
+                .clone()
+                .map_or(NextStep::Wait, NextStep::LeaveBranch);
         }
         NextStep::Continue(self.standing.command.clone())
     }
@@ -106,16 +110,35 @@ impl RunFacts {
         leave_branch_first(&self.record, self.checked_out.as_deref(), command)
     }
 
-    /// Writes the command that brings a remote's branch into a `local` one, and leaves the person where they are.
+    /// Writes the command that updates the base, if that's behind the remote.
+    pub(super) fn to_pull_base(&self) -> Option<String> {
+        let base = self.record.base.as_ref()?;
+        let Upstream { remote, branch, .. } = self.tips.fetched_base.as_ref()?;
+        let Some(squashed) = &self.evidence.squashed_base else {
+            return self.evidence.is_base_behind.then(|| self.to_pull(base, remote, branch));
+        };
+
+        // A pull would apply those commits a second time. This drops them, and keeps any later ones.
+        let upstream = shell_quote(&format!("{remote}/{branch}"));
+        let rebase = format!("git rebase --autostash --onto {upstream} {}", squashed.short());
+        Some(self.run_on_branch(base, rebase))
+    }
+
+    /// Writes the command that brings a remote's branch into a `local` one.
     fn to_pull(&self, local: &str, remote: &str, branch: &str) -> String {
         let pull = format!(
             "git pull --no-rebase --autostash {} {}",
             shell_quote(remote),
             shell_quote(branch)
         );
+        self.run_on_branch(local, pull)
+    }
+
+    /// Makes a command run on a `local` branch, and leave the person where they are.
+    fn run_on_branch(&self, local: &str, command: String) -> String {
         if self.checked_out.as_deref() == Some(local) {
-            return pull;
+            return command;
         }
-        format!("git switch {} && {pull} && git switch -", shell_quote(local))
+        format!("git switch {} && {command} && git switch -", shell_quote(local))
     }
 }

@@ -15,14 +15,15 @@ use crate::state::{Ending, LastStop};
 
 /// What the witnesses say about each landed task on the branch and on the base, any other facts, and the state.
 ///
-/// A task's history has it (`T`), lacks it (`A`) or has reverted it (`R`). Its content is all there (`+`), unclear (`?`)
-/// or gone (`-`).
+/// A task's history has it (`T`), lacks it (`A`) or has reverted it (`R`). Its content is all there (`+`), unclear (`?`),
+/// cut (`x`) or gone (`-`).
 #[rustfmt::skip]
 const REVIEWS: &[(&str, &str, &[Given], &str)] = &[
     // On the branch, the two witnesses decide.
     ("T+ T? T-", "A- A- A-", &[],                         "unmerged: landed landed changed, land"),
     ("A+ A? A-", "A- A- A-", &[],                         "unmerged: landed changed removed, land"),
     ("R+ R? R-", "A- A- A-", &[],                         "unmerged: landed removed removed, land"),
+    ("Tx Ax Rx", "A- A- A-", &[],                         "unmerged: changed changed removed, land"),
     ("R-",       "A-",       &[],                         "unmerged: removed"),
     ("A-",       "A-",       &[Proven(Proof::Complete)],  "empty: removed"),
     ("T? R-",    "",         &[NoBase],                   "direct: landed removed"),
@@ -190,6 +191,7 @@ fn parse_testimony(words: &str) -> Testimony {
         content: match &word[1..] {
             "+" => Content::All,
             "?" => Content::Unclear,
+            "x" => Content::Cut,
             _ => Content::None,
         },
     };
@@ -228,6 +230,7 @@ fn build_facts(on_branch: &str, on_base: &str, givens: &[Given]) -> RunFacts {
             Ended => facts.evidence.on_base.has_recorded_end = true,
             FirstIsShared => facts.evidence.on_base.shared = [mark(0)].into(),
             Fetched(words) => {
+                facts.evidence.is_base_behind = true;
                 facts.evidence.on_fetched_base.get_or_insert_default().tasks = parse_testimony(words);
                 facts.tips.fetched_base = Some(Upstream {
                     remote: "origin".to_owned(),

@@ -14,6 +14,8 @@ pub(in crate::state) enum Content {
     All,
     /// They have some of it or an edited version, or there's no way or no need to find out.
     Unclear,
+    /// Someone has cut all of its lines, but git can't confirm that nothing else remains of it.
+    Cut,
     None,
 }
 
@@ -32,13 +34,17 @@ impl<'a> Work<'a> {
             return Ok(None);
         }
         let start = refs.find_landing_start(entry, end)?;
+        Self::between(refs, start, end).map(Some)
+    }
+
+    pub(super) fn between(refs: &'a Refs, start: CommitId, end: &'a CommitId) -> Result<Self> {
         let paths = refs.git().changed_paths(&start, end)?;
-        Ok(Some(Self {
+        Ok(Self {
             refs,
             start,
             end,
             paths,
-        }))
+        })
     }
 
     pub(super) fn touches(&self, paths: &BTreeSet<RepoPath>) -> bool {
@@ -84,15 +90,43 @@ impl<'a> Work<'a> {
             Content::Unclear
         })
     }
+
+    /// Returns whether someone has cut every line that it had where the team left the branch. Lines that have been
+    /// replaced by at least as many others count as edited.
+    pub(super) fn is_cut(&self, left_at: &CommitId, tip: &CommitId) -> Result<bool> {
+        let git = self.refs.git();
+        let own = list_changed_lines(git, &self.start, self.end, &self.paths)?;
+        let mut cut = BTreeSet::new();
+        // This diff goes backwards, so it adds the lines that are gone.
+        for hunk in list_hunks(git, tip, left_at, &self.paths)? {
+            let (gone, written): (Vec<_>, Vec<_>) = hunk.into_iter().partition(|[_, line]| line.starts_with('>'));
+            if written.iter().filter(|change| !own.contains(*change)).count() < gone.len() {
+                cut.extend(gone);
+            }
+        }
+
+        let lost_earlier = list_changed_lines(git, left_at, self.end, &self.paths)?;
+        let adds_text = |[_, line]: &&Change| line.starts_with('>') && line.trim_end() != ">";
+        let lines: Vec<&Change> = own.difference(&lost_earlier).filter(adds_text).collect();
+        Ok(!lines.is_empty() && lines.into_iter().all(|line| cut.contains(line)))
+    }
 }
 
-/// Lists what it takes to get from one commit to another: each line that's added or removed, after the header of its
-/// file. A file that's binary, new or deleted counts as a line too.
-fn list_changed_lines(git: &Git, from: &CommitId, to: &CommitId, paths: &[RepoPath]) -> Result<BTreeSet<[String; 2]>> {
+/// The header of a file, and a line that's added to it (`>`) or removed from it (`<`). A file that's binary, new or
+/// deleted counts as a line too.
+type Change = [String; 2];
+
+fn list_changed_lines(git: &Git, from: &CommitId, to: &CommitId, paths: &[RepoPath]) -> Result<BTreeSet<Change>> {
+    Ok(list_hunks(git, from, to, paths)?.into_iter().flatten().collect())
+}
+
+/// Lists what it takes to get from one commit to another, in groups of adjacent lines.
+fn list_hunks(git: &Git, from: &CommitId, to: &CommitId, paths: &[RepoPath]) -> Result<Vec<Vec<Change>>> {
     /// Keeps the command line short enough for any system.
     const PATHS_PER_DIFF: usize = 100;
 
-    let mut changes = BTreeSet::new();
+    let mut hunks = Vec::new();
+    let mut hunk = Vec::new();
     for paths in paths.chunks(PATHS_PER_DIFF) {
         let diff = git.command(["diff-tree", "-r", "--no-renames", "--unified=0"]);
         let diff = diff.args(["--output-indicator-new=>", "--output-indicator-old=<"]);
@@ -101,6 +135,9 @@ fn list_changed_lines(git: &Git, from: &CommitId, to: &CommitId, paths: &[RepoPa
         let mut file = "";
         let output = String::from_utf8_lossy(&output);
         for line in output.lines() {
+            if line.starts_with("@@") || line.starts_with("diff") {
+                hunks.push(std::mem::take(&mut hunk));
+            }
             let change = match line.split(' ').next() {
                 Some("diff") => {
                     file = line;
@@ -110,10 +147,11 @@ fn list_changed_lines(git: &Git, from: &CommitId, to: &CommitId, paths: &[RepoPa
                 _ if line.starts_with(['>', '<']) => line,
                 _ => continue,
             };
-            changes.insert([file.to_owned(), change.to_owned()]);
+            hunk.push([file.to_owned(), change.to_owned()]);
         }
     }
-    Ok(changes)
+    hunks.push(hunk);
+    Ok(hunks)
 }
 
 impl Refs {

@@ -10,7 +10,7 @@ use crate::plan::TrackedPlan;
 use crate::record::{Entry, EntryKind, RunRecord};
 
 /// How many commits of the base are tried as the one that has merged a branch.
-const MAX_MERGE_CANDIDATES: usize = 20;
+pub(super) const MAX_MERGE_CANDIDATES: usize = 20;
 
 /// What shows that a base has a run's branch, apart from the tasks' trailers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

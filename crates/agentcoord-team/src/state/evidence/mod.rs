@@ -2,6 +2,7 @@
 
 mod content;
 mod merge;
+mod own_commits;
 mod presence;
 
 use std::collections::BTreeSet;
@@ -15,7 +16,7 @@ use self::merge::find_proof;
 use self::presence::Inquiry;
 pub(super) use self::presence::{History, Testimony, Witnesses};
 pub(crate) use self::presence::{Presence, find_presence};
-use super::tips::Tips;
+use super::tips::{Tips, Upstream};
 use crate::error::Result;
 use crate::git::refs::Refs;
 use crate::git::trailers::Trailers;
@@ -31,6 +32,10 @@ pub(super) struct Evidence {
     pub(super) on_fetched_base: Option<BaseEvidence>,
     /// The entries that have left the run, but whose commits only its branch has.
     pub(super) leftovers: BTreeSet<Mark>,
+    /// Whether the fetched base has commits that the local one lacks.
+    pub(super) is_base_behind: bool,
+    /// The commit up to which the local base has been squashed into the fetched one.
+    pub(super) squashed_base: Option<CommitId>,
 }
 
 /// What one copy of the base has of the run.
@@ -41,6 +46,8 @@ pub(super) struct BaseEvidence {
     pub(super) shared: BTreeSet<Mark>,
     /// The dropped entries whose work it has all the same, because an older copy of the branch was merged.
     pub(super) dropped: BTreeSet<Mark>,
+    /// The person's commits on the branch that it lacks, if it may have any of the run.
+    pub(super) unmerged_commits: Vec<String>,
     pub(super) proof: Proof,
     /// Whether it has the commit at which the run is recorded to have ended.
     pub(super) has_recorded_end: bool,
@@ -72,9 +79,16 @@ impl Evidence {
         if evidence.on_base.has_recorded_end {
             return Ok(evidence);
         }
-        if let Some(fetched) = &tips.fetched_base {
+        if let Some(Upstream { commit: fetched, .. }) = &tips.fetched_base {
             evidence.on_fetched_base =
-                Some(inquiry.examine_base(tips.branch.as_ref(), &evidence.on_branch, &fetched.commit)?);
+                Some(inquiry.examine_base(tips.branch.as_ref(), &evidence.on_branch, fetched)?);
+            evidence.is_base_behind = refs
+                .git()
+                .merge_base(base, fetched)?
+                .is_some_and(|fork| fork != *fetched);
+            if evidence.is_base_behind {
+                evidence.squashed_base = inquiry.find_squashed_base(base, fetched)?;
+            }
         }
         evidence.leftovers = list_leftovers(refs, record, tips)?;
         Ok(evidence)
@@ -93,10 +107,10 @@ impl Inquiry<'_> {
             && refs.contains(base, end)?
         {
             evidence.has_recorded_end = true;
-            if let Some(tip) = branch
-                && refs.is_merged(tip, base)?
-            {
-                evidence.proof = Proof::Complete;
+            match branch {
+                Some(tip) if refs.is_merged(tip, base)? => evidence.proof = Proof::Complete,
+                Some(tip) => evidence.unmerged_commits = self.list_unmerged_commits(tip, base)?,
+                None => {}
             }
             // Files drift once they're merged, so only a revert is a reason to look at them again.
             let judged_at = match Trailers::scan(refs.git(), base)?.last_revert() {
@@ -122,6 +136,11 @@ impl Inquiry<'_> {
         }
         if evidence.proof != Proof::Complete {
             evidence.dropped = self.list_dropped_on(base)?;
+            if let Some(tip) = branch
+                && evidence.tasks.values().any(|task| task.content != Content::None)
+            {
+                evidence.unmerged_commits = self.list_unmerged_commits(tip, base)?;
+            }
         }
         Ok(evidence)
     }
@@ -207,7 +226,7 @@ fn list_leftovers(refs: &Refs, record: &RunRecord, tips: &Tips) -> Result<BTreeS
         .retired
         .iter()
         .filter(|old| old.kind() == EntryKind::Item && !old.is_dropped);
-    let mut landed: Vec<_> = retired.filter_map(|old| Some((&old.mark, old.commit()?))).collect();
+    let landed: Vec<_> = retired.filter_map(|old| Some((old, old.commit()?))).collect();
     let (Some(tip), false) = (&tips.branch, landed.is_empty()) else {
         return Ok(BTreeSet::new());
     };
@@ -216,11 +235,23 @@ fn list_leftovers(refs: &Refs, record: &RunRecord, tips: &Tips) -> Result<BTreeS
         .base
         .iter()
         .chain(tips.fetched_base.iter().map(|fetched| &fetched.commit));
-    let own = refs.git().rev_list(tip, bases)?;
+    let own = refs.git().rev_list(tip, bases.clone())?;
     let trailers = Trailers::scan(refs.git(), tip)?;
-    landed.retain(|(mark, commit)| {
-        let copy = trailers.find(mark).unwrap_or(commit);
-        own.iter().any(|one| one.id == *copy) && !trailers.is_reverted(mark, commit)
-    });
-    Ok(landed.into_iter().map(|(mark, _)| mark.clone()).collect())
+
+    let mut leftovers = BTreeSet::new();
+    for (old, commit) in landed {
+        let copy = trailers.find(&old.mark).unwrap_or(commit);
+        let mut will_land = own.iter().any(|one| one.id == *copy) && !trailers.is_reverted(&old.mark, commit);
+        // It may have been deleted by hand, or squashed into the base.
+        if will_land && let Some(work) = Work::find(refs, old, commit)? {
+            will_land = work.compare_with(tip)? != Content::None;
+            for base in bases.clone() {
+                will_land &= work.compare_with(base)? != Content::All;
+            }
+        }
+        if will_land {
+            leftovers.insert(old.mark.clone());
+        }
+    }
+    Ok(leftovers)
 }

@@ -43,8 +43,8 @@ impl Witnesses {
     pub(in crate::state) fn judge(self) -> Presence {
         match (self.history, self.content) {
             (_, Content::All) | (History::There, Content::Unclear) => Presence::Present,
-            (History::There, Content::None) | (History::Absent, Content::Unclear) => Presence::ChangedByHand,
             (History::Absent, Content::None) | (History::Reverted, _) => Presence::Removed,
+            (History::There, Content::None) | (_, Content::Unclear | Content::Cut) => Presence::ChangedByHand,
         }
     }
 }
@@ -179,15 +179,15 @@ impl<'a> Inquiry<'a> {
         }
 
         let content = work.compare_with(tip)?;
-        // If a later task had undone it already, its absence says nothing about what people have done.
-        if content == Content::None
-            && was_there
-            && let Some(left_at) = &self.left_at
-            && work.compare_with(left_at)? == Content::None
-        {
-            return Ok(Content::Unclear);
-        }
-        Ok(content)
+        let (true, Some(left_at)) = (was_there, &self.left_at) else {
+            return Ok(content);
+        };
+        Ok(match content {
+            // If a later task had undone it already, its absence says nothing about what people have done.
+            Content::None if work.compare_with(left_at)? == Content::None => Content::Unclear,
+            Content::Unclear if work.is_cut(left_at, tip)? => Content::Cut,
+            content => content,
+        })
     }
 
     fn was_there(&self, mark: &Mark) -> bool {

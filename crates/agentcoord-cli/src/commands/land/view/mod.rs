@@ -254,7 +254,8 @@ impl View {
                 retry: submission.options.command(),
             }),
             State::Failed(LandingFailure::Error(error)) => {
-                let failure = CliError::with_output(Exit::Code(error.exit), "LANDING", &error.message);
+                let mut failure = CliError::with_output(Exit::Code(error.exit), "LANDING", &error.message);
+                failure.awaits_review = error.awaits_review;
                 let notes = [&failure.notes[..], &steps].concat();
                 let add_step = |failure: CliError, (purpose, command)| failure.next(purpose, command);
                 return Err(error.next.into_iter().fold(failure.notes(notes), add_step));

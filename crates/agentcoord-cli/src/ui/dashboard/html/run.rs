@@ -38,6 +38,7 @@ impl RunPage<'_> {
                 p.faint {
                     (render_badge(run)) " " (report.count_tasks()) "."
                     @match run.finished_at {
+                        Some(_) if run.standing.leave_command.is_some() => " The team can't work while its branch is checked out.",
                         Some(_) if run.standing.is_listening => " The team is waiting for your feedback.",
                         Some(time) => { " Stopped " (ago(Stamp(time))) "." }
                         None => {}

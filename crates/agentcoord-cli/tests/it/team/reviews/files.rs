@@ -20,6 +20,8 @@ pub(super) struct Files {
     pub(super) pushed: Option<Work>,
     /// Whether a reviewer's commit has been fetched, but isn't on the run's branch.
     pub(super) lacks_review: bool,
+    /// Whether the run's branch has the person's notes, and the base doesn't.
+    pub(super) lacks_notes: bool,
     /// The items of the plan on disk that aren't ticked.
     pub(super) open_items: BTreeSet<Task>,
     pub(super) checked_out: String,
@@ -33,6 +35,12 @@ impl Files {
         // This prints nothing if either branch is gone.
         let range = format!("{branch}..origin/{branch}");
         let reviews = terminal.run_program("git", &["rev-list", "--grep=^Review$", &range, "--"]);
+        let has_notes = |branch| {
+            terminal
+                .run_program("git", &["cat-file", "-e", &format!("{branch}:notes")])
+                .exit
+                == 0
+        };
 
         Self {
             base: read_work(terminal, base).unwrap(),
@@ -41,6 +49,7 @@ impl Files {
             pushed: read_work(terminal, &format!("origin/{branch}")),
             // The server may have kept an earlier run's branch of the same name.
             lacks_review: run.has_reviewers_commit && !reviews.stdout.is_empty(),
+            lacks_notes: has_notes(branch) && !has_notes(base),
             open_items: open_items.map(Task::parse).collect(),
             checked_out: terminal.git(&["branch", "--show-current"]).trim().to_owned(),
         }

@@ -3,10 +3,10 @@
 use super::step::Method::{Merge, Rebase, Squash, SquashToTitle};
 use super::step::Step::{self, *};
 use super::step::Task::{T1, T2, T3};
-use super::world::Start::{self, FailedTask, FeatureBranch, LandRemote, UncommittedPlan, Usual};
+use super::world::Start::{self, FailedTask, FeatureBranch, LandRemote, UncommittedPlan, UnpushedPlan, Usual};
 
 /// The journeys that run at the quick size.
-pub(super) const SAMPLE: [u32; 5] = [8, 15, 17, 26, 36];
+pub(super) const SAMPLE: [u32; 6] = [15, 17, 26, 36, 45, 53];
 
 #[rustfmt::skip]
 pub(super) const JOURNEYS: &[(u32, Start, &[Step])] = &[
@@ -59,4 +59,23 @@ pub(super) const JOURNEYS: &[(u32, Start, &[Step])] = &[
     (42, Usual, &[OpenPullRequest, ReviewerEdits(T3), Fetch]),
     (43, Usual, &[ServerKeepsBranches, OpenPullRequest, ReviewerEdits(T3), Server(Squash), Pull, NextPlan, LandByPullRequest]),
     (44, Usual, &[DropTask(T2), Fixup(T1), SquashByHand, OpenPullRequest, ReviewerEdits(T3), Server(Squash), Pull]),
+
+    // A pull request belongs to one plan, and a label to one run.
+    (45, Usual, &[OpenPullRequest, KeepPlansApart, BackToFirstPlan, TellOneOfTwo, Continue, OpenPullRequest]),
+    (46, Usual, &[OpenPullRequest, JoinPullRequest, OpenPullRequest, LandByPullRequest]),
+    (47, Usual, &[OpenPullRequest, DeleteBranch, KeepPlansApart]),
+    (48, Usual, &[OpenPullRequest, DropTask(T2), OpenPullRequest]),
+
+    // The report names everything that will land, and nothing that won't.
+    (49, Usual, &[Push, AbandonPlan]),
+    (50, Usual, &[DeleteLine(T3), AbandonPlan]),
+    (51, Usual, &[DeleteLine(T1), Land]),
+    (52, Usual, &[Push, AddNotes, Server(Squash), Pull]),
+
+    // Advice works when it's followed.
+    (53, UnpushedPlan, &[Push, Server(Squash), Fetch, LandInVain]),
+    (54, UnpushedPlan, &[OpenPullRequest, Server(SquashToTitle), LandAsAdvised, NextPlan]),
+    (55, UnpushedPlan, &[ServerOnlySquashes, LandAsAdvised, NextPlan]),
+    (56, Usual, &[ColleagueConflicts, LandAsAdvised]),
+    (57, Usual, &[TellFromBranch]),
 ];

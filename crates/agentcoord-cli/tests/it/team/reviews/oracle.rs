@@ -8,7 +8,7 @@ use super::step::Task;
 
 /// Lists whatever the report gets wrong.
 pub(super) fn judge_report(report: &Report, run: &Run, files: &Files) -> Vec<String> {
-    let mut faults = Vec::new();
+    let mut faults = Vec::from_iter(judge_other_work(report, run, files));
     let delivery = report.delivery;
 
     let right = list_right_deliveries(run, files);
@@ -43,6 +43,27 @@ pub(super) fn judge_report(report: &Report, run: &Run, files: &Files) -> Vec<Str
         }
     }
     faults
+}
+
+/// Checks what the report says about work on the branch that belongs to none of the run's tasks.
+fn judge_other_work(report: &Report, run: &Run, files: &Files) -> Option<String> {
+    if report.delivery == Delivery::Merged {
+        let commits = &report.unmerged_commits;
+        // If a reviewer has edited the person's own commit, that may be named too.
+        let is_right = if files.lacks_notes {
+            commits.iter().any(|commit| commit.contains("notes"))
+        } else {
+            commits.is_empty() || !run.changed.is_empty()
+        };
+        return (!is_right).then(|| format!("the report says that the merge has left out {commits:?}"));
+    }
+
+    let mut extra = Vec::from_iter(files.branch.as_ref()?.keys().copied());
+    extra.retain(|task| {
+        !run.tasks.contains(task) && !files.base.contains_key(task) && !files.upstream.contains_key(task)
+    });
+    let named = Vec::from_iter(report.unplanned.iter().map(|name| Task::parse(&name.title)));
+    (named != extra).then(|| format!("the report says that {named:?} would land too, instead of {extra:?}"))
 }
 
 fn list_right_deliveries(run: &Run, files: &Files) -> &'static [Delivery] {

@@ -76,7 +76,22 @@ impl<'a> Person<'a> {
 
         match step {
             Step::Land | Step::LandSquashed | Step::LandByPullRequest => self.land(&script),
-            Step::OpenPullRequest | Step::LandInVain => self.land_nothing(&script),
+            Step::LandInVain => self.land_nothing(&script).map(drop),
+            Step::OpenPullRequest => self.open_pull_request(&script),
+            Step::LandAsAdvised => self.land_as_advised(&script),
+            Step::TellOneOfTwo => self.tell_one_of_two(&script),
+            Step::TellFromBranch => self.tell_from_branch(&script),
+            Step::AbandonPlan => self.build_on_run(&script, ""),
+            Step::JoinPullRequest => {
+                let refusal = self.replace_plan_in_vain(&script)?;
+                self.build_on_run("", refusal.find_command("--onto"))
+            }
+            Step::KeepPlansApart => {
+                let refusal = self.replace_plan_in_vain(&script)?;
+                refusal.assert_mentions(&["  PLAN-2.md"]);
+                self.first_run = Some(self.run.clone());
+                self.start_run(refusal.find_command("mv "), "PLAN-2.md", "", &[Task::T4])
+            }
             Step::Continue => self.continue_run(&team_command(self.run.plan, "")),
             Step::Retry => self.start_run(&script, "PLAN.md", "--retry", &[Task::T2]),
             Step::StartOver => self.start_run(&script, "PLAN.md", "--fresh", &FIRST_TASKS),
@@ -123,13 +138,102 @@ impl<'a> Person<'a> {
         Ok(())
     }
 
-    fn land_nothing(&self, command: &str) -> Result {
+    fn land_nothing(&self, command: &str) -> Result<Output> {
         let before = self.read_files();
         let output = self.try_sh(command);
         if output.exit == 0 || self.read_files().base != before.base {
             return Err(format!("false success: `land` should have stopped:\n{}", output.text()));
         }
+        Ok(output)
+    }
+
+    /// Opens or updates the pull request, whose description has to be today's report.
+    fn open_pull_request(&self, command: &str) -> Result {
+        let output = self.land_nothing(command)?;
+        if output.exit != 5 || output.text().contains("error") || !output.text().contains("waiting for a review") {
+            return Err(describe_exit(command, &output));
+        }
+
+        let description = self.sh("cat $TOP/description")?.text();
+        let rows = description.lines().filter_map(|line| line.strip_prefix("| "));
+        let rows = rows.filter(|row| row.contains("| done")).count();
+        if rows != self.read_report()?.list_tasks(Fate::OnBranch).len() {
+            return Err(format!("the description is out of date:\n{description}"));
+        }
         Ok(())
+    }
+
+    /// Runs the printed commands up to the first alternative. The base must then be the same as the server's.
+    fn land_as_advised(&mut self, command: &str) -> Result {
+        let printed = self.try_sh(command).text();
+        for line in printed.lines().take_while(|line| !line.starts_with("  or ")) {
+            if let Some(start) = line.find("  git ").or(line.find("  agentcoord ")) {
+                self.sh(&line[start..])?;
+            }
+        }
+        self.run.is_landed = true;
+        let compared = self.sh("git diff --exit-code origin/main; git grep -q 'work T1' main");
+        compared
+            .map(drop)
+            .map_err(|fault| format!("{fault}\nafter following:\n{printed}"))
+    }
+
+    fn tell_one_of_two(&self, command: &str) -> Result {
+        self.expect_exit("agentcoord tasks cancel T1 --revert", 2)?;
+        self.sh("agentcoord tasks show T1 | grep 'Add login'")?;
+        let refusal = self.expect_exit(command, 2)?;
+        refusal.assert_mentions(&["(T1 Add cart) on team/plan", "(T1 Add login) on team/"]);
+
+        let line = refusal.stderr.lines().find(|line| line.contains("Add cart")).unwrap();
+        self.sh(&command.replace("T1", line.split_whitespace().next().unwrap()))
+            .map(drop)
+    }
+
+    fn tell_from_branch(&mut self, command: &str) -> Result {
+        let agent = self.world.project.path("agent");
+        let serve = [
+            "team",
+            "PLAN.md",
+            "--yes",
+            "--serve",
+            "--",
+            "sh",
+            agent.to_str().unwrap(),
+        ];
+        let (_team, mut screen) = self.terminal.on_screen((200, 200), &serve);
+        screen.shows("waits for your feedback");
+
+        let told = self.sh(&format!("git switch -q $branch; {command}"))?;
+        let advice = told.find_command("git ");
+        for view in ["agentcoord report $branch", "agentcoord status"] {
+            self.sh(view)?.assert_mentions(&[advice]);
+        }
+        self.sh(advice)?;
+
+        screen.until(|text| text.matches("waits for your feedback").count() == 2);
+        self.run.unfinished.clear();
+        self.expect_built(&[Task::Follow])
+    }
+
+    /// Returns the refusal, which has to come before any agent runs, even to split the plan.
+    fn replace_plan_in_vain(&self, edit_plan: &str) -> Result<Output> {
+        self.sh(edit_plan)?;
+        for flags in ["--fresh", "--fresh --onto $branch", "--dry-run --split agent"] {
+            self.expect_exit(&format!("team {flags}"), 5)?;
+        }
+        self.sh("test ! -e $TOP/turns-")?;
+        self.expect_exit("team", 5)
+    }
+
+    /// Runs the next plan on top of this one. If that has only been pushed with git, there has to be a warning.
+    fn build_on_run(&mut self, edit_plan: &str, flag: &str) -> Result {
+        let needs_warning = self.read_files().pushed.is_some() && !self.run.has_pull_request;
+        let output = self.sh(&format!("{edit_plan}\nteam {flag}"))?;
+        if output.text().contains("another file name") != needs_warning {
+            return Err(format!("`team` is wrong about a pull request:\n{}", output.text()));
+        }
+        self.run.tasks = [Task::T4].into();
+        self.expect_built(&[Task::T4])
     }
 
     fn continue_run(&mut self, command: &str) -> Result {
@@ -259,8 +363,12 @@ impl<'a> Person<'a> {
     }
 
     fn sh(&self, script: &str) -> Result<Output> {
+        self.expect_exit(script, 0)
+    }
+
+    fn expect_exit(&self, script: &str, exit: i32) -> Result<Output> {
         let output = self.try_sh(script);
-        if output.exit != 0 {
+        if output.exit != exit {
             return Err(describe_exit(script, &output));
         }
         Ok(output)

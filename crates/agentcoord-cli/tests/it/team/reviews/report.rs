@@ -11,6 +11,14 @@ pub(super) struct Report {
     pub(super) pull_request: Option<String>,
     pub(super) next: Option<Next>,
     pub(super) tasks: Vec<Row>,
+    pub(super) unplanned: Vec<Name>,
+    #[serde(default)]
+    pub(super) unmerged_commits: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Name {
+    pub(super) title: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -36,6 +44,7 @@ pub(super) struct Next {
 pub(super) enum Advice {
     Wait,
     Continue,
+    LeaveBranch,
     Land,
     Pull,
     TakeCommits,

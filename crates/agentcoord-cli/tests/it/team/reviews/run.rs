@@ -39,6 +39,7 @@ impl Run {
 
         match step {
             Step::Fixup(task)
+            | Step::DeleteLine(task)
             | Step::Amend(task)
             | Step::RemoveCommit(task)
             | Step::Revert(task)
@@ -50,7 +51,7 @@ impl Run {
             Step::Reword(_) | Step::SquashByHand | Step::Server(Method::SquashToTitle) => self.has_lost_trailers = true,
             Step::DropTask(task) => _ = self.dropped.insert(task),
             Step::OpenPullRequest => self.has_pull_request = true,
-            Step::Tell => {
+            Step::Tell | Step::TellOneOfTwo | Step::TellFromBranch => {
                 self.tasks.insert(Task::Follow);
                 self.unfinished.insert(Task::Follow);
             }

@@ -87,7 +87,9 @@ impl Views<'_> {
         if !text.contains(command) {
             return Some(format!("`{view}` doesn't advise `{command}`"));
         }
-        let advises_landing = text.contains(&format!("{LAND_COMMAND} {}", self.run.branch));
+        // Another run's branch may start with the same name.
+        let land = format!("{LAND_COMMAND} {}", self.run.branch);
+        let advises_landing = text.split(&land).skip(1).any(|rest| !rest.starts_with('-'));
         (advises_landing && self.would_land_refuse()).then(|| format!("`{view}` advises a `land` that would refuse"))
     }
 

@@ -6,7 +6,9 @@ use crate::team::fixture::{TEAM, project, restore_state, run, save_state};
 const PLAN: &str = "'# Shop' '- [ ] T1 Add cart' '- [ ] T2 Add search' '- [ ] T3 Add checkout (after T1)'";
 
 /// Each task's work is one line. Those of `T1` and `T3` are next to each other, and the others have a file each.
-const AGENT: &str = r#"test ! -e $TOP/fail-$task
+const AGENT: &str = r#"case $AGENTCOORD_TASK in *'Add login'*) task=T4;; esac
+if [ $task = Merge ]; then echo 'work T2' > T2; echo 'DONE: Merge'; exit; fi
+test ! -e $TOP/fail-$task
 case $task in T1 | T3) file=shop;; *) file=$task;; esac
 echo "work $task" >> $file; echo $task >> $TOP/built; echo "DONE: Add $task""#;
 
@@ -17,6 +19,8 @@ pub(super) enum Start {
     /// `land.remote` is set in both clones.
     LandRemote,
     UncommittedPlan,
+    /// The plan is committed, but the server doesn't have it.
+    UnpushedPlan,
     /// `T2` has failed, but would succeed now.
     FailedTask,
     /// The base is the branch `feature`.
@@ -50,6 +54,10 @@ impl World {
         let (prepare, exit) = match start {
             Start::Usual | Start::LandRemote => ("true", 0),
             Start::UncommittedPlan => ("git rm -q --cached PLAN.md; git commit -qm untrack; git push -q", 0),
+            Start::UnpushedPlan => (
+                "git rm -q --cached PLAN.md; git commit -qm untrack; git push -q; save Plan",
+                0,
+            ),
             Start::FailedTask => ("touch $TOP/fail-T2", 8),
             Start::FeatureBranch => ("git switch -qc feature; change draft x; git push -qu origin feature", 0),
         };
