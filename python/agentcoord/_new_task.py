@@ -43,6 +43,10 @@ class NewTask:
     """How long to wait before the task can be claimed."""
     not_before: datetime | None = None
     """The earliest time that the task can be claimed. This is an alternative to `delay`."""
+    group: str | None = None
+    """A name such as `"chat/42"`. A group's tasks run one at a time and in order, even through retries and waits."""
+    group_limit: int | None = None
+    """How many of the group's tasks may run at once instead, up to 256. Groups take turns, whatever their backlogs."""
 
 
 def encode(task: object) -> dict[str, object]:
@@ -69,4 +73,6 @@ def encode(task: object) -> dict[str, object]:
         "lease": parse.optional(parse.seconds, "lease", task.lease),
         "delay": parse.optional(parse.time_left, "delay", task.delay),
         "not_before": None if task.not_before is None else task.not_before.timestamp(),
+        "group": parse.optional(parse.text, "group", task.group),
+        "group_limit": parse.optional(parse.integer, "group_limit", task.group_limit),
     }

@@ -253,6 +253,8 @@ class CoordinationClient:
         lease: Duration | None = None,
         delay: Duration | None = None,
         not_before: datetime | None = None,
+        group: str | None = None,
+        group_limit: int | None = None,
     ) -> str:
         """Creates a task and returns its ID. Tasks with priority 5 are claimed first, and tasks with priority 1 last.
 
@@ -264,7 +266,7 @@ class CoordinationClient:
         `payload` can be JSON, a model or a dataclass. `depends_on` lists the tasks that must complete before this one
         can be claimed. Repeating a call with the same `key` doesn't create a second task. `touches` lists the paths
         that you expect the task to change. AgentCoord tries not to have two agents working on the same paths at once.
-        `NewTask` describes the other options.
+        The tasks in a `group` run in order, or `group_limit` at a time. `NewTask` describes the other options.
         """
         task = NewTask(
             title,
@@ -281,6 +283,8 @@ class CoordinationClient:
             lease=lease,
             delay=delay,
             not_before=not_before,
+            group=group,
+            group_limit=group_limit,
         )
         [task_id] = await self.create_tasks([task])
         return task_id
@@ -318,6 +322,23 @@ class CoordinationClient:
     async def cancel_task(self, task_id: str, reason: str | None = None) -> None:
         """Cancels a task, even one that's running. Raises `Refused` if it's already completed or cancelled."""
         await run(self._session.cancel_task(parse.text("task_id", task_id), parse.optional(parse.text, "reason", reason)))
+
+    async def pause_tasks(self, *, tag: str | None = None, group: str | None = None, reason: str | None = None) -> bool:
+        """Keeps the tasks with a tag, the tasks in a group, or by default all tasks from starting.
+
+        That includes tasks that are added later. Running tasks finish, and no attempt is used. Returns `False` if this
+        pause was already in effect.
+        """
+        tag, group = parse.optional(parse.text, "tag", tag), parse.optional(parse.text, "group", group)
+        return await run(self._session.pause_tasks(tag, group, parse.optional(parse.text, "reason", reason)))
+
+    async def resume_tasks(self, *, tag: str | None = None, group: str | None = None) -> bool:
+        """Ends the pause that had the same `tag` or `group`, and returns its tasks to the queue in their old order.
+
+        Other pauses stay in effect. Returns `False` if there was no such pause.
+        """
+        tag, group = parse.optional(parse.text, "tag", tag), parse.optional(parse.text, "group", group)
+        return await run(self._session.resume_tasks(tag, group))
 
     async def send_to_task(self, task_id: str, message: object, *, key: str | None = None) -> bool:
         """Sends a message for the task to `receive`. It can be anything that a payload can.
@@ -670,6 +691,8 @@ class Task(WorkflowMethods):
         self.description: str | None = task.description
         self.payload: Any = _json.decode(task.payload)
         self.tags: list[str] = task.tags
+        self.group: str | None = task.group
+        """The group that the task was created in, or `None`."""
         self.priority: int = task.priority
         self.attempt: int = task.attempt
         """The number of this attempt, starting at 1."""

@@ -150,6 +150,19 @@ class TaskInfo:
     """Set while the task is waiting. Its status is then `scheduled`."""
     parent_id: str | None = field(default=None, kw_only=True)
     """The task that this is a subtask of."""
+    group: str | None = field(default=None, kw_only=True)
+    """Its group. A task that's waiting for its turn, or is paused, is `blocked`, and its `note` says which."""
+
+
+@dataclass(frozen=True)
+class Pause:
+    """A pause that's in effect. With neither a tag nor a group, it applies to every task."""
+
+    tag: str | None
+    group: str | None
+    by: str
+    reason: str | None
+    since: datetime
 
 
 @dataclass(frozen=True)

@@ -153,21 +153,6 @@ def test_callers_share_one_quota(coord):
         assert time.monotonic() - started >= 0.6
 
 
-def test_a_large_tenant_leaves_slots_for_a_small_one(coord):
-    take_share = load("take_share")
-    is_served = threading.Event()
-
-    def handle(task):
-        with take_share(coord, task.title, slots=2):
-            if task.title == "small":
-                is_served.set()
-            assert is_served.wait(PATIENCE)
-
-    *_, small = coord.create_tasks(["large"] * 6 + ["small"])
-    assert coord.work(handle, concurrency=3, until=is_served).retried == 0
-    assert coord.wait_task(small, timeout=0).is_completed
-
-
 @pytest.mark.parametrize(("hour", "days"), [(1, 0), (2, 1), (23, 1)])
 def test_each_night_gets_one_task(coord, hour, days):
     midnight = datetime(2100, 1, 1, tzinfo=timezone.utc)

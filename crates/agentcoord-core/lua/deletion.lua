@@ -50,6 +50,9 @@ function deletion.delete_task(key, pass)
     end
     workflow.delete_call_log(record.id)
     workflow.delete_messages(record.id)
+    if groups.is_tagged(record) then
+        delete('key', key_kinds.Membership.prefix .. record.id)
+    end
     if record.key then
         task.release_key(key, record)
     end

@@ -141,19 +141,27 @@ end
 
 -- Continues handing over a pending task from where an earlier step left off.
 function task.hand_over_task(key, record)
+    local paused_tag = pauses.find(record)
+    if paused_tag then
+        pauses.set_aside(paused_tag, key, record)
+        return 'blocked'
+    end
+
     local start = record.search or ''
     record.search = nil
     if state.counts.task_waiters > 0 then
         record.search = task.offer_to_oldest_waiter(key, record, start)
     end
     put('task', key, record)
+    return 'pending'
 end
 
 -- Makes a task ready. It goes straight to the longest-waiting matching claim, or waits in its queues if there is none.
+-- Returns 'pending' either way, or 'blocked' if it's paused.
 function task.make_ready(key, record)
     record.status = 'pending'
     record.search = nil
-    task.hand_over_task(key, record)
+    return task.hand_over_task(key, record)
 end
 
 -- Removes a claim from its wait queues because it didn't confirm its task in time. It rejoins at the back when it asks

@@ -188,6 +188,8 @@ local DUE_HANDLERS = {
             workflow.cancel_subtasks(key, record.key, record.digest)
         elseif prefix == key_kinds.CatchUp.prefix then
             calendar.catch_up(key, record)
+        elseif prefix == key_kinds.Sweep.prefix then
+            pauses.sweep_tag(string.sub(key, #prefix + 1))
         elseif prefix == key_kinds.TaskKey.prefix then
             task.expire_key(key, record)
         else

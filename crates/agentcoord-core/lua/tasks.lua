@@ -1,9 +1,11 @@
 -- tasks: the task lifecycle. Mirrors src/machine/task/mod.rs.
 
 local task = {}
+-- Filled in by groups.lua and pauses.lua.
+local groups, pauses = {}, {}
 
 -- Stores a new task, whether or not its idempotency key has been used before. Returns its short ID.
-function task.insert(new, created_by)
+function task.insert(new, created_by, options)
     local key = allocate_key('task', new.id)
     local record = copy('task', new)
     record.status = 'pending'
@@ -15,6 +17,10 @@ function task.insert(new, created_by)
     record.has_description = new.has_description or nil
     record.has_payload = new.has_payload or nil
     record.has_dependencies = #new.depends_on > 0 or nil
+
+    if options then
+        groups.enroll(record, options)
+    end
 
     task.link_dependencies(key, record, new.depends_on)
     task.enqueue(key, record)
@@ -51,11 +57,35 @@ function task.finish_task(key, record, status)
     record.completed_at = wall
     workflow.cue_origin(record)
 
+    local member = groups.find_membership(record)
+    if member then
+        -- Finished tasks are listed in the order in which they were created.
+        record.seq = member.seq
+    end
+
     put('task', key, record)
     task.update_dependents(key)
+    if member then
+        groups.free_place(key, member)
+    end
+end
+
+-- Takes a task out of the line that it's held in, and returns whether there was one. Doesn't put the task.
+function task.leave_line(key, record)
+    local hold = lines.find_hold(record)
+    if not hold then
+        return false
+    elseif hold == 'group' then
+        groups.leave_line(key, record)
+    else
+        pauses.leave_line(key, record)
+    end
+    record.note = nil
+    return true
 end
 
 function task.cancel_task(key, record, reason)
+    task.leave_line(key, record)
     record.error = reason
 
     -- Finishing the task clears both.
@@ -67,8 +97,9 @@ function task.cancel_task(key, record, reason)
 end
 
 -- Enqueues a task and returns its state: blocked if it's waiting for dependencies, scheduled if it's waiting for its
--- start time or backing off, and otherwise ready.
+-- start time or backing off, and otherwise ready, unless its group or a pause holds it back.
 function task.enqueue(key, record)
+    local member = groups.find_membership(record)
     local start_at = record.not_before and record.not_before > wall and record.not_before
     local retry_at = record.retry_at and record.retry_at > now and not start_at and record.retry_at
     record.retry_at = retry_at or nil
@@ -81,13 +112,17 @@ function task.enqueue(key, record)
         if (start_at and start_at < state.next_calendar) or (retry_at and retry_at < state.next_due) then
             wake('leader')
         end
+    elseif member then
+        return groups.join(key, record, member)
     else
-        task.make_ready(key, record)
-        return 'pending'
+        return task.make_ready(key, record)
     end
 
     local status = record.status
     put('task', key, record)
+    if member and member.limit > 1 then
+        groups.free_place(key, member)
+    end
     return status
 end
 
@@ -102,9 +137,19 @@ end
 
 -- Puts a task that was edited, and returns the reply. With new tags, a pending task may match a waiting claim.
 function task.put_edited(key, record)
+    -- The stored task still has the tags and the priority that lead to its group and its position in a line.
+    local stored = edit('task', key)
+    local member = groups.find_membership(stored)
+    if member then
+        record.tags = groups.with_tag(record.tags, member.group)
+    end
+
     local status = record.status
-    if status == 'pending' then
-        task.make_ready(key, record)
+    if task.leave_line(key, stored) then
+        record.note = nil
+        status = task.enqueue(key, record)
+    elseif status == 'pending' then
+        status = task.make_ready(key, record)
     else
         put('task', key, record)
     end

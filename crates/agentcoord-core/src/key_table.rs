@@ -81,6 +81,13 @@ key_kinds! {
     /// `catch-up/` has the index position from which waits have yet to be corrected. See `machine/calendar.rs`.
     CatchUp = "catch-up/",
 
+    // Markers, which have nothing but a key. See `machine/task/line.rs`.
+
+    /// `line/LINE/RANK/TASK` is the position of a task that a group or a pause is holding back.
+    Position = "line/",
+    /// `sweep/TAG` is due at once, and says that more tasks with this tag have to join or leave a line.
+    Sweep = "sweep/",
+
     // Typed records. New kinds go here.
 
     /// `calls/TASK_ID` is the record of a task's call log.
@@ -91,6 +98,12 @@ key_kinds! {
     Letter = "letter/" as crate::workflow::LetterRecord,
     /// `delay/TASK` has the wall time at which a long snooze or retry delay ends.
     Delay = "delay/" as crate::task::DelayRecord,
+    /// `group/NAME` has a group's limit, and the tasks that it has admitted.
+    Group = "group/" as crate::task::Group,
+    /// `member/TASK_ID` is the group that a task was created in.
+    Membership = "member/" as crate::task::Membership,
+    /// `pause/tag/TAG` says who has paused the tasks with a tag.
+    Pause = "pause/" as crate::task::Pause,
     /// `worker/SESSION` has the tags that a live session claims tasks by. Every process has one.
     Worker = "worker/" as crate::agent::WorkerRecord,
     /// `vacancy/open/CAPABILITIES/TAG` says that a worker has been lost.

@@ -42,6 +42,10 @@ pub const PRIORITY: u8 = 3;
 pub const PASSES: u32 = 16;
 /// Maximum tags per task or thread. The same limit applies to a task's required capabilities.
 pub const TAGS: usize = 16;
+/// Maximum limit of a group, which is how many of its tasks can be ready or running at once.
+pub const GROUP_LIMIT: u32 = 256;
+/// Maximum length of a group's name.
+pub const GROUP_NAME_BYTES: usize = 112; // bytes
 /// Maximum paths that a task can list in `touches`.
 pub const TOUCHES: usize = 16;
 /// Maximum tags to filter by when claiming a task. The same limit applies to an agent's capabilities.

@@ -21,7 +21,7 @@ use crate::ids::{Id, IdPrefix, Token};
 use crate::op::{Blob, Verb};
 #[doc(inline)]
 pub use crate::task::facts::Origin;
-use crate::task::{CreateTasks, Created, NewTask, TaskChanged};
+use crate::task::{CreateTaskBatch, CreateTasks, Created, NewTask, TaskChanged, TaskOptions};
 use crate::time::LeaseMs;
 use crate::{check, limits};
 
@@ -239,6 +239,45 @@ impl Verb for SpawnSubtasks {
 
     fn blobs(&self) -> Vec<Blob> {
         self.tasks.iter().flat_map(NewTask::blobs).collect()
+    }
+}
+
+/// Creates or retries up to 100 subtasks with their options, as [`SpawnSubtasks`] does.
+///
+/// # Behavior
+/// - `a_parent_waits_for_subtasks_that_wait_their_turn`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SpawnBatch {
+    /// The subtasks and their step.
+    #[serde(flatten)]
+    pub spawn: SpawnSubtasks,
+    /// See [`CreateTaskBatch::options`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub options: Vec<TaskOptions>,
+}
+
+impl SpawnBatch {
+    /// Makes `spawn` create the tasks of `batch`.
+    #[must_use]
+    pub fn new(spawn: SpawnSubtasks, batch: CreateTaskBatch) -> Self {
+        let CreateTaskBatch { tasks, options } = batch;
+        let spawn = SpawnSubtasks { tasks, ..spawn };
+        Self { spawn, options }
+    }
+}
+
+impl Verb for SpawnBatch {
+    const NAME: &'static str = SpawnSubtasks::NAME;
+    type Reply = Created;
+
+    fn validate(&self) -> Result<()> {
+        TaskOptions::validate_batch(&self.options, &self.spawn.tasks)?;
+        self.spawn.validate()
+    }
+
+    fn blobs(&self) -> Vec<Blob> {
+        self.spawn.blobs()
     }
 }
 

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use agentcoord::core::time::WallMs;
-use agentcoord::{Error, Result};
+use agentcoord::{Error, Result, TaskScope};
 
 /// Converts a `wait` argument, where infinity means no limit.
 pub(crate) fn patience(wait: f64) -> Result<Duration> {
@@ -44,6 +44,16 @@ where
 pub(crate) fn priority(text: &str) -> Result<u8> {
     agentcoord_util::priority::parse(text)
         .map_err(|_| Error::invalid("priority", text, "a number from 1 to 5, or low, normal or high"))
+}
+
+/// Converts the arguments that select the tasks to pause or resume.
+pub(crate) fn scope(tag: Option<String>, group: Option<String>) -> Result<TaskScope> {
+    match (tag, group) {
+        (None, None) => Ok(TaskScope::All),
+        (Some(tag), None) => Ok(TaskScope::Tag(tag)),
+        (None, Some(group)) => Ok(TaskScope::Group(group)),
+        (Some(_), Some(group)) => Err(Error::invalid("group", group, "either `tag` or `group`, not both")),
+    }
 }
 
 /// Converts a count or a position, which has no upper bound.

@@ -2,10 +2,11 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use agentcoord::core::limits;
 use agentcoord::core::op::Verb;
-use agentcoord::core::task::{Backoff, CreateTasks};
+use agentcoord::core::task::{Backoff, CreateTaskBatch, CreateTasks};
 use agentcoord::core::time::{WallMs, millis};
-use agentcoord::{Error, NewTask, Result};
+use agentcoord::{Error, NewTask, Result, TaskSpec};
 use pyo3::prelude::*;
 
 use crate::convert::{in_range, priority, seconds};
@@ -34,13 +35,15 @@ pub(crate) struct TaskOptions {
     delay: Option<f64>,
     /// A Unix timestamp.
     not_before: Option<f64>,
+    group: Option<String>,
+    group_limit: Option<i64>,
 }
 
 impl TaskOptions {
-    fn into_new_task(self) -> Result<NewTask> {
+    fn into_new_task(self) -> Result<TaskSpec> {
         let in_millis = |field, value: Option<f64>| value.map(|value| seconds(field, value).map(millis)).transpose();
 
-        Ok(NewTask {
+        let mut spec = TaskSpec::from(NewTask {
             not_before: self.start_time()?,
             priority: priority(&self.priority)?,
             max_attempts: in_range("max_attempts", self.max_attempts, 1..=1_000)?,
@@ -54,7 +57,12 @@ impl TaskOptions {
             touches: self.touches,
             requires: self.requires,
             ..NewTask::titled(self.title)
-        })
+        });
+        spec.options.group = self.group;
+        if let Some(limit) = self.group_limit {
+            spec.options.group_limit = Some(in_range("group_limit", limit, 1..=limits::GROUP_LIMIT)?);
+        }
+        Ok(spec)
     }
 
     fn start_time(&self) -> Result<Option<WallMs>> {
@@ -77,19 +85,20 @@ impl TaskOptions {
 
 /// Converts a batch. A large one takes several requests, so it's checked first: a mistake near its end mustn't leave
 /// the earlier tasks behind.
-pub(crate) fn to_new_tasks(batch: Vec<TaskOptions>) -> Result<Vec<NewTask>> {
-    let tasks: Vec<NewTask> = batch
+pub(crate) fn to_new_tasks(batch: Vec<TaskOptions>) -> Result<Vec<TaskSpec>> {
+    let tasks: Vec<TaskSpec> = batch
         .into_iter()
         .map(TaskOptions::into_new_task)
         .collect::<Result<_>>()?;
 
-    for task in tasks.iter().skip(CreateTasks::chunk(tasks.iter())) {
+    for task in tasks
+        .iter()
+        .skip(CreateTasks::chunk(tasks.iter().map(|spec| &spec.task)))
+    {
         // The library checks the paths of the whole batch up front, once it has resolved them.
-        let without_paths = NewTask {
-            touches: Vec::new(),
-            ..task.clone()
-        };
-        CreateTasks::new(vec![without_paths]).validate()?;
+        let mut without_paths = task.clone();
+        without_paths.task.touches.clear();
+        CreateTaskBatch::new(vec![without_paths]).validate()?;
     }
     Ok(tasks)
 }

@@ -296,6 +296,25 @@ impl Session {
         Ok(writer.call(move |client| async move { Ok(client.cancel_task(&id, reason).await?) }))
     }
 
+    fn pause_tasks(
+        &self,
+        py: Python<'_>,
+        tag: Option<String>,
+        group: Option<String>,
+        reason: Option<String>,
+    ) -> PyResult<Call> {
+        let writer = self.writer(py)?;
+        Ok(
+            writer
+                .call(move |client| async move { Ok(client.pause_tasks(convert::scope(tag, group)?, reason).await?) }),
+        )
+    }
+
+    fn resume_tasks(&self, py: Python<'_>, tag: Option<String>, group: Option<String>) -> PyResult<Call> {
+        let writer = self.writer(py)?;
+        Ok(writer.call(move |client| async move { Ok(client.resume_tasks(convert::scope(tag, group)?).await?) }))
+    }
+
     fn send_to_task(&self, py: Python<'_>, id: String, message: String, key: Option<String>) -> PyResult<Call> {
         let writer = self.writer(py)?;
         Ok(writer.call(move |client| async move { Ok(client.send_raw_to_task(&id, message, key).await?) }))

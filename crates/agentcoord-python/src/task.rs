@@ -177,6 +177,8 @@ pub(crate) struct Task {
     #[pyo3(get)]
     parent_id: Option<String>,
     #[pyo3(get)]
+    group: Option<String>,
+    #[pyo3(get)]
     title: String,
     #[pyo3(get)]
     description: Option<String>,
@@ -224,7 +226,8 @@ impl Task {
             title: task.title().to_owned(),
             description: detail.description.clone(),
             payload: detail.payload.clone(),
-            tags: detail.task.tags.clone(),
+            tags: detail.task.facts().own_tags(),
+            group: task.group().map(str::to_owned),
             priority: detail.task.priority,
             attempt: task.attempt(),
             token: claim.token(),

@@ -84,7 +84,8 @@ pub(crate) fn can_make_progress(task: &Task, tasks: &[Task]) -> bool {
     if task.status.is_final() {
         return false;
     }
-    if task.status == TaskStatus::Blocked || task.stranded {
+    // A run waits out a pause.
+    if task.waits_for.is_some() || task.stranded {
         return false;
     }
     !task.facts().is_waiting_for_answer() && !is_waiting_for_others(task, tasks)

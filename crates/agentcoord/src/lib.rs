@@ -129,7 +129,7 @@ pub mod state_file;
 pub mod task_state;
 
 pub use agentcoord_core as core;
-pub use agentcoord_core::task::NewTask;
+pub use agentcoord_core::task::{NewTask, TaskScope, TaskSpec};
 pub use agentcoord_core::{Disposition, Error, Noun, Result, Store};
 #[doc(hidden)]
 pub use agentcoord_redis::is_out_of_memory;
@@ -187,7 +187,7 @@ pub use agentcoord_core::{
     record::Event,
     store::Backend,
     task::{Backoff, CreatedTask, Dependency, Task as TaskInfo, TaskDetail, TaskFilter, TaskQueue, TaskStatus},
-    task::{StepWait, TaskFacts, WaitCause},
+    task::{Hold, Pause, StepWait, TaskFacts, WaitCause},
     workflow::{Awaited, SavedStep, StepKind, Wait},
 };
 

@@ -1,7 +1,7 @@
 //! The one word that people see for where a task stands. Programs see its [`TaskStatus`] instead.
 
 use agentcoord_core::record::TaskRecord;
-use agentcoord_core::task::TaskStatus;
+use agentcoord_core::task::{Hold, TaskStatus};
 
 /// The name of the agent that holds a task for the merge queue, without its number.
 pub const MERGE_QUEUE_AGENT: &str = "merge-queue";
@@ -27,7 +27,9 @@ pub enum TaskState {
     Ready,
     /// It starts later, or is about to be retried.
     Scheduled,
-    /// It depends on tasks that aren't done.
+    /// It would be ready, but someone has paused it.
+    Paused,
+    /// It depends on tasks that aren't done, or is waiting for its turn in a group.
     Blocked,
     /// Its agent has given up on it.
     Failed,
@@ -41,12 +43,13 @@ pub enum TaskState {
 
 impl TaskState {
     /// Every state, in the order in which lists show them.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Active,
         Self::Landing,
         Self::Waiting,
         Self::Ready,
         Self::Scheduled,
+        Self::Paused,
         Self::Blocked,
         Self::Failed,
         Self::Dead,
@@ -61,6 +64,7 @@ impl TaskState {
         match task.status.into() {
             Self::Active if facts.is_landing() => Self::Landing,
             Self::Scheduled if facts.is_waiting_for_answer() || facts.wait().is_some() => Self::Waiting,
+            Self::Blocked if facts.hold() == Some(Hold::Pause) => Self::Paused,
             state => state,
         }
     }
@@ -74,6 +78,7 @@ impl TaskState {
             Self::Waiting => "waiting",
             Self::Ready => "ready",
             Self::Scheduled => "scheduled",
+            Self::Paused => "paused",
             Self::Blocked => "blocked",
             Self::Failed => "failed",
             Self::Dead => "dead",
@@ -88,6 +93,7 @@ impl TaskState {
         let general = match self {
             Self::Landing => Self::Active,
             Self::Waiting => Self::Scheduled,
+            Self::Paused => Self::Blocked,
             state => state,
         };
         let all = TaskStatus::ALL.into_iter();
@@ -95,7 +101,7 @@ impl TaskState {
     }
 }
 
-/// A status alone doesn't show whether a task is landing or waiting.
+/// A status alone doesn't show whether a task is landing, waiting or paused.
 impl From<TaskStatus> for TaskState {
     fn from(status: TaskStatus) -> Self {
         match status {

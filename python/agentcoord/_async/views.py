@@ -20,6 +20,7 @@ from ..records import (
     AuditEntry,
     AuditReport,
     HungAgent,
+    Pause,
     SavedStep,
     TaskDetail,
     TaskInfo,
@@ -64,6 +65,7 @@ class TaskQueue:
         *,
         status: TaskStatus | Iterable[TaskStatus] | None = (),
         tags: Words = (),
+        group: str | None = None,
         claimed_by: str | None = None,
         text: str | None = None,
         limit: int | None = None,
@@ -76,6 +78,7 @@ class TaskQueue:
         call = self._tasks.list(
             parse.words("status", status),
             parse.words("tags", tags),
+            parse.optional(parse.text, "group", group),
             parse.optional(parse.text, "claimed_by", claimed_by),
             parse.optional(parse.text, "text", text),
             _limit(limit),
@@ -92,6 +95,10 @@ class TaskQueue:
         """Returns a task's saved steps and waits, in the order they were saved."""
         steps = await run(self._tasks.steps(parse.text("task_id", task_id)))
         return [replace(step, result=decode(step.result)) for step in steps]
+
+    async def pauses(self) -> builtins.list[Pause]:
+        """Lists the pauses that are in effect."""
+        return await run(self._tasks.pauses())
 
 
 class Board:

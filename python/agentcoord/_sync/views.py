@@ -21,6 +21,7 @@ from ..records import (
     AuditEntry,
     AuditReport,
     HungAgent,
+    Pause,
     SavedStep,
     TaskDetail,
     TaskInfo,
@@ -65,6 +66,7 @@ class TaskQueue:
         *,
         status: TaskStatus | Iterable[TaskStatus] | None = (),
         tags: Words = (),
+        group: str | None = None,
         claimed_by: str | None = None,
         text: str | None = None,
         limit: int | None = None,
@@ -77,6 +79,7 @@ class TaskQueue:
         call = self._tasks.list(
             parse.words("status", status),
             parse.words("tags", tags),
+            parse.optional(parse.text, "group", group),
             parse.optional(parse.text, "claimed_by", claimed_by),
             parse.optional(parse.text, "text", text),
             _limit(limit),
@@ -93,6 +96,10 @@ class TaskQueue:
         """Returns a task's saved steps and waits, in the order they were saved."""
         steps = run(self._tasks.steps(parse.text("task_id", task_id)))
         return [replace(step, result=decode(step.result)) for step in steps]
+
+    def pauses(self) -> builtins.list[Pause]:
+        """Lists the pauses that are in effect."""
+        return run(self._tasks.pauses())
 
 
 class Board:

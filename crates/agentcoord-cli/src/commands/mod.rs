@@ -63,6 +63,7 @@ macro_rules! commands {
     }) => {
         $(#[$outer])*
         #[derive(Debug, clap::Subcommand)]
+        #[allow(clippy::large_enum_variant, reason = "a process parses one command")]
         $vis enum $set {
             $($(#[$meta])* $name($crate::commands::named::Named<$module::Args>),)+
         }

@@ -34,6 +34,7 @@ use crate::operations::inbox::{Survey, survey};
 use crate::operations::runs::list_unfinished_runs;
 use crate::output::inbox::{self, Inbox, IncidentView};
 use crate::output::needs::NeedView;
+use crate::output::pause::{PauseView, describe_pauses};
 use crate::output::text::{brief_list, count, join_nonempty, task_label};
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, render, stdout_is_terminal, write};
 use crate::process::{Signals, StopConditions};
@@ -77,6 +78,8 @@ pub(crate) struct View {
     locks: Locks,
     /// The number of tasks in each state, in lifecycle order.
     tasks: IndexMap<&'static str, i64>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pauses: Vec<PauseView>,
     /// The branches in the merge queue, in queue order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     landing: Vec<Landing>,
@@ -192,6 +195,7 @@ impl View {
         RESERVED_ROWS
             + expired_rows
             + run_rows
+            + describe_pauses(&self.pauses).len()
             + self.waits.len()
             + self.branches.len()
             + self.machine.len()
@@ -211,6 +215,12 @@ impl View {
             join_nonempty(&tasks).as_deref().unwrap_or("none")
         ));
 
+        for (index, pause) in describe_pauses(&self.pauses).iter().enumerate() {
+            page.toned(
+                Tone::Warn,
+                format!("{:<8}{pause}", if index == 0 { "paused" } else { "" }),
+            );
+        }
         for (index, wait) in self.waits.iter().enumerate() {
             page.line(format!("{:<8}{wait}", if index == 0 { "waiting" } else { "" }));
         }
@@ -351,7 +361,8 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
     let connection = context.connection().await?;
     let read_tasks =
         async || Ok::<_, CliError>(tokio::try_join!(biased; store.state(), GraphProgress::read_with_waiting(&store))?);
-    let (survey, tasks) = tokio::try_join!(biased; survey(context), read_tasks())?;
+    let read_pauses = async { Ok(store.pauses().await?) };
+    let (survey, tasks, pauses) = tokio::try_join!(biased; survey(context), read_tasks(), read_pauses)?;
     let (mut state, (progress, mut waiting)) = if survey.has_evicted { read_tasks().await? } else { tasks };
     let Survey {
         inbox,
@@ -396,6 +407,7 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
         runs: list_unfinished_runs(context).await,
         landing,
         branches,
+        pauses: pauses.into_iter().map(PauseView::from).collect(),
         waits: describe_waits(&waiting),
         progress,
         machine: BuildQueue::new(context.settings()).usage().await,

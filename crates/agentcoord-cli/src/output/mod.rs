@@ -16,6 +16,7 @@ pub(crate) mod markdown;
 pub(crate) mod needs;
 pub(crate) mod origin;
 pub(crate) mod page;
+pub(crate) mod pause;
 pub(crate) mod payload;
 pub(crate) mod text;
 pub(crate) mod tone;

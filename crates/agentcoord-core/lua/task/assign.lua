@@ -33,8 +33,7 @@ return run_step(function(request)
     end
 
     if not to then
-        task.make_ready(key, record)
-        return {key = key, status = 'pending'}
+        return {key = key, status = task.make_ready(key, record)}
     end
 
     task.begin_claim(record, request.to, to.agent, to.name, ticket_for(request_number))

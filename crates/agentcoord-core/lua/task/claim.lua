@@ -1,6 +1,6 @@
 -- task/claim: claims a specific task or the best match, or waits for one.
 -- request {id, tags, lease, fallback, wait}
--- returns claimed {key, attempt, token} | queued {ticket, tick_in?} | nothing {pending}
+-- returns claimed {key, attempt, token} | queued {ticket, tick_in?} | nothing {pending} | lapsed {ticket}
 
 local function claim_by_id(request, actor)
     local key, record = resolve('task', request.id)
@@ -8,8 +8,11 @@ local function claim_by_id(request, actor)
     if holder then
         refuse({held = {noun = 'task', id = key, holder = holder}})
     end
-    if record.status ~= 'pending' then
-        refuse({wrong_state = {noun = 'task', id = key, actual = record.status, expected = 'pending'}})
+
+    local hold = record.status == 'pending' and pauses.find(record) and 'pause' or lines.find_hold(record)
+    local actual = lines.NOTES[hold] or record.status
+    if actual ~= 'pending' then
+        refuse({wrong_state = {noun = 'task', id = key, actual = actual, expected = 'pending'}})
     end
 
     local missing = task.find_missing_capability(actor.session.capabilities or {}, record.requires)
@@ -22,8 +25,8 @@ end
 -- Claims the best matching task, or else waits for one.
 local function claim_next(request, actor)
     local capabilities = actor.session.capabilities or {}
-    local keys = task.choose_tasks(actor, request.tags, capabilities, 1) or refuse_policy('too_complex')
-    local key = keys[1]
+    local keys, is_partial = task.choose_tasks(actor, request.tags, capabilities, 1)
+    local key = (keys or refuse_policy('too_complex'))[1]
     if key then
         return {claimed = task.assign_to_actor(actor, key, take('task', key), request)}
     elseif request.wait == 0 then
@@ -31,6 +34,11 @@ local function claim_next(request, actor)
     end
 
     local ticket = ticket_for(request_number)
+    -- It mustn't wait while a matching task may be ready. A client asks again if its ticket lapses early.
+    if is_partial then
+        return {lapsed = {ticket = ticket}}
+    end
+
     local waiter = {
         seq = next_seq(), session = actor.id, agent = actor.session.agent, name = actor.session.name,
         tags = request.tags, capabilities = capabilities, since = wall, lease = request.lease,

@@ -19,7 +19,13 @@ return run_step(function(request)
     local record = key and edit('task', key)
     if not record or record.ticket ~= ticket then
         -- The offered task has gone elsewhere. Tasks that became ready meanwhile were not offered to this claim.
-        key = (task.choose_tasks(actor, waiter.tags, waiter.capabilities, 1) or refuse_policy('too_complex'))[1]
+        local keys, is_partial = task.choose_tasks(actor, waiter.tags, waiter.capabilities, 1)
+        if is_partial then
+            task.remove_waiter(ticket)
+            return {lapsed = {ticket = ticket}}
+        end
+
+        key = (keys or refuse_policy('too_complex'))[1]
         if not key then
             waiter.offered = nil
             waiter.away = nil

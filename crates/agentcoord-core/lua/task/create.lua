@@ -1,15 +1,15 @@
 -- task/create: adds tasks. Each goes to the longest-waiting matching claim, or is queued if there is none.
--- request {tasks}
+-- request {tasks, options}
 -- returns {items = {{key, duplicate} ..}}
 
-local function create_task(new, created_by)
+local function create_task(new, created_by, options)
     local idempotency_key = new.key and key_kinds.TaskKey.prefix .. new.key
     local existing = new.key and task.find_by_key(new)
     if existing then
         return {key = existing.key, duplicate = true}
     end
 
-    local key = task.insert(new, created_by)
+    local key = task.insert(new, created_by, options)
     put_key_record(idempotency_key, key, new.digest, limits.KEY_TTL)
     return {key = key, duplicate = false}
 end
@@ -18,7 +18,7 @@ return run_step(function(request)
     local created_by = require_principal()
     local items = {}
     for i, new in ipairs(request.tasks) do
-        items[i] = create_task(new, created_by)
+        items[i] = create_task(new, created_by, request.options and request.options[i])
     end
     return {items = items}
 end)

@@ -6,6 +6,5 @@ return run_step(function(request)
     local key, record = task.require_claim(request.key, request.token)
     task.end_claim(key, record)
     record.attempt = math.max(0, record.attempt - 1)
-    task.make_ready(key, record)
-    return {key = key, status = 'pending'}
+    return {key = key, status = task.make_ready(key, record)}
 end)

@@ -9,6 +9,7 @@ return run_step(function(request)
         task.wrong_state(key, record, 'blocked, scheduled or pending')
     end
 
+    task.leave_line(key, record)
     record.note = request.note or record.note
     task.finish_task(key, record, 'completed')
     workflow.cue(workflow.abandon, key)

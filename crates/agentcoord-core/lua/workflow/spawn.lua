@@ -1,5 +1,5 @@
 -- workflow/spawn: creates or retries subtasks of a step that a claimed task has saved.
--- request {key, token, name, after, tasks, retry}
+-- request {key, token, name, after, tasks, retry, options}
 -- returns {items = {{key, duplicate} ..}}
 
 local function last_target(step)
@@ -31,7 +31,7 @@ return run_step(function(request)
     local targets = {step.targets}
     for i, new in ipairs(request.tasks) do
         new.key = origin
-        items[i] = {key = task.insert(new, created_by), duplicate = false}
+        items[i] = {key = task.insert(new, created_by, request.options and request.options[i]), duplicate = false}
         targets[i + 1] = items[i].key .. ','
     end
 

@@ -4,10 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::Id;
 use crate::record::TaskRecord;
+pub use crate::table::index::ANY_TAG;
 use crate::time::WallMs;
-
-/// Stands for every task in a list of tags, as it does in the queue's index.
-pub const ANY_TAG: &str = "";
 
 /// The tags that a live session has claimed tasks by.
 #[derive(Debug, Default, Serialize, Deserialize)]

@@ -55,6 +55,8 @@ fn as_description(given: &str) -> Option<&str> {
 pub(super) fn describe_state(noun: Noun, actual: &str, expected: &str) -> String {
     match (noun, actual, expected) {
         (Noun::Task, "blocked", "pending") => "is still waiting for its dependencies".to_owned(),
+        (Noun::Task, "paused", _) => "is paused".to_owned(),
+        (Noun::Task, "waiting for its turn", _) => "is waiting for its turn in its group".to_owned(),
         (Noun::Task, "scheduled", "pending") => "is scheduled for later".to_owned(),
         (Noun::Task, "completed" | "cancelled", _) if expected.ends_with("failed or dead") => {
             format!("is already {actual}")

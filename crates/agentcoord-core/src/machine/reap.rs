@@ -43,6 +43,7 @@ pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> StepResult<()> {
             Table::Key => match KeyKind::from_key(key) {
                 Some(KeyKind::Cancellation) => workflow::continue_cancelling(step, key)?,
                 Some(KeyKind::CatchUp) => calendar::catch_up(step)?,
+                Some(KeyKind::Sweep) => task::sweep_tag(step, &key[KeyKind::Sweep.prefix().len()..]).map(drop)?,
                 Some(KeyKind::TaskKey) => task::expire_key(step, key)?,
                 _ => step.delete::<KeyRecord>(key)?,
             },

@@ -38,6 +38,8 @@ pub(crate) struct PendingWork {
     pub(crate) seeks_left: usize,
     /// The tags that have no waiting claims. No claim joins their wait queues until the very end of the step.
     pub(crate) empty_queues: BTreeSet<String>,
+    /// Whether any pause is in effect, once this step has looked.
+    pub(crate) has_pauses: Option<bool>,
     /// The cues that the rules for workflows still have to handle, each with its task's key.
     pub(crate) cues: VecDeque<(Cue, String)>,
 }
@@ -66,6 +68,7 @@ impl Default for PendingWork {
             checks_left: limits::WORK_PER_STEP,
             seeks_left: limits::SEEKS_PER_STEP,
             empty_queues: BTreeSet::new(),
+            has_pauses: None,
             cues: VecDeque::new(),
         }
     }

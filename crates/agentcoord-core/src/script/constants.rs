@@ -37,6 +37,7 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
     limits::OUTCOME_TTL,
     limits::OWNER_DEPTH,
     limits::PASSES,
+    limits::PRIORITY,
     limits::PRUNE_READS,
     limits::REAP_PER_STEP,
     limits::RECHECK_BATCH,

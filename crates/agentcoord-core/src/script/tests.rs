@@ -12,7 +12,7 @@ use crate::agent::Register;
 use crate::key_table::KeyKind;
 use crate::op::Verb;
 use crate::table::Table;
-use crate::workflow::SaveStep;
+use crate::workflow::{SaveStep, SpawnSubtasks};
 use crate::{record, time};
 
 /// A deserializer that only records which fields a struct asks for.
@@ -62,6 +62,7 @@ fn list_verbs() -> Vec<(&'static str, Vec<&'static str>)> {
         match *name {
             Register::NAME => *fields = [field_names::<Register>(), vec!["is_generated", "former_name"]].concat(),
             SaveStep::NAME => *fields = [field_names::<SaveStep>(), vec!["took"]].concat(),
+            SpawnSubtasks::NAME => *fields = [field_names::<SpawnSubtasks>(), vec!["options"]].concat(),
             _ => {}
         }
     }

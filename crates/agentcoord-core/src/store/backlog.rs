@@ -17,6 +17,11 @@ impl Store {
     /// dependency is lost if it finished without completing, such as by failing or being cancelled.
     #[boxed]
     pub async fn blockers(&self) -> Result<Vec<Blocker>> {
+        // Groups and pauses can block any number of tasks, which aren't worth reading if nothing has dependencies.
+        if self.state().await?.counts.dependencies == 0 {
+            return Ok(Vec::new());
+        }
+
         let blocked = self.read_blocked_tasks().await?;
         if !has_lost_dependencies(&blocked) {
             return Ok(Vec::new());

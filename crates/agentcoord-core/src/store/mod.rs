@@ -11,6 +11,7 @@ mod board;
 mod erasure;
 mod expired;
 mod failures;
+mod flow;
 mod history;
 mod holdings;
 mod inbox;

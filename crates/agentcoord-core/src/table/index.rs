@@ -2,6 +2,9 @@
 
 use super::{Entry, Range, Table, pad};
 
+/// Stands for every task in a list of tags, as it does in [`ready`] and [`wanted`].
+pub const ANY_TAG: &str = "";
+
 /// Higher than any seal run's number.
 const SEAL_RUN_BOUND: u64 = 1 << 50;
 

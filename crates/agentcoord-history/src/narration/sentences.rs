@@ -10,7 +10,7 @@ use agentcoord::core::record::{
     ThreadRecord,
 };
 use agentcoord::core::table::Keyed;
-use agentcoord::core::task::{TaskStatus, TurnTasks};
+use agentcoord::core::task::{Pause, TaskStatus, TurnTasks};
 use agentcoord::outcome::{Outcome, Record};
 use agentcoord::task_state::TaskState;
 use agentcoord_util::escape::shorten_principal;
@@ -50,6 +50,7 @@ fn describe_action(event: &Event, who: &str, names: &NameCache, detail: Detail) 
         "agent" => describe_agent_event(event, verb, who, names, detail),
         "lock" => describe_lock_event(event, verb, who, names, detail),
         "task" if verb == "turn" => describe_worker_batch(event, who),
+        "task" if matches!(verb, "pause" | "resume") => describe_pause(event, who),
         "task" => describe_task_event(event, verb, who),
         "workflow" => describe_workflow_event(event, verb, who),
         "board" => describe_board_event(event, verb, who),
@@ -229,6 +230,13 @@ fn describe_worker_batch(event: &Event, who: &str) -> Option<String> {
     parts.extend(failures);
     parts.extend(list_tasks("claimed", &claimed));
     (!parts.is_empty()).then(|| format!("{who} {}", parts.join("; ")))
+}
+
+fn describe_pause(event: &Event, who: &str) -> Option<String> {
+    Some(match Pause::find_change(event)? {
+        (scope, Some(pause)) => with_reason(format!("{who} paused {scope}"), pause.reason.as_deref()),
+        (scope, None) => format!("{who} resumed {scope}"),
+    })
 }
 
 fn list_tasks(action: &str, tasks: &[&Keyed<TaskRecord>]) -> Option<String> {

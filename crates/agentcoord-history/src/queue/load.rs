@@ -89,11 +89,10 @@ impl QueueLoad {
         if !is_open(task.status) || task.facts().is_part_of_run() {
             return self.forget(key);
         }
-        let tags = if task.tags.is_empty() {
-            vec![ANY_TAG.to_owned()]
-        } else {
-            task.tags.clone()
-        };
+        let mut tags = task.facts().own_tags();
+        if tags.is_empty() {
+            tags.push(ANY_TAG.to_owned());
+        }
         self.tasks.insert(key.to_owned(), (task.status, tags));
     }
 

@@ -146,6 +146,9 @@ impl TaskChange<'_> {
             // In the remaining states, the task is waiting for its next attempt.
             _ if before.status.is_final() => self.routine_entry("retried it"),
             TaskState::Scheduled => self.routine_entry("snoozed it").quoting(self.task.note.as_deref()),
+            TaskState::Paused => self.impersonal_entry("It's paused"),
+            TaskState::Ready if previous == TaskState::Paused => self.impersonal_entry("It's no longer paused"),
+            TaskState::Ready if before.facts().hold().is_some() => self.impersonal_entry("Its turn has come"),
             TaskState::Blocked => self.impersonal_entry("It waits for other tasks"),
             TaskState::Ready if previous == TaskState::Blocked => {
                 self.impersonal_entry("Its dependencies are done, so it's ready")

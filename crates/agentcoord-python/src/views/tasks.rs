@@ -8,7 +8,7 @@ use agentcoord::core::record::FailedAttemptRecord;
 use agentcoord::core::task::{Task, TaskDetail, TaskFilter, TaskStatus};
 use agentcoord::core::workflow::{CallLogRecord, TaskMessage};
 use agentcoord::core::workflow::{SavedStep, StepKind};
-use agentcoord::{StepWait, WaitCause};
+use agentcoord::{Pause, StepWait, TaskScope, WaitCause};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use tokio::sync::Mutex;
@@ -34,11 +34,13 @@ impl Tasks {
         to_object(py, Self { session })
     }
 
+    #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
     fn list(
         &self,
         py: Python<'_>,
         #[pyo3(from_py_with = from_list)] statuses: Vec<String>,
         #[pyo3(from_py_with = from_list)] tags: Vec<String>,
+        group: Option<String>,
         claimed_by: Option<String>,
         text: Option<String>,
         limit: Option<i64>,
@@ -56,6 +58,9 @@ impl Tasks {
                 ..TaskFilter::default()
             };
 
+            let group_tag = group.map(|name| TaskScope::Group(name).to_tag()).transpose()?;
+            let is_in_group = &|task: &Task| group_tag.as_ref().is_none_or(|tag| task.tags.contains(tag));
+
             let store = &client.store().await?;
             let read_page = |cursor, limit| async move {
                 let filter = TaskFilter {
@@ -63,7 +68,7 @@ impl Tasks {
                     cursor,
                     ..filter.clone()
                 };
-                store.tasks().list(&filter).await
+                store.list_tasks_where(&filter, is_in_group).await
             };
             Ok(collect_pages(limit, read_page).await?)
         };
@@ -92,6 +97,14 @@ impl Tasks {
             Ok(store.saved_steps(&task.id).await?)
         };
         Ok(Call::with_conversion(work, |py, steps| list_of(py, steps, step_record)))
+    }
+
+    fn pauses(&self, py: Python<'_>) -> PyResult<Call> {
+        let client = self.session.get().client(py)?;
+        let work = async move { Ok(client.pauses().await?) };
+        Ok(Call::with_conversion(work, |py, pauses| {
+            list_of(py, pauses, pause_record)
+        }))
     }
 
     fn watch(&self, py: Python<'_>, id: String) -> PyResult<Call> {
@@ -152,7 +165,8 @@ fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
         title = &stored.title,
         status = stored.status.word(),
         priority = stored.priority,
-        tags = &stored.tags,
+        tags = stored.facts().own_tags(),
+        group = stored.facts().group(),
         requires = &stored.requires,
         touches = stored
             .touches
@@ -179,6 +193,24 @@ fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
 
 fn task_record(py: Python<'_>, task: Task) -> PyResult<Object> {
     record("TaskInfo", &task_fields(py, task)?)
+}
+
+fn pause_record(py: Python<'_>, pause: Pause) -> PyResult<Object> {
+    let (tag, group) = match pause.scope() {
+        TaskScope::Tag(tag) => (Some(tag), None),
+        TaskScope::Group(name) => (None, Some(name)),
+        _ => (None, None),
+    };
+    let since = moment(pause.since);
+    let fields = fields!(
+        py,
+        tag = tag,
+        group = group,
+        by = pause.by,
+        reason = pause.reason,
+        since = since
+    );
+    record("Pause", &fields)
 }
 
 fn detail_record(

@@ -160,7 +160,7 @@ impl Subject<'_> {
             TaskState::Active => Effect::NextTurn,
             TaskState::Blocked => Effect::AfterOthers,
             TaskState::Scheduled if is_waiting_for_others(task, self.tasks.values()) => Effect::AfterOthers,
-            TaskState::Ready | TaskState::Scheduled | TaskState::Waiting => Effect::InPrompt,
+            TaskState::Ready | TaskState::Scheduled | TaskState::Waiting | TaskState::Paused => Effect::InPrompt,
         };
         Ok((mark, effect))
     }

@@ -113,7 +113,7 @@ impl Job<'_> {
                 TaskState::Ready => "not started",
                 TaskState::Active => "in progress",
                 TaskState::Waiting if task.facts().is_waiting_for_answer() => "waiting for a person",
-                TaskState::Scheduled | TaskState::Blocked => "waiting",
+                TaskState::Scheduled | TaskState::Paused | TaskState::Blocked => "waiting",
                 state => state.word(),
             };
             format!("- {} ({state}): {}", task.key, excerpt(&task.title))

@@ -13,8 +13,8 @@ use agentcoord_core::op::{Actor, Op, Verb};
 use agentcoord_core::owner::{Lane, Owner};
 use agentcoord_core::store::Store;
 use agentcoord_core::task::{
-    CancelTask, Claim, ClaimRef, ClaimTask, CompleteTask, ConfirmTask, CreateTasks, FailTask, NewTask, RedriveTask,
-    ReleaseTask, TaskChanged, TaskQueue, WithdrawTask,
+    CancelTask, Claim, ClaimRef, ClaimTask, CompleteTask, ConfirmTask, CreateTaskBatch, FailTask, NewTask, RedriveTask,
+    ReleaseTask, TaskChanged, TaskQueue, TaskSpec, WithdrawTask,
 };
 
 use super::outcomes::{expect_claimed, expect_granted};
@@ -195,12 +195,33 @@ impl TestClient {
     }
 
     /// Creates a task and returns its key.
-    pub async fn create(&self, task: NewTask) -> String {
+    pub async fn create(&self, task: impl Into<TaskSpec>) -> String {
         let mut created = self
-            .run(CreateTasks::new(vec![task]))
+            .run(CreateTaskBatch::new(vec![task.into()]))
             .await
             .expect("the task is well-formed");
         created.items.remove(0).key
+    }
+
+    /// Creates any number of copies of a task, and returns their keys.
+    pub async fn create_copies(&self, task: impl Into<TaskSpec>, count: usize) -> Vec<String> {
+        let task = task.into();
+        let mut keys = Vec::new();
+        for batch in CreateTaskBatch::split((0..count).map(|_| task.with_new_id()).collect()) {
+            let created = self.run(batch).await.expect("the task is well-formed");
+            keys.extend(created.items.into_iter().map(|task| task.key));
+        }
+        keys
+    }
+
+    /// Claims and completes tasks until none is ready, and returns their keys in that order.
+    pub async fn drain(&self) -> Vec<String> {
+        let mut keys = Vec::new();
+        while let Claim::Claimed(claim) = self.try_claim(&[]).await {
+            self.complete(&claim).await.expect("claimed");
+            keys.push(claim.key);
+        }
+        keys
     }
 
     /// Creates a task with only a title and returns its key.

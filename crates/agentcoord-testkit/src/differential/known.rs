@@ -8,8 +8,9 @@ use agentcoord_core::history::{OutcomeRecorded, Pruned};
 use agentcoord_core::ids::{Id, RequestNo, Ticket, Token};
 use agentcoord_core::lock::{Acquire, Grant, Released, Revoked};
 use agentcoord_core::op::{Actor, Answer, Call, Verb};
+use agentcoord_core::record::Event;
 use agentcoord_core::request::Voided;
-use agentcoord_core::task::{Claim, ClaimRef, Created, TaskChanged, Turned, Withdrawn};
+use agentcoord_core::task::{Claim, ClaimRef, Created, Pause, Swept, TaskChanged, TaskScope, Turned, Withdrawn};
 use agentcoord_core::workflow::{AskApproval, Sent, StepSaved};
 
 use super::known_workflows::Workflows;
@@ -99,12 +100,27 @@ pub(super) struct Known {
     pub(super) task_ids: Recent<Id>,
     pub(super) claims: Recent<Claimed>,
     pub(super) workflows: Workflows,
+    pub(super) pauses: Vec<TaskScope>,
     pub(super) threads: Recent<String>,
     pub(super) approvals: Recent<(String, Actor)>,
     pub(super) digests: Recent<String>,
     /// The number of the last audit entry, and how many entries are sealed.
     pub(super) entries: u64,
     pub(super) sealed: u64,
+}
+
+impl Known {
+    /// Learns what a response doesn't say from the records that its step has changed.
+    pub(super) fn observe(&mut self, event: &Event) {
+        self.workflows.observe(event);
+
+        if let Some((scope, pause)) = Pause::find_change(event) {
+            self.pauses.retain(|other| *other != scope);
+            if pause.is_some() {
+                self.pauses.push(scope);
+            }
+        }
+    }
 }
 
 /// A reply that the generator learns from.
@@ -245,5 +261,6 @@ ignore_replies!(
     Pruned,
     Sent,
     StepSaved,
+    Swept,
     Voided
 );

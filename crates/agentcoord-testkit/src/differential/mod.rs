@@ -6,6 +6,7 @@
 //! it safe to have two implementations of the rules.
 
 mod compare;
+mod flow;
 mod history;
 mod known;
 mod known_workflows;
@@ -169,9 +170,7 @@ where
                 match send_to_both(&comparison, *encoded, &mut generator).await {
                     Ok(is_accepted) => {
                         *verbs.entry(verb).or_default() += usize::from(is_accepted);
-                        comparison
-                            .compare_step(|event| generator.known.workflows.observe(event))
-                            .await
+                        comparison.compare_step(|event| generator.known.observe(event)).await
                     }
                     Err(what) => Err(what),
                 }

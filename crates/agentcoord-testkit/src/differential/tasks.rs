@@ -4,9 +4,9 @@ use agentcoord_core::ids::{Id, RequestNo, Ticket, Token};
 use agentcoord_core::limits;
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{
-    AssignTask, Backoff, CancelTask, ClaimTask, CompleteTask, ConfirmTask, CreateTasks, DelegateTask, EditTask,
-    EndTask, ExtendTask, FailTask, Issue, NewTask, NextTasks, ProgressTask, RedriveTask, ReleaseTask, SettleTask,
-    SnoozeTask, StartTask, TurnTasks, UpdateTask, WakeTask, WithdrawTask,
+    AssignTask, Backoff, CancelTask, ClaimTask, CompleteTask, ConfirmTask, DelegateTask, EditTask, EndTask, ExtendTask,
+    FailTask, Issue, NewTask, NextTasks, ProgressTask, RedriveTask, ReleaseTask, SettleTask, SnoozeTask, StartTask,
+    TurnTasks, UpdateTask, WakeTask, WithdrawTask,
 };
 
 use super::known::PendingRequest;
@@ -245,7 +245,7 @@ impl Generator {
     }
 
     pub(super) fn task_request(&mut self) -> Request {
-        match self.random.below(51) {
+        match self.random.below(55) {
             0..8 => {
                 let actor = self.pick_actor();
                 let count = if self.random.one_in(25) {
@@ -255,7 +255,8 @@ impl Generator {
                 };
                 let mut tasks: Vec<NewTask> = (0..count).map(|_| self.new_task()).collect();
                 self.add_dependencies(&mut tasks);
-                self.encode(actor, CreateTasks::new(tasks))
+                let batch = self.add_groups(tasks, 3);
+                self.encode(actor, batch)
             }
             8..17 => {
                 let actor = self.pick_actor();
@@ -365,6 +366,7 @@ impl Generator {
                 let to = session.filter(|_| !self.random.one_in(3));
                 self.encode(actor, AssignTask { key, to, fallback })
             }
+            49..53 => self.pause_request(),
             _ if self.random.one_in(3) => {
                 let (key, token, actor) = self.pick_claim();
                 let to = self.known.sessions.pick(&mut self.random);

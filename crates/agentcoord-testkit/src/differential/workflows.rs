@@ -14,7 +14,7 @@ use agentcoord_core::task::{
 };
 use agentcoord_core::workflow::{
     AskApproval, Awaited, CallLogRecord, ParkTask, RedoStep, RestartTask, SaveCallLog, SaveStep, SaveTimedStep,
-    SendToTask, SpawnSubtasks, StepKind, Wait,
+    SendToTask, SpawnBatch, SpawnSubtasks, StepKind, Wait,
 };
 
 use super::known_workflows::{StartedWait, TAG};
@@ -304,9 +304,11 @@ impl Generator {
             token: handler.token,
             name: wait.name,
             after: after.cloned(),
-            tasks: CreateTasks::new(self.new_workflows(count)).tasks,
+            tasks: Vec::new(),
             retry: retry.into_iter().collect(),
         };
-        self.encode(handler.actor, body)
+        let tasks = self.new_workflows(count);
+        let batch = self.add_groups(tasks, 6);
+        self.encode(handler.actor, SpawnBatch::new(body, batch))
     }
 }

@@ -7,6 +7,7 @@ use agentcoord_core::Result;
 use agentcoord_core::ids::Id;
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::table::Counts;
+use agentcoord_core::task::Hold;
 use futures_util::FutureExt;
 
 use crate::connection::Connection;
@@ -79,7 +80,11 @@ impl Connection {
 
         let blocked = store.viable_blocked_tasks().await?;
         let own = blocked.iter().find(|task| is_own(task));
-        Ok(own.map(|task| format!("another agent to finish the dependencies of task {}", task.key)))
+        Ok(own.map(|task| match task.facts().hold() {
+            Some(Hold::Pause) => format!("someone to resume task {}", task.key),
+            Some(_) => format!("task {} to get its turn in its group", task.key),
+            None => format!("another agent to finish the dependencies of task {}", task.key),
+        }))
     }
 
     /// Returns the counts if no task is scheduled, and none is claimed by a session other than `except`.

@@ -5,6 +5,7 @@ mod failure;
 mod fate;
 mod idle;
 mod outcome;
+mod pause;
 mod queue;
 mod run;
 mod tags;
@@ -122,6 +123,12 @@ impl Task {
     #[must_use]
     pub fn parent_id(&self) -> Option<&str> {
         self.detail.task.facts().origin().map(|origin| origin.task)
+    }
+
+    /// Returns the name of the task's [group](crate::NewTask::group), if it has one.
+    #[must_use]
+    pub fn group(&self) -> Option<&str> {
+        self.detail().task.facts().group()
     }
 
     /// Returns the session that claimed the task.

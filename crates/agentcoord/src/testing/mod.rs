@@ -9,7 +9,7 @@ use std::time::Duration;
 use agentcoord_core::Result;
 use agentcoord_core::approval::ApprovalDetail;
 use agentcoord_core::ids::IdPrefix;
-use agentcoord_core::task::{NewTask, TaskDetail};
+use agentcoord_core::task::{TaskDetail, TaskSpec};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -70,21 +70,22 @@ impl TempWorkspace {
     /// Creates a task, and runs `handler` on it and its subtasks, up to their first waits.
     ///
     /// The worker has the capabilities that `task` requires. Only its session skips time, so don't open any others.
-    pub async fn test<H, F, T, E>(self, task: impl Into<NewTask>, handler: H) -> Result<WorkflowTest>
+    pub async fn test<H, F, T, E>(self, task: impl Into<TaskSpec>, handler: H) -> Result<WorkflowTest>
     where
         H: FnOnce(Arc<Task>) -> F + Clone + Send + Sync + 'static,
         F: Future<Output = Result<T, E>> + Send + 'static,
         T: Serialize + 'static,
         E: IntoFailure + 'static,
     {
-        let task = task.into();
-        let client = task
+        let spec = task.into();
+        let client = spec
+            .task
             .requires
             .iter()
             .fold(self.session("test"), SessionBuilder::capability)
             .await?;
         let mut test = WorkflowTest {
-            id: client.create_task(task).await?.key,
+            id: client.create_task(spec).await?.key,
             driver: TestDriver::new(client.clone()),
             serve: Box::new(move |worker| Box::pin(worker.serve(handler.clone()))),
             client,

@@ -2,6 +2,7 @@
 //! update it when a method changes.
 
 mod costs;
+mod groups;
 mod memory;
 mod outages;
 mod plans;
@@ -22,6 +23,7 @@ pub(crate) async fn measure(bench: &mut Bench) {
     costs::measure(bench).await;
     queue::measure(bench).await;
     workflows::measure(bench).await;
+    groups::measure(bench).await;
     scale::measure(bench).await;
     memory::measure(bench).await;
     service::measure(bench).await;

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::facts::run::is_plan_tag;
-use agentcoord::core::task::{Backoff, CreateTasks, NewTask, Task};
+use agentcoord::core::task::{Backoff, CreateTaskBatch, NewTask, Task, TaskSpec};
 use agentcoord_caller::{IfUnknown, is_agent};
 use agentcoord_hooks::{TaskActivity, track_tasks};
 use agentcoord_system::quote::shell_quote;
@@ -15,6 +16,7 @@ use super::view::OneTask;
 use crate::clock::moment;
 use crate::context::{Context, input};
 use crate::error::CliError;
+use crate::number;
 use crate::operations::runs::list_unfinished_runs;
 use crate::operations::tasks::id::resolve_task_id;
 use crate::operations::tasks::lookup::find_task;
@@ -35,6 +37,13 @@ pub(crate) struct Args {
     /// Add a tag that `tasks claim --tag` can filter on (repeatable)
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
+    /// Put the task in a group, such as chat/42, whose tasks run one at a time and in order
+    #[arg(long, value_name = "NAME")]
+    group: Option<String>,
+    /// Let this many of the group's tasks run at once, taking turns with other groups [default: 1]
+    #[arg(long, value_name = "N", requires = "group", allow_negative_numbers = true)]
+    #[arg(value_parser = number::between::<u32>(1, limits::GROUP_LIMIT))]
+    group_limit: Option<u32>,
     /// Only let agents with this capability claim the task; repeat to require several
     #[arg(long, value_name = "WORD")]
     requires: Vec<String>,
@@ -104,8 +113,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
     task.depends_on = store.tasks().keys(&try_join_all(ids).await?).await?;
     task.key = args.key;
 
+    let mut spec = TaskSpec::from(task);
+    spec.options.group = args.group;
+    spec.options.group_limit = args.group_limit;
+
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-    let body = CreateTasks::new(vec![task]);
+    let body = CreateTaskBatch::new(vec![spec]);
     let created = context.connection().await?.run(&actor, body).await?;
 
     let key = created.items.first().map_or("", |task| &task.key);

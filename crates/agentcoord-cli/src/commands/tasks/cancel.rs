@@ -15,6 +15,7 @@ use crate::operations::feedback::{
 use crate::operations::runs::point_to_feedback;
 use crate::operations::tasks::bulk::{self, Selection};
 use crate::operations::tasks::lookup::{change_task, find_task};
+use crate::operations::tasks::scope::select_tags;
 use crate::output::live::LiveRow;
 use crate::output::text::count;
 use crate::output::{Answer, Fact, IntoAnswer, Page, Render, Tone};
@@ -25,7 +26,7 @@ use crate::process::Signals;
 #[group(skip)]
 pub(crate) struct Args {
     /// Task ID, unique prefix or label
-    #[arg(required_unless_present_any = ["tags", "error", "like"])]
+    #[arg(required_unless_present_any = ["tags", "group", "error", "like"])]
     id: Option<String>,
     /// Cancel the failed and dead tasks whose error contains this text, in which `*` matches anything
     #[arg(long, value_name = "TEXT", value_parser = bulk::parse_filter, allow_hyphen_values = true, conflicts_with = "id")]
@@ -34,10 +35,13 @@ pub(crate) struct Args {
     /// of several
     #[arg(long = "tag", value_name = "TAG", value_parser = bulk::parse_filter, conflicts_with = "id")]
     tags: Vec<String>,
+    /// Cancel the tasks in this group, including unfinished ones unless you add --error
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["id", "tags"])]
+    group: Option<String>,
     /// Cancel this task, and the others that have failed in the same way within the last day
     #[arg(long, value_name = "ID", conflicts_with = "id")]
     like: Option<String>,
-    /// Don't ask before cancelling the tasks that --error, --like or --tag selects
+    /// Don't ask before cancelling the tasks that --error, --group, --like or --tag selects
     #[arg(long, short)]
     yes: bool,
     /// Why you're cancelling the task
@@ -45,7 +49,7 @@ pub(crate) struct Args {
     reason: Option<String>,
     /// If a team has finished the task, also revert it and its follow-ups on the run's branch
     /// (people only)
-    #[arg(long, conflicts_with_all = ["tags", "error", "like"])]
+    #[arg(long, conflicts_with_all = ["tags", "group", "error", "like"])]
     revert: bool,
 }
 
@@ -113,7 +117,7 @@ async fn cancel_several(context: &Context, args: Args) -> Result<Fact, CliError>
     }
     let selection = Selection {
         statuses,
-        tags: args.tags,
+        tags: select_tags(args.tags, args.group)?,
         error: args.error,
         cause: bulk::find_cause(context, args.like.as_deref()).await?,
     };

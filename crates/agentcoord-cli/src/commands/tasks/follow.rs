@@ -135,6 +135,7 @@ impl Follower<'_> {
                 None => format!("It's waiting for an answer: agentcoord tell {} ANSWER", task.key),
             },
             TaskState::Ready | TaskState::Scheduled => "It's waiting for an agent.".to_owned(),
+            TaskState::Paused => "It's paused.".to_owned(),
             TaskState::Blocked if is_over(detail) => {
                 "It can't start, because a task that it needs didn't finish.".into()
             }

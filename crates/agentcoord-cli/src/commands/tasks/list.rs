@@ -8,6 +8,7 @@ use crate::context::agent_filter::AgentFilter;
 use crate::error::CliError;
 use crate::number;
 use crate::operations::tasks::bulk;
+use crate::operations::tasks::scope::select_tags;
 
 /// Which tasks to list.
 #[derive(Debug, clap::Args)]
@@ -19,6 +20,9 @@ pub(crate) struct Args {
     /// Only list tasks with this tag; repeat to match any of several
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
+    /// Only list tasks in this group
+    #[arg(long, value_name = "NAME", conflicts_with = "tags")]
+    group: Option<String>,
     #[command(flatten)]
     whose: AgentFilter,
     /// Only list tasks whose title contains this text
@@ -42,7 +46,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<TaskList, CliError> {
     let filter = TaskFilter {
         statuses: Vec::new(),
-        tags: args.tags,
+        tags: select_tags(args.tags, args.group)?,
         claimed_by: args.whose.agent(context).await?,
         text: args.text,
         limit: args.limit.into(),

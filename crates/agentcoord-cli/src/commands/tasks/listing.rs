@@ -82,7 +82,7 @@ impl StateFilter {
     fn is_by_status(self) -> bool {
         !matches!(
             self,
-            Self::State(TaskState::Active | TaskState::Landing | TaskState::Waiting)
+            Self::State(TaskState::Active | TaskState::Landing | TaskState::Waiting | TaskState::Paused)
         )
     }
 }

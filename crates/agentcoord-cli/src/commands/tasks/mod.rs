@@ -14,8 +14,10 @@ mod import;
 mod list;
 pub(crate) mod listing;
 mod outcome_view;
+mod pause;
 mod progress;
 mod release;
+mod resume;
 mod retry;
 mod send;
 mod show;
@@ -64,6 +66,11 @@ super::noun! {
         /// Requeue tasks that failed, were cancelled or ran out of attempts, and reset their attempt counts
         #[command(aliases = ["redrive"])]
         Retry(retry),
+        /// Keep tasks from starting: all of them, or those with a tag or in a group. Running tasks finish
+        Pause(pause),
+        /// Let paused tasks start again, in their old order
+        #[command(aliases = ["unpause"])]
+        Resume(resume),
         /// Send a message to a workflow, for its handler to receive
         Send(send),
         /// Show a task, or watch what its agent is doing

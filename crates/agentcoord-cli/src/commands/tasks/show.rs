@@ -3,7 +3,7 @@
 use agentcoord::settings::keys::STUCK_AFTER;
 
 use super::follow::follow;
-use super::view::{OneTask, WorkflowView};
+use super::view::{HoldView, OneTask, WorkflowView};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::lookup::find_task;
@@ -48,11 +48,13 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
 
     let stuck_after = context.settings().duration(STUCK_AFTER);
     let workflow = WorkflowView::read(&context.store().await?, &task.task, args.all, stuck_after).await?;
+    let held_by = HoldView::read(&context.store().await?, &task.task).await?;
 
     let mut view = OneTask::full(task, dependency_results);
     view.task = view.task.with_word(placement.word);
     load_titles(context.connection().await?, Vec::from_iter(&mut view.task.parent)).await?;
     view.task.workflow = Some(workflow);
+    view.task.held_by = held_by;
     view.story = story;
     view.placement = placement.sentence;
     view.transcript = transcript;

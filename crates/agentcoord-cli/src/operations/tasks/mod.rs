@@ -8,5 +8,6 @@ pub(crate) mod lookup;
 pub(crate) mod next;
 pub(crate) mod overlap;
 pub(crate) mod remaining;
+pub(crate) mod scope;
 pub(crate) mod tick;
 pub(crate) mod titles;

@@ -8,6 +8,7 @@ use agentcoord::task_state::TaskState;
 use agentcoord_caller::Caller;
 use serde::Serialize;
 
+use crate::output::pause::{PauseView, describe_pauses};
 use crate::output::text::{count, task_label};
 
 const MAX_CLAIMS_NAMED: usize = 5;
@@ -25,6 +26,8 @@ pub(crate) struct RemainingTasks {
     /// Tasks that are waiting for other tasks.
     blocked: i64,
     completed: i64,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pauses: Vec<PauseView>,
 }
 
 #[derive(Debug, Serialize)]
@@ -58,7 +61,13 @@ impl RemainingTasks {
             .collect();
 
         let counts = store.state().await?.counts;
+        let pauses = if counts.blocked > 0 {
+            store.pauses().await?
+        } else {
+            Vec::new()
+        };
         Ok(Self {
+            pauses: pauses.into_iter().map(PauseView::from).collect(),
             claimed,
             pending: counts.pending,
             scheduled: counts.scheduled,
@@ -76,7 +85,9 @@ impl RemainingTasks {
 
 impl fmt::Display for RemainingTasks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if !self.may_become_available() {
+        let pauses = describe_pauses(&self.pauses);
+        let mut parts: Vec<String> = pauses.iter().map(|pause| format!("paused: {pause}")).collect();
+        if parts.is_empty() && !self.may_become_available() {
             return match (self.pending, self.blocked, self.completed) {
                 (0, 0, 0) => write!(f, "the queue is empty"),
                 (0, 0, done) => write!(f, "{} done, none left", count(done, "task")),
@@ -92,7 +103,6 @@ impl fmt::Display for RemainingTasks {
             };
         }
 
-        let mut parts = Vec::new();
         for task in self.claimed.iter().take(MAX_CLAIMS_NAMED) {
             let label = task_label(&task.id, &task.title);
             parts.push(match task.claimed_by.as_deref().unwrap_or("another agent") {

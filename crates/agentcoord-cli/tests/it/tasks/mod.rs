@@ -1,6 +1,7 @@
 //! `tasks` and its subcommands.
 
 mod claim_next;
+mod flow;
 mod graph_and_tick;
 mod import;
 mod import_issues;

@@ -2,10 +2,11 @@
 
 use super::cutoff::Cutoff;
 use super::pass::{Visit, may_be_replayed, may_run_again};
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
 use crate::machine::{task, workflow};
-use crate::record::{DependencyRecord, FailedAttemptRecord, TaskRecord};
+use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
 use crate::table::{Entry, Range, index};
 use crate::task::TaskStatus;
 use crate::workflow::steps_of;
@@ -84,6 +85,9 @@ fn delete_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, has_freed: 
     workflow::delete_call_log(step, &task.id)?;
     workflow::delete_messages(step, &task.id)?;
     task::release_key(step, key, &task)?;
+    if task.facts().group().is_some() {
+        step.delete::<KeyRecord>(&KeyKind::Membership.key(&task.id))?;
+    }
 
     let blobs = [
         (task.has_description, task.description_name()),

@@ -38,8 +38,8 @@ pub(in crate::machine) fn assign(step: &mut Step<'_>, request: AssignTask) -> St
     take_from_holder(step, &key, &mut task, &person)?;
 
     let Some((id, session)) = recipient else {
-        make_ready(step, &key, task)?;
-        return Ok(changed_reply(key, TaskStatus::Pending));
+        let status = make_ready(step, &key, task)?;
+        return Ok(changed_reply(key, status));
     };
 
     let ticket = Ticket::of(&step.call.client, step.call.request);

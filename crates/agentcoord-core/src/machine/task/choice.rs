@@ -9,6 +9,8 @@
 
 use std::collections::BTreeSet;
 
+use super::line::sweep_later;
+use super::paused::{find_pause, set_aside};
 use crate::agent::SessionKind;
 use crate::error::Policy;
 use crate::limits;
@@ -19,6 +21,14 @@ use crate::record::TaskRecord;
 use crate::table::{Entry, Range, split_words};
 use crate::task::TaskStatus;
 
+/// The tasks that a claim takes.
+#[derive(Default)]
+pub(super) struct Choice {
+    pub(super) tasks: Vec<(String, TaskRecord)>,
+    /// Whether paused tasks were in the way, so there may be more to take once the next steps have moved them aside.
+    pub(super) is_partial: bool,
+}
+
 /// Chooses up to `limit` ready tasks for a claim. Each has at least one of the tags and requires only these
 /// capabilities.
 pub(super) fn choose_tasks(
@@ -27,7 +37,7 @@ pub(super) fn choose_tasks(
     tags: &[String],
     capabilities: &[String],
     limit: usize,
-) -> StepResult<Vec<(String, TaskRecord)>> {
+) -> StepResult<Choice> {
     let Candidates {
         keys,
         uncontended,
@@ -43,14 +53,22 @@ pub(super) fn choose_tasks(
 
     let not_compared = (uncontended.len() + skipped.len())..keys.len();
     let by_preference = uncontended.into_iter().chain(skipped).chain(not_compared);
-    let mut tasks = Vec::new();
+    let mut choice = Choice::default();
     for position in by_preference.take(limit) {
         let key = &keys[position];
-        if let Some(task) = step.get::<TaskRecord>(key)? {
-            tasks.push((key.clone(), task));
+        let Some(task) = step.get::<TaskRecord>(key)? else {
+            continue;
+        };
+
+        if let Some(tag) = find_pause(step, &task)? {
+            set_aside(step, &tag, key, task)?;
+            sweep_later(step, &tag)?;
+            choice.is_partial = true;
+        } else {
+            choice.tasks.push((key.clone(), task));
         }
     }
-    Ok(tasks)
+    Ok(choice)
 }
 
 /// The best ready tasks. The first few have been checked for files that others are working on.

@@ -3,7 +3,8 @@
 
 use super::claimed::{changed_reply, end_claim, require_claim_by};
 use super::dependency::finish_task;
-use super::dispatch::{claim_best, enqueue};
+use super::dispatch::claim_best;
+use super::placement::enqueue;
 use super::retry::{delay_task, record_failure};
 use crate::error::{Noun, Refusal};
 use crate::machine::audit;

@@ -4,7 +4,8 @@
 //! done, and is unblocked when that reaches zero.
 
 use super::claimed::end_claim;
-use super::dispatch::enqueue;
+use super::group;
+use super::placement::enqueue;
 use crate::engine::LEADER;
 use crate::error::Noun;
 use crate::limits;
@@ -158,7 +159,18 @@ pub(super) fn finish_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, 
     task.completed_at = Some(step.wall);
     step.work.cue_origin(task.key.as_deref());
 
+    let member = group::find_membership(step, &task)?;
+    if let Some(member) = &member {
+        // Finished tasks are listed in the order in which they were created.
+        task.seq = member.seq;
+    }
+
     step.put(key, &task)?;
-    // This reads the stored task, so it has to come after the write.
-    update_dependents(step, key)
+    // This reads the stored task, so it has to come after the write. It also comes before the group moves on, because a
+    // dependent may be next in that group.
+    update_dependents(step, key)?;
+    match &member {
+        Some(member) => group::free_place(step, key, member),
+        None => Ok(()),
+    }
 }

@@ -9,16 +9,16 @@
 //! claim in the same step ([`make_ready`]), and a new claim takes the best ready task before it waits. If one step
 //! can't check all the waiting claims, the task saves its position and becomes due immediately ([`hand_over_task`]).
 
-use super::choice::{choose_tasks, has_capability};
+use super::choice::{Choice, choose_tasks, has_capability};
 use super::claimed::{end_claim, holder_name, require_status};
-use crate::engine::LEADER;
+use super::paused::{find_pause, set_aside};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, RequestNo, Ticket};
 use crate::machine::step::{SessionActor, Step, StepResult};
 use crate::op::{Answer, decode};
 use crate::record::{TaskRecord, TaskTicketRecord};
 use crate::table::{Range, split_words};
-use crate::task::{Claim, ClaimRef, ClaimTask, ConfirmTask, NextTasks, TaskStatus, WithdrawTask, Withdrawn};
+use crate::task::{Claim, ClaimRef, ClaimTask, ConfirmTask, Hold, NextTasks, TaskStatus, WithdrawTask, Withdrawn};
 use crate::time::NEVER;
 
 /// Waiting claims take turns checking for due items, this many milliseconds apart. The more claims are waiting, the
@@ -45,6 +45,7 @@ fn claim_by_id(step: &mut Step<'_>, actor: &SessionActor, id: &str, request: &Cl
         }
         .into());
     }
+    require_not_held(step, &key, &task)?;
     require_status(&key, task.status, TaskStatus::Pending)?;
 
     let capabilities = actor.capabilities();
@@ -58,10 +59,27 @@ fn claim_by_id(step: &mut Step<'_>, actor: &SessionActor, id: &str, request: &Cl
     assign_to_actor(step, actor, key, task, request.lease, request.fallback).map(Claim::Claimed)
 }
 
+fn require_not_held(step: &mut Step<'_>, key: &str, task: &TaskRecord) -> StepResult<()> {
+    let hold = match task.status {
+        TaskStatus::Pending => find_pause(step, task)?.map(|_| Hold::Pause),
+        _ => task.facts().hold(),
+    };
+    let Some(hold) = hold else { return Ok(()) };
+
+    Err(Refusal::WrongState {
+        noun: Noun::Task,
+        id: key.to_owned(),
+        actual: hold.note().to_owned(),
+        expected: TaskStatus::Pending.word().to_owned(),
+    }
+    .into())
+}
+
 /// Claims the best matching task, or else waits for one.
 fn claim_next(step: &mut Step<'_>, actor: SessionActor, request: ClaimTask) -> StepResult<Claim> {
     let capabilities = actor.capabilities();
-    if let Some((key, task)) = choose_tasks(step, &actor, &request.tags, &capabilities, 1)?.pop() {
+    let Choice { mut tasks, is_partial } = choose_tasks(step, &actor, &request.tags, &capabilities, 1)?;
+    if let Some((key, task)) = tasks.pop() {
         return assign_to_actor(step, &actor, key, task, request.lease, request.fallback).map(Claim::Claimed);
     }
 
@@ -72,6 +90,11 @@ fn claim_next(step: &mut Step<'_>, actor: SessionActor, request: ClaimTask) -> S
     }
 
     let ticket = Ticket::of(&step.call.client, step.call.request);
+    // It mustn't wait while a matching task may be ready. A client asks again if its ticket lapses early.
+    if is_partial {
+        return Ok(Claim::Lapsed { ticket });
+    }
+
     let waiter = TaskTicketRecord {
         seq: step.next_seq(),
         session: actor.id,
@@ -96,7 +119,7 @@ fn claim_next(step: &mut Step<'_>, actor: SessionActor, request: ClaimTask) -> S
 pub(super) fn claim_best(step: &mut Step<'_>, actor: &SessionActor, filter: &NextTasks) -> StepResult<Vec<ClaimRef>> {
     let tasks = match choose_tasks(step, actor, &filter.tags, &actor.capabilities(), filter.most) {
         Err(error) if error.is_too_complex() => Vec::new(),
-        result => result?,
+        result => result?.tasks,
     };
 
     tasks
@@ -179,7 +202,8 @@ fn store_claim(
 }
 
 /// Makes a task ready. It goes straight to the longest-waiting matching claim, or else waits in its queues.
-pub(super) fn make_ready(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<()> {
+/// Returns `Pending` either way, or `Blocked` if it's paused.
+pub(super) fn make_ready(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<TaskStatus> {
     task.status = TaskStatus::Pending;
     task.search = None;
     hand_over_task(step, key, task)
@@ -213,12 +237,18 @@ impl Partition {
 }
 
 /// Hands over a pending task, resuming where an earlier step stopped.
-pub(super) fn hand_over_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<()> {
+pub(super) fn hand_over_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<TaskStatus> {
+    if let Some(tag) = find_pause(step, &task)? {
+        set_aside(step, &tag, key, task)?;
+        return Ok(TaskStatus::Blocked);
+    }
+
     let from = task.search.take().unwrap_or_default();
     if step.state.counts.task_waiters > 0 {
         task.search = offer_to_oldest_waiter(step, key, &mut task, from)?;
     }
-    step.put(key, &task)
+    step.put(key, &task)?;
+    Ok(TaskStatus::Pending)
 }
 
 /// Offers a task to the longest-waiting matching claim. Returns where to resume if the step can't check them all.
@@ -386,7 +416,12 @@ pub(in crate::machine) fn confirm(step: &mut Step<'_>, request: ConfirmTask) -> 
         (key.clone(), task)
     } else {
         // The offered task went elsewhere, and tasks that became ready in the meantime weren't offered to this claim.
-        let Some((key, mut task)) = choose_tasks(step, &actor, &waiter.tags, &waiter.capabilities, 1)?.pop() else {
+        let Choice { mut tasks, is_partial } = choose_tasks(step, &actor, &waiter.tags, &waiter.capabilities, 1)?;
+        if is_partial {
+            remove_waiter(step, ticket.as_str())?;
+            return Ok(Claim::Lapsed { ticket });
+        }
+        let Some((key, mut task)) = tasks.pop() else {
             waiter.offered = None;
             waiter.away = None;
             step.put(ticket.as_str(), &waiter)?;
@@ -481,34 +516,4 @@ pub(super) fn notify_claim(step: &mut Step<'_>, ticket: Option<Ticket>, is_offer
     }
     step.wake(ticket.as_str());
     Ok(())
-}
-
-/// Stores a task as blocked if it's waiting for dependencies, as scheduled if it's waiting for its start time or
-/// backoff, and otherwise as ready.
-pub(in crate::machine) fn enqueue(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<TaskStatus> {
-    let start_at = task.not_before.filter(|at| *at > step.wall);
-
-    // A backoff is dropped once it has ended, or if the task has to wait for its start time anyway.
-    if start_at.is_some() || task.retry_at.is_some_and(|at| at <= step.now) {
-        task.retry_at = None;
-    }
-
-    if task.waits_for.is_some() {
-        task.status = TaskStatus::Blocked;
-    } else if start_at.is_some() || task.retry_at.is_some() {
-        task.status = TaskStatus::Scheduled;
-
-        // The leader is asleep until the next deadline that it knew about.
-        let is_sooner = start_at.is_some_and(|at| at < step.state.next_calendar)
-            || task.retry_at.is_some_and(|at| at < step.state.next_due);
-        if is_sooner {
-            step.wake(LEADER);
-        }
-    } else {
-        make_ready(step, key, task)?;
-        return Ok(TaskStatus::Pending);
-    }
-
-    step.put(key, &task)?;
-    Ok(task.status)
 }

@@ -2,9 +2,12 @@
 
 use super::claimed::changed_reply;
 use super::dispatch::make_ready;
+use super::group::find_membership;
+use super::placement::{enqueue, leave_line};
 use crate::error::{Noun, Refusal};
 use crate::machine::step::{Step, StepResult};
 use crate::record::TaskRecord;
+use crate::task::facts::flow::set_group_tag;
 use crate::task::{EditTask, TaskChanged, TaskStatus, UpdateTask};
 
 pub(in crate::machine) fn edit(step: &mut Step<'_>, request: EditTask) -> StepResult<TaskChanged> {
@@ -53,14 +56,22 @@ fn replace_description(step: &mut Step<'_>, task: &mut TaskRecord, name: Option<
     task.text = name;
 }
 
-fn put_edited(step: &mut Step<'_>, key: String, task: TaskRecord) -> StepResult<TaskChanged> {
-    let status = task.status;
+fn put_edited(step: &mut Step<'_>, key: String, mut task: TaskRecord) -> StepResult<TaskChanged> {
+    // The stored task still has the tags and the priority that lead to its group and its position in a line.
+    let mut stored = step.get::<TaskRecord>(&key)?.unwrap_or_default();
+    if let Some(member) = find_membership(step, &stored)? {
+        set_group_tag(&mut task.tags, &member.group);
+    }
 
-    // With new tags, a pending task may match a waiting claim.
-    if status == TaskStatus::Pending {
-        make_ready(step, &key, task)?;
+    let status = if leave_line(step, &key, &mut stored)? {
+        task.note = None;
+        enqueue(step, &key, task)?
+    } else if task.status == TaskStatus::Pending {
+        // With new tags, it may match a waiting claim.
+        make_ready(step, &key, task)?
     } else {
         step.put(&key, &task)?;
-    }
+        task.status
+    };
     Ok(changed_reply(key, status))
 }

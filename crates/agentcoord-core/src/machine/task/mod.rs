@@ -1,6 +1,7 @@
 //! The rules for the task queue, covering a task's whole lifecycle. [`dispatch`] matches tasks with claims, [`choice`]
 //! picks the tasks that a claim takes, [`assign`] lets people reassign tasks, [`completion`] completes or fails them,
-//! [`retry`] handles lost attempts, and [`dependency`] handles tasks that wait for others.
+//! [`retry`] handles lost attempts, and [`dependency`] handles tasks that wait for others. [`placement`] decides
+//! where a task waits, which is in a [`line`](mod@line) if its [`group`] is full or it has been [`paused`].
 
 mod assign;
 mod choice;
@@ -9,7 +10,12 @@ mod completion;
 mod dependency;
 mod dispatch;
 mod edit;
+mod group;
 mod keys;
+mod line;
+mod paused;
+mod pausing;
+mod placement;
 mod retry;
 
 pub(super) use assign::assign;
@@ -18,10 +24,13 @@ pub(super) use claimed::{end_claim, require_claim, wrong_state};
 pub(super) use completion::{complete, fail, turn};
 use dependency::finish_task;
 pub(super) use dependency::update_dependents;
-pub(super) use dispatch::{claim, confirm, enqueue, remove_waiter, time_out_waiter, withdraw};
+pub(super) use dispatch::{claim, confirm, remove_waiter, time_out_waiter, withdraw};
 use dispatch::{hand_over_task, make_ready, notify_claim, suspend_waiter};
 pub(super) use edit::{edit, update};
 pub(super) use keys::{expire_key, release_key};
+pub(super) use pausing::{pause, resume, sweep, sweep_tag};
+pub(super) use placement::enqueue;
+use placement::leave_line;
 pub(super) use retry::{delay_task, handle_crash, redrive, requeue};
 
 use crate::error::Noun;
@@ -32,20 +41,25 @@ use crate::machine::step::{Step, StepResult};
 use crate::machine::work::Cue;
 use crate::record::TaskRecord;
 use crate::task::{
-    CancelTask, CreateTasks, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ReleaseTask,
-    SettleTask, SnoozeTask, StartTask, TaskChanged, TaskStatus, WakeTask,
+    CancelTask, CreateTaskBatch, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ReleaseTask,
+    SettleTask, SnoozeTask, StartTask, TaskChanged, TaskOptions, TaskStatus, WakeTask,
 };
 
-pub(super) fn create(step: &mut Step<'_>, request: CreateTasks) -> StepResult<Created> {
+pub(super) fn create(step: &mut Step<'_>, request: CreateTaskBatch) -> StepResult<Created> {
     let created_by = step.require_principal()?;
     let mut items = Vec::with_capacity(request.tasks.len());
-    for task in request.tasks {
-        items.push(create_task(step, task, &created_by)?);
+    for (index, task) in request.tasks.into_iter().enumerate() {
+        items.push(create_task(step, task, request.options.get(index), &created_by)?);
     }
     Ok(Created { items })
 }
 
-fn create_task(step: &mut Step<'_>, new: NewTask, created_by: &str) -> StepResult<CreatedTask> {
+fn create_task(
+    step: &mut Step<'_>,
+    new: NewTask,
+    options: Option<&TaskOptions>,
+    created_by: &str,
+) -> StepResult<CreatedTask> {
     let idempotency_key = new.key.as_deref().map(|key| KeyKind::TaskKey.key(key));
     if let Some(existing) = keys::find_by_key(step, &new)? {
         return Ok(CreatedTask {
@@ -55,13 +69,18 @@ fn create_task(step: &mut Step<'_>, new: NewTask, created_by: &str) -> StepResul
     }
 
     let digest = new.digest.clone();
-    let key = insert(step, new, created_by)?;
+    let key = insert(step, new, options, created_by)?;
     step.put_key_record(idempotency_key, key.clone(), digest, limits::KEY_TTL)?;
     Ok(CreatedTask { key, duplicate: false })
 }
 
 /// Stores a new task, whether or not its idempotency key has been used before. Returns its short ID.
-pub(super) fn insert(step: &mut Step<'_>, new: NewTask, created_by: &str) -> StepResult<String> {
+pub(super) fn insert(
+    step: &mut Step<'_>,
+    new: NewTask,
+    options: Option<&TaskOptions>,
+    created_by: &str,
+) -> StepResult<String> {
     let key = step.allocate_key::<TaskRecord>(&new.id, |record| &record.id)?;
     let depends_on = new.depends_on.clone();
     let mut task = TaskRecord {
@@ -70,6 +89,10 @@ pub(super) fn insert(step: &mut Step<'_>, new: NewTask, created_by: &str) -> Ste
         created_at: step.wall,
         ..new.into()
     };
+
+    if let Some(options) = options {
+        group::enroll(step, &task, options)?;
+    }
 
     // Link before storing the task, so that it can't depend on itself and dependencies never form a cycle.
     dependency::link_dependencies(step, &key, &mut task, &depends_on)?;
@@ -128,6 +151,7 @@ pub(super) fn settle(step: &mut Step<'_>, request: SettleTask) -> StepResult<Tas
         return Err(wrong_state(&key, task.status, "blocked, scheduled or pending"));
     }
 
+    leave_line(step, &key, &mut task)?;
     task.note = request.note.or(task.note);
     finish_task(step, &key, task, TaskStatus::Completed)?;
     step.work.cue(Cue::Abandoned, &key);
@@ -167,6 +191,7 @@ pub(super) fn cancel(step: &mut Step<'_>, request: CancelTask) -> StepResult<Tas
 }
 
 pub(super) fn cancel_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, reason: String) -> StepResult<()> {
+    leave_line(step, key, &mut task)?;
     task.error = Some(reason);
 
     // Finishing the task clears both.
@@ -183,8 +208,8 @@ pub(super) fn release(step: &mut Step<'_>, request: ReleaseTask) -> StepResult<T
 
     // A worker that gives a task back hasn't failed, so the attempt doesn't count.
     task.attempt = task.attempt.saturating_sub(1);
-    make_ready(step, &key, task)?;
-    Ok(changed_reply(key, TaskStatus::Pending))
+    let status = make_ready(step, &key, task)?;
+    Ok(changed_reply(key, status))
 }
 
 /// Leaves the task in the same state as a backoff does, which earlier releases already understand.
@@ -209,7 +234,7 @@ pub(super) fn handle_due(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     };
 
     if task.search.is_some() {
-        return hand_over_task(step, key, task);
+        return hand_over_task(step, key, task).map(drop);
     }
     if task.status == TaskStatus::Scheduled {
         return enqueue(step, key, task).map(drop);

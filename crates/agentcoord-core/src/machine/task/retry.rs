@@ -2,7 +2,8 @@
 
 use super::claimed::{changed_reply, end_claim, wrong_state};
 use super::dependency::{drop_deleted_dependencies, finish_task, update_dependents};
-use super::dispatch::{enqueue, make_ready};
+use super::dispatch::make_ready;
+use super::placement::enqueue;
 use crate::error::Noun;
 use crate::limits;
 use crate::machine::step::{Step, StepResult};
@@ -70,7 +71,7 @@ pub(in crate::machine) fn handle_crash(step: &mut Step<'_>, key: &str, reason: &
     // Otherwise, a task that kills its workers would pass from one to the next forever.
     if task.offer.is_some() || task.crashes < limits::MAX_CRASHES {
         end_claim(step, key, &mut task)?;
-        return make_ready(step, key, task);
+        return make_ready(step, key, task).map(drop);
     }
 
     task.error = Some(format!("lost {} workers", task.crashes));

@@ -25,8 +25,8 @@ use crate::record::TaskRecord;
 use crate::task::{Created, CreatedTask, TaskChanged};
 use crate::time::NEVER;
 use crate::workflow::{
-    AskApproval, CallLogRecord, Origin, RETRY_KIND, RedoStep, RestartTask, SpawnSubtasks, StepKind, StepRecord,
-    step_key, steps_of,
+    AskApproval, CallLogRecord, Origin, RETRY_KIND, RedoStep, RestartTask, SpawnBatch, StepKind, StepRecord, step_key,
+    steps_of,
 };
 
 pub(super) fn ask(step: &mut Step<'_>, request: AskApproval) -> StepResult<ApprovalRef> {
@@ -53,7 +53,11 @@ pub(super) fn ask(step: &mut Step<'_>, request: AskApproval) -> StepResult<Appro
     Ok(reply)
 }
 
-pub(super) fn spawn(step: &mut Step<'_>, request: SpawnSubtasks) -> StepResult<Created> {
+pub(super) fn spawn(step: &mut Step<'_>, request: SpawnBatch) -> StepResult<Created> {
+    let SpawnBatch {
+        spawn: request,
+        options,
+    } = request;
     let (key, task) = task::require_claim(step, &request.key, request.token)?;
     let created_by = step.require_principal()?;
     let origin = Some(
@@ -86,9 +90,9 @@ pub(super) fn spawn(step: &mut Step<'_>, request: SpawnSubtasks) -> StepResult<C
     }
 
     let mut items = Vec::with_capacity(request.tasks.len());
-    for mut new in request.tasks {
+    for (index, mut new) in request.tasks.into_iter().enumerate() {
         new.key.clone_from(&origin);
-        let key = task::insert(step, new, &created_by)?;
+        let key = task::insert(step, new, options.get(index), &created_by)?;
         record.targets += &format!("{key},");
         items.push(CreatedTask { key, duplicate: false });
     }

@@ -8,6 +8,7 @@
 //! agrees.
 
 pub mod dropped;
+pub(crate) mod flow;
 pub mod import;
 pub mod landing;
 mod origin;
@@ -16,6 +17,7 @@ pub mod run;
 mod tests;
 mod wait;
 
+pub use self::flow::Hold;
 pub use self::origin::Origin;
 pub use self::wait::{StepWait, WaitCause};
 use super::record::TaskRecord;

@@ -19,6 +19,7 @@ fn list_facts(task: &TaskRecord) -> String {
     let all = [
         ("subtask", facts.origin().is_some()),
         ("wait", facts.wait().is_some()),
+        ("group", facts.group().is_some()),
         ("landing", facts.is_landing()),
         ("run", facts.is_part_of_run()),
         ("follow-up", facts.is_follow_up()),
@@ -42,6 +43,8 @@ fn only_a_teams_titles_and_tags_count() {
         ("Calls", "item:13decfa3 onto:main waits-for:0badcafe", "run awaits"),
         ("Dropped: calls", "item:13decfa3", "run dropped"),
         ("Dropped: calls", "item:13decfa3 onto:team/plan", "run"),
+        ("Calls", "in-group:acme", "group"),
+        ("Calls", "group:admins", ""),
         ("Dropped: calls", "", ""),
         ("Dropped: calls", "item:42", ""),
         ("Calls", "item:42 onto:main", ""),

@@ -145,7 +145,9 @@ impl RunFacts {
             None => return Fate::Lost,
         };
 
-        if task.status == TaskStatus::Blocked || is_waiting_for_others(task, queue.values()) {
+        if (task.status == TaskStatus::Blocked && task.facts().hold().is_none())
+            || is_waiting_for_others(task, queue.values())
+        {
             return Fate::Blocked;
         }
         match self.open_questions.get(&entry.mark) {

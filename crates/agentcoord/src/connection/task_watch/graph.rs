@@ -106,7 +106,9 @@ impl Graph {
             let mut blocked = Vec::new();
             for (key, record) in keys.into_iter().zip(records) {
                 match record {
-                    Some(record) if record.status == TaskStatus::Blocked => blocked.push(key),
+                    Some(record) if record.status == TaskStatus::Blocked && record.facts().hold().is_none() => {
+                        blocked.push(key);
+                    }
                     Some(record) if !record.status.is_final() => {}
                     record => self.end(&key, record.map(Arc::new)),
                 }

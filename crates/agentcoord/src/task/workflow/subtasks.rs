@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use agentcoord_core::op::Verb;
 use agentcoord_core::task::WaitCause;
-use agentcoord_core::task::{CreateTasks, NewTask};
+use agentcoord_core::task::{CreateTaskBatch, TaskSpec};
 use agentcoord_core::time::Deadline;
-use agentcoord_core::workflow::{SaveStep, SavedStep, SpawnSubtasks, StepKind};
+use agentcoord_core::workflow::{SaveStep, SavedStep, SpawnBatch, SpawnSubtasks, StepKind};
 use agentcoord_core::{Error, Noun, Result, boxed, json, limits};
 use futures_util::future::BoxFuture;
 
@@ -49,11 +49,12 @@ impl Task {
     /// ```
     ///
     /// # Errors
-    /// `Fatal` if a subtask is invalid or has an idempotency key. Otherwise, the same as [`Task::sleep`].
+    /// `Fatal` if a subtask is invalid, has an idempotency key, or would wait for this task or one above it to leave a
+    /// [group](crate::NewTask::group). Otherwise, the same as [`Task::sleep`].
     pub fn subtasks(
         &self,
         name: impl Into<String>,
-        tasks: impl IntoIterator<Item = impl Into<NewTask>>,
+        tasks: impl IntoIterator<Item = impl Into<TaskSpec>>,
     ) -> SubtasksBuilder<'_> {
         SubtasksBuilder {
             task: self,
@@ -69,7 +70,7 @@ impl Task {
     pub async fn run_subtasks(
         &self,
         call: &Call,
-        tasks: Vec<NewTask>,
+        tasks: Vec<TaskSpec>,
         timeout: Duration,
     ) -> Result<Vec<TaskOutcome>, WorkflowError> {
         let outcomes = self.within_session(self.fan_out_once(call, tasks, timeout));
@@ -88,7 +89,7 @@ impl Task {
     }
 
     /// Records a new list of subtasks, or compares it with the one that the subtasks were created from.
-    async fn check_list(&self, call: &Call, tasks: &[NewTask]) -> Result<(), WorkflowError> {
+    async fn check_list(&self, call: &Call, tasks: &[TaskSpec]) -> Result<(), WorkflowError> {
         let digest = digest_list(tasks);
         let saved = self.find_saved(call).await?;
         let Some(saved) = saved.filter(|saved| saved.value.is_some() || !saved.targets.is_empty()) else {
@@ -112,7 +113,7 @@ impl Task {
     async fn fan_out_once(
         &self,
         call: &Call,
-        tasks: Vec<NewTask>,
+        tasks: Vec<TaskSpec>,
         timeout: Duration,
     ) -> Result<Vec<TaskOutcome>, WorkflowError> {
         self.check_list(call, &tasks).await?;
@@ -154,7 +155,7 @@ impl Task {
         &'a self,
         call: &'a Call,
         saved: Option<&'a SavedStep>,
-        tasks: Vec<NewTask>,
+        tasks: Vec<TaskSpec>,
         timeout: Duration,
     ) -> Result<(Vec<String>, Deadline), WorkflowError> {
         let client = self.creating_client();
@@ -165,6 +166,7 @@ impl Task {
         let batches = if count(keys.len()) == total {
             Vec::new()
         } else if count(tasks.len()) == total {
+            self.refuse_group_deadlock(&tasks).await?;
             self.plan_batches(call, skip_created(tasks, &keys))?
         } else {
             return Err(call.fail_task(format!(
@@ -202,25 +204,50 @@ impl Task {
         self.run().history().record_saved(call.name());
 
         for mut batch in batches {
-            batch.after = keys.last().cloned();
+            batch.spawn.after = keys.last().cloned();
             let created = client.run(batch).await?;
             keys.extend(created.items.into_iter().map(|task| task.key));
         }
         Ok((keys, until))
     }
 
+    /// Refuses a subtask that would need the only place in a group, while a task that's waiting for it has that place.
+    #[boxed]
+    async fn refuse_group_deadlock(&self, tasks: &[TaskSpec]) -> Result<()> {
+        if tasks.iter().all(|spec| spec.options.group.is_none()) {
+            return Ok(());
+        }
+
+        let store = self.patient_client().store().await?;
+        let mut next = Some(self.key());
+        while let Some(key) = next
+            && let Some(ancestor) = store.task_records(std::slice::from_ref(&key)).await?.pop().flatten()
+        {
+            if let Some(member) = store.membership(&ancestor).await?
+                && tasks.iter().any(|TaskSpec { options, .. }| {
+                    let has_one_place = member.is_ordered() || options.group_limit.unwrap_or(1) == 1;
+                    options.group.as_ref() == Some(&member.group) && has_one_place
+                })
+            {
+                let allowed = format!(
+                    "another group, such as `{}/parts`, or a limit above 1 for both tasks; task {key} is in this group \
+                     and waits for the subtask, so they would deadlock",
+                    member.group
+                );
+                return Err(Error::invalid("group", member.group, allowed));
+            }
+            next = ancestor.facts().origin().map(|origin| origin.task.to_owned());
+        }
+        Ok(())
+    }
+
     /// Splits new subtasks into requests, and checks all of them before any is sent.
-    fn plan_batches(&self, call: &Call, mut tasks: Vec<NewTask>) -> Result<Vec<SpawnSubtasks>> {
+    fn plan_batches(&self, call: &Call, mut tasks: Vec<TaskSpec>) -> Result<Vec<SpawnBatch>> {
         self.client.resolve_touches(&mut tasks)?;
 
         let mut batches = Vec::new();
-        let mut rest = CreateTasks::new(tasks).tasks.into_iter();
-        while !rest.as_slice().is_empty() {
-            let size = CreateTasks::chunk(rest.as_slice().iter());
-            let batch = SpawnSubtasks {
-                tasks: rest.by_ref().take(size).collect(),
-                ..self.spawn_request(call)
-            };
+        for tasks in CreateTaskBatch::split(tasks) {
+            let batch = SpawnBatch::new(self.spawn_request(call), tasks);
             batch.validate()?;
             batches.push(batch);
         }
@@ -254,8 +281,8 @@ impl Task {
 }
 
 /// Identifies the work in a list of subtasks. A deploy may change how they're scheduled.
-fn digest_list(tasks: &[NewTask]) -> String {
-    let parts = tasks.iter().flat_map(|task| {
+fn digest_list(tasks: &[TaskSpec]) -> String {
+    let parts = tasks.iter().flat_map(|TaskSpec { task, .. }| {
         // The keys of a hash map come in a different order each time.
         let payload = task.payload.as_deref().unwrap_or_default();
         let payload = match serde_json::from_str::<serde_json::Value>(payload) {
@@ -281,11 +308,11 @@ fn count(subtasks: usize) -> u32 {
 
 /// Returns the tasks that an interrupted run didn't get to create. This run has given all the tasks new IDs, so a
 /// dependency on an earlier one is pointed at the subtask that exists.
-fn skip_created(mut tasks: Vec<NewTask>, created: &[String]) -> Vec<NewTask> {
+fn skip_created(mut tasks: Vec<TaskSpec>, created: &[String]) -> Vec<TaskSpec> {
     let mut rest = tasks.split_off(created.len());
-    let existing: HashMap<&str, &String> = tasks.iter().map(|task| task.id.as_str()).zip(created).collect();
+    let existing: HashMap<&str, &String> = tasks.iter().map(|spec| spec.task.id.as_str()).zip(created).collect();
 
-    for dependency in rest.iter_mut().flat_map(|task| &mut task.depends_on) {
+    for dependency in rest.iter_mut().flat_map(|spec| &mut spec.task.depends_on) {
         if let Some(key) = existing.get(dependency.as_str()) {
             dependency.clone_from(key);
         }
@@ -328,7 +355,7 @@ fn encode_incomplete(outcomes: &mut [TaskOutcome]) -> Result<String> {
 pub struct SubtasksBuilder<'a> {
     task: &'a Task,
     name: String,
-    tasks: Vec<NewTask>,
+    tasks: Vec<TaskSpec>,
     timeout: Duration,
 }
 
@@ -365,7 +392,7 @@ impl<'a> IntoFuture for SubtasksBuilder<'a> {
 
 #[cfg(test)]
 mod tests {
-    use agentcoord_core::task::TaskStatus;
+    use agentcoord_core::task::{NewTask, TaskStatus};
 
     use super::*;
 
@@ -393,8 +420,8 @@ mod tests {
         let first = NewTask::titled("first");
         let second = NewTask::titled("second").depends_on(first.id.as_str());
 
-        let rest = skip_created(vec![first, second], &["0c1ee795".to_owned()]);
+        let rest = skip_created(vec![first.into(), second.into()], &["0c1ee795".to_owned()]);
         assert_eq!(rest.len(), 1);
-        assert_eq!(rest[0].depends_on, ["0c1ee795"]);
+        assert_eq!(rest[0].task.depends_on, ["0c1ee795"]);
     }
 }

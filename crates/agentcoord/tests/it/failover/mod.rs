@@ -1,6 +1,7 @@
 //! Redis fails and recovers while agents are working.
 
 mod copies;
+mod groups;
 mod guards;
 pub(crate) mod hosts;
 mod lost_writes;

@@ -14,6 +14,7 @@ on_both_backends!(
     retry_repeats_only_the_failed_subtasks,
     outcomes_stay_as_they_were_at_the_timeout,
     interrupted_fan_out_is_finished_and_can_be_cancelled,
+    subtask_that_would_deadlock_on_an_ancestors_group_is_refused,
 );
 
 async fn retry_repeats_only_the_failed_subtasks(env: &TestEnv) {
@@ -115,4 +116,33 @@ async fn interrupted_fan_out_is_finished_and_can_be_cancelled(env: &TestEnv) {
 
     agent.cancel_task(&id, None).await.unwrap();
     assert_eq!(counts().await.cancelled, 251);
+}
+
+async fn subtask_that_would_deadlock_on_an_ancestors_group_is_refused(env: &TestEnv) {
+    async fn handle(task: Arc<Task>) -> Result<(), Failure> {
+        let subtask = match task.title() {
+            "job" => NewTask::titled("part").into(),
+            "part" => NewTask::titled("leaf").group("acme").group_limit(2),
+            _ => return Ok(()),
+        };
+        Ok(task.subtasks("parts", [subtask]).await?[0].result()?)
+    }
+
+    let agent = env.session("worker").await.unwrap();
+    let job = || NewTask::titled("job").max_attempts(1).group("acme");
+
+    // With a higher limit, waiting parents make way, even if they had every place.
+    agent
+        .create_task_specs(vec![job().group_limit(2), job().group_limit(2)])
+        .await
+        .unwrap();
+    assert_eq!(agent.worker([]).until_empty().run(handle).await.unwrap().completed, 6);
+
+    let id = agent.create_task(job()).await.unwrap().key;
+    agent.worker([]).until_empty().run(handle).await.unwrap();
+    let error = agent.task(&id).await.unwrap().task.record.error.unwrap();
+    assert!(
+        error.contains("`acme/parts`") && error.contains(&format!("task {id} is in this group")),
+        "{error}"
+    );
 }

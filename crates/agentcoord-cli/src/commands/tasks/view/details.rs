@@ -10,11 +10,14 @@ use serde::Deserialize;
 use super::{DependencyView, FailedAttemptView, TaskView};
 use crate::commands::tasks::outcome_view::print_outcomes;
 use crate::output::origin::OriginView;
-use crate::output::text::join_nonempty;
+use crate::output::pause::describe_pauses;
+use crate::output::text::{brief_list, join_nonempty};
 use crate::output::{Grid, Label, Page, Stamp, Tone, ago};
 
 /// The maximum number of dependencies or failed attempts to print.
 const MAX_LISTED_ROWS: usize = 20;
+/// The maximum number of tasks to name that are ahead of this one in its group.
+const MAX_LISTED_AHEAD: usize = 3;
 
 /// Who a task is printed for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,6 +88,7 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         None => (Label::Plain("waits for"), describe_wait(task)),
     };
 
+    let pauses = describe_pauses(&task.held_by.pauses);
     let workflow = task.workflow.as_ref();
     page.fields([
         (Label::Id("id"), Some(task.id.clone())),
@@ -93,10 +97,12 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         (Label::Status("status"), unless_claimant(task.word.to_owned())),
         (Label::Plain("priority"), unless_claimant(task.priority.to_string())),
         (Label::Plain("tags"), join_nonempty(&task.tags)),
+        (Label::Plain("group"), describe_group(task)),
         (Label::Plain("requires"), join_nonempty(&task.requires)),
         (Label::Plain("touches"), join_nonempty(&task.touches)),
         (Label::Task("subtask of"), task.parent.as_ref().map(OriginView::label)),
         waits_for,
+        (Label::Plain("paused"), (!pauses.is_empty()).then(|| pauses.join("; "))),
         (Label::Plain("not before"), not_before),
         (Label::Plain("next try"), retry_at.map(Stamp::ahead)),
         (Label::Plain("stranded"), stranded),
@@ -124,7 +130,22 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
     ]);
 }
 
+fn describe_group(task: &TaskView) -> Option<String> {
+    let name = task.group.clone()?;
+    Some(match task.held_by.group_limit {
+        Some(limit) => format!("{name} ({limit} at a time)"),
+        None => name,
+    })
+}
+
 fn describe_wait(task: &TaskView) -> Option<String> {
+    if let Some(turn) = task.describe_turn() {
+        return Some(match &task.held_by.behind[..] {
+            [] => turn,
+            ahead => format!("{turn}, behind {}", brief_list(ahead, MAX_LISTED_AHEAD)),
+        });
+    }
+
     match (task.waits_for, task.lost) {
         (0, _) => None,
         (1, 0) => Some("1 task".to_owned()),
@@ -151,7 +172,7 @@ fn describe_attempt(task: &TaskView) -> String {
 
 fn describe_progress(task: &TaskView) -> Option<String> {
     // A waiting task's note only repeats what it's waiting for.
-    if task.status.is_final() || task.wait.is_some() {
+    if task.status.is_final() || task.wait.is_some() || task.hold.is_some() {
         return None;
     }
     match (&task.note, task.percent) {

@@ -2,6 +2,7 @@
 
 pub(crate) mod claim;
 mod details;
+mod hold;
 mod one;
 mod values;
 mod wait;
@@ -11,11 +12,12 @@ use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
 use agentcoord::core::json::JsonText;
 use agentcoord::core::task::facts::dropped;
-use agentcoord::core::task::{Dependency, FailedAttemptRecord, Task, TaskDetail, TaskStatus};
+use agentcoord::core::task::{Dependency, FailedAttemptRecord, Hold, Task, TaskDetail, TaskStatus};
 use agentcoord::task_state::TaskState;
 use agentcoord_util::text::shorten_title;
 use serde::Serialize;
 
+pub(crate) use self::hold::HoldView;
 pub(crate) use self::one::OneTask;
 pub(crate) use self::wait::WaitView;
 pub(crate) use self::workflow::WorkflowView;
@@ -40,6 +42,13 @@ pub(crate) struct TaskView {
     is_part_of_run: bool,
     priority: u8,
     tags: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    group: Option<String>,
+    #[serde(skip)]
+    hold: Option<Hold>,
+    /// Only for `tasks show`.
+    #[serde(flatten)]
+    pub(super) held_by: HoldView,
     requires: Vec<String>,
     touches: Vec<String>,
     /// The number of the issue that the task was imported from.
@@ -167,11 +176,14 @@ impl From<Task> for TaskView {
             },
             is_part_of_run: task.facts().is_part_of_run(),
             parent: task.facts().origin().map(OriginView::from),
+            tags: task.facts().own_tags(),
+            group: task.facts().group().map(str::to_owned),
+            hold: task.facts().hold(),
+            held_by: HoldView::default(),
             id: key,
             title: task.title,
             status: task.status,
             priority: task.priority,
-            tags: task.tags,
             requires: task.requires,
             issue: task.issue.map(|issue| issue.number),
             touches: task.touches.iter().flatten().map(ToString::to_string).collect(),
@@ -249,6 +261,14 @@ impl TaskView {
         }
     }
 
+    /// Says what it's waiting for, if it's in a group's line.
+    fn describe_turn(&self) -> Option<String> {
+        match (&self.group, self.hold) {
+            (Some(group), Some(Hold::Group)) => Some(format!("its turn in {group}")),
+            _ => None,
+        }
+    }
+
     /// Returns the first line of its error, unless it has been running or waiting since.
     fn open_error(&self) -> Option<&str> {
         let is_open = matches!(self.state, TaskState::Failed | TaskState::Dead | TaskState::Scheduled);
@@ -284,6 +304,7 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
         // While an agent has the task, what matters is how long it's been working on it.
         let since = task.claimed_at.unwrap_or(task.created_at);
         let title = shorten_title(&task.title);
+        let wait = task.wait.as_ref().map(WaitView::describe);
         let cells = [
             task.id.clone(),
             task.describe_state(),
@@ -291,7 +312,7 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
             task.issue
                 .map_or_else(|| title.to_owned(), |number| format!("#{number} {title}")),
             task.open_error().unwrap_or_default().to_owned(),
-            task.wait.as_ref().map(WaitView::describe).unwrap_or_default(),
+            wait.or_else(|| task.describe_turn()).unwrap_or_default(),
             join_tags(&task.tags, task.is_part_of_run, is_for_terminal),
             task.claimed_by.clone().unwrap_or_default(),
             ago(since),

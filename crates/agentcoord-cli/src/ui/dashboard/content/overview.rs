@@ -15,6 +15,7 @@ use crate::error::CliError;
 use crate::output::grid::Row;
 use crate::output::inbox::Inbox;
 use crate::output::needs::{NeedView, show_command};
+use crate::output::pause::{MAX_LISTED_PAUSES, PauseView, resume_command};
 use crate::output::text::count;
 use crate::ui::dashboard::html::graph::render_progress;
 use crate::ui::dashboard::html::incidents::render_incidents;
@@ -55,6 +56,7 @@ impl ContentLoader<'_> {
         };
         let agents = self.load_overview_agents(params).await?;
         let expired = summarize_expired(&list_expired(&context.store().await?).await?);
+        let pauses = Vec::from_iter(context.store().await?.pauses().await?.into_iter().map(PauseView::from));
         let queue = MergeQueue::read(context, None, params).await?;
 
         Ok(Content {
@@ -62,6 +64,7 @@ impl ContentLoader<'_> {
             body: html! {
                 (inbox.body)
                 @if let Some(expired) = expired { p.bad { (escape_line(&expired)) } }
+                (render_pauses(&pauses))
                 (runs)
                 @if progress.total() > 0 {
                     h2 { a href=(View::Pane(Pane::Tasks).url()) { "Tasks" } }
@@ -180,6 +183,16 @@ fn render_waiting_tasks(tasks: &[Task]) -> Markup {
     let rows: Vec<&Row> = grid.rows().iter().collect();
 
     html! { div.waiting-tasks { (table::render_table(&grid, &rows)) } }
+}
+
+fn render_pauses(pauses: &[PauseView]) -> Markup {
+    let unlisted = pauses.len().saturating_sub(MAX_LISTED_PAUSES) as u64;
+    html! {
+        @for pause in pauses.iter().take(MAX_LISTED_PAUSES) {
+            p.warn { "Paused " (pause.describe()) br; "To continue: " code.inline { (resume_command(&pause.scope)) } }
+        }
+        @if unlisted > 0 { p.more { (count(unlisted, "other pause")) " not shown" } }
+    }
 }
 
 fn render_no_agents() -> Markup {

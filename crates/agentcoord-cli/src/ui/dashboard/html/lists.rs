@@ -11,13 +11,14 @@ use crate::output::grid::Row;
 pub(in crate::ui::dashboard) const AGENT_STATES: [&str; 6] = ["silent", "stuck", "waiting", "active", "busy", "idle"];
 
 /// The states of a task, in the order of their groups.
-const TASK_STATES: [TaskState; 10] = [
+const TASK_STATES: [TaskState; 11] = [
     TaskState::Failed,
     TaskState::Dead,
     TaskState::Waiting,
     TaskState::Active,
     TaskState::Landing,
     TaskState::Ready,
+    TaskState::Paused,
     TaskState::Blocked,
     TaskState::Scheduled,
     TaskState::Done,

@@ -1,0 +1,72 @@
+//! `tasks resume`.
+
+use agentcoord::TaskScope;
+use agentcoord::core::task::ResumeTasks;
+use agentcoord_caller::IfUnknown;
+use serde::Serialize;
+
+use crate::context::Context;
+use crate::error::CliError;
+use crate::operations::tasks::scope::ScopeArgs;
+use crate::output::pause::{PauseView, describe_pauses, resume_command};
+use crate::output::{Page, Render, Tone};
+
+/// Arguments for `tasks resume`.
+#[derive(Debug, clap::Args)]
+#[group(skip)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    scope: ScopeArgs,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct View {
+    #[serde(skip)]
+    scope: TaskScope,
+    /// Whether there was such a pause.
+    changed: bool,
+    /// The pauses that are still in effect.
+    pauses: Vec<PauseView>,
+}
+
+impl Render for View {
+    fn table(&self, page: &mut Page) {
+        if self.changed {
+            page.line(format!("resumed {}", self.scope));
+        } else {
+            page.line(format!("there was no pause for {}", self.scope));
+        }
+
+        for line in describe_pauses(&self.pauses) {
+            page.toned(Tone::Warn, format!("still paused: {line}"));
+        }
+        if let Some(PauseView { scope, .. }) = self.pauses.first() {
+            page.hint(&format!("To resume {scope}"), &resume_command(scope));
+        }
+    }
+
+    fn ids(&self) -> Vec<String> {
+        Vec::new()
+    }
+}
+
+/// Ends one pause, and lists any others.
+///
+/// # Errors
+/// `INVALID` for a bad name.
+pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+    let scope = TaskScope::from(args.scope);
+    let request = ResumeTasks::new(&scope)?;
+
+    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
+    let connection = context.connection().await?;
+    let resumed = connection.run(&actor, request).await?;
+    connection.finish_sweep(&scope, resumed).await?;
+
+    let pauses = context.store().await?.pauses().await?;
+    Ok(View {
+        scope,
+        changed: resumed.has_changed,
+        pauses: pauses.into_iter().map(PauseView::from).collect(),
+    })
+}

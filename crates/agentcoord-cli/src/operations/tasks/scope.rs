@@ -1,0 +1,31 @@
+//! Selects tasks by a tag or a group.
+
+use agentcoord::TaskScope;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct ScopeArgs {
+    /// Only the tasks with this tag
+    #[arg(long, value_name = "TAG", conflicts_with = "group")]
+    tag: Option<String>,
+    /// Only the tasks in this group
+    #[arg(long, value_name = "NAME")]
+    group: Option<String>,
+}
+
+impl From<ScopeArgs> for TaskScope {
+    fn from(args: ScopeArgs) -> Self {
+        match (args.tag, args.group) {
+            (Some(tag), _) => Self::Tag(tag),
+            (None, Some(group)) => Self::Group(group),
+            (None, None) => Self::All,
+        }
+    }
+}
+
+/// Returns the tags to filter by, for a command that takes either `--tag` or `--group`.
+pub(crate) fn select_tags(tags: Vec<String>, group: Option<String>) -> agentcoord::Result<Vec<String>> {
+    match group {
+        Some(name) => Ok(vec![TaskScope::Group(name).to_tag()?]),
+        None => Ok(tags),
+    }
+}

@@ -1,0 +1,71 @@
+//! How pauses appear in output.
+
+use agentcoord::{Pause, TaskScope};
+use agentcoord_system::quote::shell_quote;
+use agentcoord_util::escape::{escape_line, shorten_principal};
+use serde::Serialize;
+
+use super::{Stamp, ago};
+
+pub(crate) const MAX_LISTED_PAUSES: usize = 5;
+
+/// A pause. With neither a tag nor a group, it applies to every task.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct PauseView {
+    #[serde(skip)]
+    pub(crate) scope: TaskScope,
+    tag: Option<String>,
+    group: Option<String>,
+    by: String,
+    reason: Option<String>,
+    since: Stamp,
+}
+
+impl From<Pause> for PauseView {
+    fn from(pause: Pause) -> Self {
+        let (tag, group) = match pause.scope() {
+            TaskScope::Tag(tag) => (Some(tag), None),
+            TaskScope::Group(name) => (None, Some(name)),
+            _ => (None, None),
+        };
+        Self {
+            scope: pause.scope(),
+            tag,
+            group,
+            by: pause.by,
+            reason: pause.reason,
+            since: Stamp(pause.since),
+        }
+    }
+}
+
+impl PauseView {
+    /// Says what's paused, by whom and why, in words that follow "paused".
+    pub(crate) fn describe(&self) -> String {
+        let text = format!("{}, {} by {}", self.scope, ago(self.since), shorten_principal(&self.by));
+        match &self.reason {
+            Some(reason) => format!("{text}: {}", escape_line(reason)),
+            None => text,
+        }
+    }
+}
+
+/// Describes the first few pauses, with a line for each.
+pub(crate) fn describe_pauses(pauses: &[PauseView]) -> Vec<String> {
+    let mut lines: Vec<String> = pauses.iter().take(MAX_LISTED_PAUSES).map(PauseView::describe).collect();
+    if pauses.len() > lines.len() {
+        lines.push(format!(
+            "{} more   agentcoord status --json",
+            pauses.len() - lines.len()
+        ));
+    }
+    lines
+}
+
+pub(crate) fn resume_command(scope: &TaskScope) -> String {
+    match scope {
+        TaskScope::Tag(tag) => format!("agentcoord tasks resume --tag {}", shell_quote(tag)),
+        TaskScope::Group(name) => format!("agentcoord tasks resume --group {}", shell_quote(name)),
+        _ => "agentcoord tasks resume".to_owned(),
+    }
+}

@@ -1,0 +1,148 @@
+//! Groups. Only `limit` of a group's tasks have a *place* at once, which they need in order to be ready or running. The
+//! others wait in the group's line. When a place becomes free, the first of them joins the back of the queue.
+//!
+//! That one rule limits a group, keeps it in order, and makes groups take turns. Claims know nothing about it.
+
+use super::dispatch::make_ready;
+use super::line::{Line, sweep_later};
+use crate::key_table::KeyKind;
+use crate::limits;
+use crate::machine::step::{Step, StepResult};
+use crate::record::{KeyRecord, TaskRecord};
+use crate::table::pad;
+use crate::task::facts::flow::group_tag;
+use crate::task::{Group, Hold, Membership, TaskOptions, TaskStatus};
+use crate::time::NEVER;
+
+/// Records the group of a new task, if it has one.
+pub(super) fn enroll(step: &mut Step<'_>, task: &TaskRecord, options: &TaskOptions) -> StepResult<()> {
+    let Some(group) = options.group.clone() else {
+        return Ok(());
+    };
+    let member = Membership {
+        group,
+        limit: options.group_limit.unwrap_or(1),
+        seq: task.seq,
+    };
+    step.put_typed(task.id.as_str(), &member, NEVER)
+}
+
+pub(super) fn find_membership(step: &mut Step<'_>, task: &TaskRecord) -> StepResult<Option<Membership>> {
+    match task.facts().group() {
+        Some(_) => step.get_typed(task.id.as_str()),
+        None => Ok(None),
+    }
+}
+
+/// Makes a task ready if it has a place or can get one, and otherwise leaves it in line.
+pub(super) fn join(
+    step: &mut Step<'_>,
+    key: &str,
+    mut task: TaskRecord,
+    member: &Membership,
+) -> StepResult<TaskStatus> {
+    let mut group = step.get_typed::<Group>(&member.group)?.unwrap_or_default();
+    if group.admitted.iter().any(|admitted| admitted == key) {
+        return make_ready(step, key, task);
+    }
+
+    if member.seq > group.limit_seq {
+        group.limit = member.limit;
+        group.limit_seq = member.seq;
+    }
+    // A place that was never freed soon becomes the oldest, so one read is enough to notice it.
+    if let Some(oldest) = group.admitted.first()
+        && has_finished(step, oldest)?
+    {
+        free_finished_places(step, &mut group)?;
+    }
+
+    task.seq = member.seq;
+    Line::new(Hold::Group, &member.group).add(step, &rank(&task, member), key, task)?;
+    admit(step, &member.group, group)?;
+
+    match step.get::<TaskRecord>(key)?.map(|task| task.status) {
+        Some(TaskStatus::Blocked) => Ok(TaskStatus::Blocked),
+        _ => Ok(TaskStatus::Pending),
+    }
+}
+
+/// A line is sorted like the queue, except that priorities mustn't change the order of ordered tasks.
+fn rank(task: &TaskRecord, member: &Membership) -> String {
+    let priority = if member.is_ordered() {
+        limits::PRIORITY
+    } else {
+        task.priority
+    };
+    format!("{}{}", 5u8.saturating_sub(priority), pad(member.seq))
+}
+
+pub(super) fn leave_line(step: &mut Step<'_>, key: &str, task: &TaskRecord) -> StepResult<()> {
+    match find_membership(step, task)? {
+        Some(member) => Line::new(Hold::Group, &member.group).remove(step, &rank(task, &member), key),
+        None => Ok(()),
+    }
+}
+
+/// Passes a task's place on, if it has one.
+pub(super) fn free_place(step: &mut Step<'_>, key: &str, member: &Membership) -> StepResult<()> {
+    let mut group = step.get_typed::<Group>(&member.group)?.unwrap_or_default();
+    let Some(place) = group.admitted.iter().position(|admitted| admitted == key) else {
+        return Ok(());
+    };
+
+    group.admitted.remove(place);
+    admit(step, &member.group, group)
+}
+
+/// Fills every place that isn't really in use.
+pub(super) fn refill(step: &mut Step<'_>, name: &str) -> StepResult<()> {
+    let Some(mut group) = step.get_typed::<Group>(name)? else {
+        return Ok(());
+    };
+    free_finished_places(step, &mut group)?;
+    admit(step, name, group)
+}
+
+/// An earlier release doesn't free a task's place when it finishes the task.
+fn free_finished_places(step: &mut Step<'_>, group: &mut Group) -> StepResult<()> {
+    for key in std::mem::take(&mut group.admitted) {
+        if !has_finished(step, &key)? {
+            group.admitted.push(key);
+        }
+    }
+    Ok(())
+}
+
+fn has_finished(step: &mut Step<'_>, key: &str) -> StepResult<bool> {
+    Ok(step.get::<TaskRecord>(key)?.is_none_or(|task| task.status.is_final()))
+}
+
+/// Gives the free places to the first tasks in line, and stores the group.
+fn admit(step: &mut Step<'_>, name: &str, mut group: Group) -> StepResult<()> {
+    let line = Line::new(Hold::Group, name);
+    let mut is_first = true;
+
+    while group.has_room()
+        && let Some(position) = line.front(step, 1)?.pop()
+    {
+        // Even a full step admits one task, which is all that it takes unless the limit has been raised.
+        if !is_first && step.is_full() {
+            sweep_later(step, &group_tag(name))?;
+            return step.put_typed(name, &group, NEVER);
+        }
+        is_first = false;
+
+        if let Some((key, mut task)) = line.take(step, &position)? {
+            // With its old number, a backlog would stay ahead of every group that came later.
+            task.seq = step.next_seq();
+            make_ready(step, &key, task)?;
+            group.admitted.push(key);
+        }
+    }
+
+    if group.admitted.is_empty() {
+        return step.delete::<KeyRecord>(&KeyKind::Group.key(name));
+    }
+    step.put_typed(name, &group, NEVER)
+}

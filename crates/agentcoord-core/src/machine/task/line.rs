@@ -1,0 +1,80 @@
+//! The lines in which groups and pauses hold tasks back.
+//!
+//! A task in a line is `Blocked`, so claims never see it, however long the line is, and earlier releases leave it alone.
+//! Its position is a record that never expires, which the index sorts by name.
+
+use crate::engine::LEADER;
+use crate::key_table::KeyKind;
+use crate::machine::step::{Step, StepResult};
+use crate::record::{KeyRecord, TaskRecord};
+use crate::table::Entry;
+use crate::task::{Hold, TaskStatus};
+use crate::time::{LeaseMs, NEVER};
+
+pub(super) struct Line {
+    hold: Hold,
+    folder: String,
+}
+
+impl Line {
+    /// `name` is a group's name or a paused tag.
+    pub(super) fn new(hold: Hold, name: &str) -> Self {
+        let kind = match hold {
+            Hold::Group => "group",
+            Hold::Pause => "pause",
+        };
+        // Without the length, the folder for `chat` would contain the one for `chat/42`.
+        let folder = format!("{kind}/{}:{name}", name.len());
+        Self { hold, folder }
+    }
+
+    fn position(&self, rank: &str, key: &str) -> String {
+        KeyKind::Position.key(format_args!("{}/{rank}/{key}", self.folder))
+    }
+
+    /// Stores a task as waiting in this line. The lowest rank comes first.
+    pub(super) fn add(&self, step: &mut Step<'_>, rank: &str, key: &str, mut task: TaskRecord) -> StepResult<()> {
+        task.status = TaskStatus::Blocked;
+        task.note = Some(self.hold.note().to_owned());
+        task.search = None;
+
+        step.put(&self.position(rank, key), &marker(NEVER))?;
+        step.put(key, &task)
+    }
+
+    /// Deletes a task's position, if it has one.
+    pub(super) fn remove(&self, step: &mut Step<'_>, rank: &str, key: &str) -> StepResult<()> {
+        step.delete_if_stored::<KeyRecord>(&self.position(rank, key)).map(drop)
+    }
+
+    /// Lists the first positions.
+    pub(super) fn front(&self, step: &mut Step<'_>, limit: usize) -> StepResult<Vec<Entry>> {
+        step.scan(&KeyKind::Position.entries_under(&self.folder), limit)
+    }
+
+    /// Deletes a position, and returns its task for the caller to store. There's none if an earlier release has
+    /// cancelled the task, which leaves its position behind.
+    pub(super) fn take(&self, step: &mut Step<'_>, position: &Entry) -> StepResult<Option<(String, TaskRecord)>> {
+        step.delete::<KeyRecord>(position.key())?;
+
+        let (_, key) = position.key().rsplit_once('/').unwrap_or_default();
+        let task = step.get::<TaskRecord>(key)?;
+        let held = task.filter(|task| task.facts().hold() == Some(self.hold));
+        Ok(held.map(|task| (key.to_owned(), TaskRecord { note: None, ..task })))
+    }
+}
+
+/// Has the next step continue moving the tasks with this tag into or out of their line.
+pub(super) fn sweep_later(step: &mut Step<'_>, tag: &str) -> StepResult<()> {
+    // The leader is asleep until the next deadline that it knew about.
+    step.wake(LEADER);
+    step.put(&KeyKind::Sweep.key(tag), &marker(0))
+}
+
+fn marker(expires: LeaseMs) -> KeyRecord {
+    KeyRecord {
+        key: String::new(),
+        digest: String::new(),
+        expires,
+    }
+}

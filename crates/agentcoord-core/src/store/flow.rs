@@ -1,0 +1,55 @@
+//! Reads groups and pauses.
+
+use super::{Store, record_keys};
+use crate::key_table::{KeyKind, typed};
+use crate::op::decode;
+use crate::record::{Event, TaskRecord};
+use crate::task::{Group, Membership, Pause, TaskScope};
+use crate::{Result, boxed};
+
+impl Store {
+    /// Lists the pauses that are in effect, oldest first, but with those of groups last. There may be many of those.
+    #[boxed]
+    pub async fn pauses(&self) -> Result<Vec<Pause>> {
+        let entries = self.scan_all(KeyKind::Pause.entries_under(Pause::FOLDER)).await?;
+        let stored = self.get_typed::<Pause>(record_keys(&entries)).await?;
+
+        let mut pauses: Vec<_> = stored.into_iter().flatten().collect();
+        pauses.sort_by_key(|pause| (matches!(pause.scope(), TaskScope::Group(_)), pause.since));
+        Ok(pauses)
+    }
+
+    /// Reads a group, unless none of its tasks is under way.
+    #[boxed]
+    pub async fn group(&self, name: &str) -> Result<Option<Group>> {
+        Ok(self.get_typed(vec![KeyKind::Group.key(name)]).await?.pop().flatten())
+    }
+
+    /// Reads the group and the limit that a task was created with.
+    #[boxed]
+    pub async fn membership(&self, task: &TaskRecord) -> Result<Option<Membership>> {
+        if task.facts().group().is_none() {
+            return Ok(None);
+        }
+        let key = KeyKind::Membership.key(&task.id);
+        Ok(self.get_typed(vec![key]).await?.pop().flatten())
+    }
+}
+
+impl Pause {
+    /// Returns what an event has paused, along with the pause, or what it has resumed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn find_change(event: &Event) -> Option<(TaskScope, Option<Self>)> {
+        let prefix = KeyKind::Pause.key(Self::name(""));
+        let image = event.images.iter().find(|image| image.key.starts_with(&prefix))?;
+        let scope = TaskScope::from_tag(&image.key[prefix.len()..]);
+        if image.record.is_empty() {
+            return Some((scope, None));
+        }
+
+        // An unreadable record just goes undescribed.
+        let stored = decode(&image.record, &image.key).ok()?;
+        Some((scope, typed::decode(&image.key, Some(stored), 0).ok()?))
+    }
+}

@@ -1,0 +1,47 @@
+//! Random groups and pauses.
+
+use agentcoord_core::task::{CreateTaskBatch, NewTask, PauseTasks, ResumeTasks, SweepTasks, TaskScope};
+
+use super::operations::{Generator, Request, TAGS};
+
+const GROUPS: [&str; 3] = ["chat", "chat/1", "\"ü\" & co"];
+
+impl Generator {
+    /// Puts about one in `times` of the tasks in a group.
+    pub(super) fn add_groups(&mut self, tasks: Vec<NewTask>, times: usize) -> CreateTaskBatch {
+        let specs = tasks.into_iter().map(|task| {
+            if !self.random.one_in(times) {
+                return task.into();
+            }
+            let spec = task.group(self.pick(&GROUPS));
+            match self.random.below(8) {
+                0..4 => spec,
+                4..7 => spec.group_limit(3),
+                _ => spec.group_limit(40),
+            }
+        });
+        CreateTaskBatch::new(specs.collect())
+    }
+
+    /// Pauses are short, or few tasks would ever run.
+    pub(super) fn pause_request(&mut self) -> Request {
+        let actor = self.mostly_human(4);
+        if !self.random.one_in(4)
+            && let Some(scope) = self.known.pauses.first().cloned()
+        {
+            return self.encode(actor, ResumeTasks::new(&scope).expect("a valid name"));
+        }
+
+        let scope = match self.random.below(6) {
+            0 => TaskScope::All,
+            1..3 => TaskScope::group(self.pick(&GROUPS)),
+            _ => TaskScope::tag(self.pick(&TAGS)),
+        };
+        if self.random.one_in(4) {
+            return self.encode(actor, SweepTasks::new(&scope).expect("a valid name"));
+        }
+
+        let reason = self.maybe(2, "an outage".to_owned());
+        self.encode(actor, PauseTasks::new(&scope, reason).expect("a valid name"))
+    }
+}

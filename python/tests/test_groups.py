@@ -1,0 +1,102 @@
+"""Groups and pauses."""
+
+import re
+import threading
+from pathlib import Path
+
+import pytest
+from agentcoord import InvalidInput, LockHeld, NewTask, Snooze, aio
+from clients import PATIENCE, async_test
+
+GUIDE = (Path(__file__).parents[2] / "docs/guides/flow-control.md").read_text()
+
+
+def run_guide(coord, text):
+    """Runs the first of the guide's Python blocks that contains `text`."""
+    blocks = re.findall(r"```python\n(.*?)```", GUIDE, re.DOTALL)
+    exec(next(block for block in blocks if text in block), {"coord": coord})
+
+
+def test_a_conversation_stays_in_order_through_retries_and_waits(coord):
+    replies = []
+
+    def reply(task):
+        if task.payload == "Hello" and task.attempt == 1:
+            task.sleep("think", 0.02)
+            raise TimeoutError
+        replies.append((task.payload, task.group, task.tags))
+
+    run_guide(coord, "chat/42")
+    assert coord.work(reply, concurrency=4, until_done=True).retried == 1
+    assert replies == [("Hello", "chat/42", ["llm"]), ("Are you there?", "chat/42", ["llm"])]
+
+
+def test_a_small_tenant_only_waits_for_a_large_ones_limit(coord):
+    run_guide(coord, "group_limit")
+    coord.create_tasks([NewTask("Index", group="acme", group_limit=8)] * 120)
+    small = coord.create_task("Index", group="initech", group_limit=8)
+
+    served = []
+    assert coord.work(lambda task: served.append(task.group), limit=10).completed == 10
+    assert served == ["acme"] * 8 + ["initech", "acme"]
+    assert [(task.id, task.group) for task in coord.tasks.list(group="initech")] == [(small, "initech")]
+
+
+@async_test
+async def test_a_pause_holds_tasks_until_they_are_resumed(workspace):
+    async with aio.CoordinationClient.session("amber") as coord:
+        ids = await coord.create_tasks([NewTask("Summarize", tags="llm")] * 80)
+        assert await coord.pause_tasks(tag="llm", reason="an outage")
+        assert not await coord.resume_tasks()
+
+        [pause] = await coord.tasks.pauses()
+        assert (pause.tag, pause.group, pause.by, pause.reason) == ("llm", None, "agent:amber", "an outage")
+        assert {(task.status, task.note) for task in await coord.tasks.list()} == {("blocked", "paused")}
+        assert await coord.claim_task() is None
+
+        assert await coord.resume_tasks(tag="llm")
+        assert [task.id for task in await coord.tasks.list(status="pending")] == ids
+
+
+def test_a_subtask_in_its_parents_group_is_refused(coord):
+    parent = coord.create_task("Reply", group="chat/42")
+    coord.work(lambda task: task.subtasks("parts", [NewTask("Search", group=task.group)]), until_empty=True)
+
+    [task] = coord.tasks.list()
+    assert (task.id, task.status) == (parent, "failed")
+    assert "would deadlock" in task.error
+
+
+def test_bad_input_changes_nothing(coord):
+    for options, message in [
+        ({"group": "chat\n42"}, "such as `chat/42`"),
+        ({"group": "acme", "group_limit": -1}, "1 to 256"),
+        ({"group_limit": 8}, "a group for it to apply to"),
+        ({"group": "acme", "tags": [str(n) for n in range(16)]}, "at most 15"),
+    ]:
+        with pytest.raises(InvalidInput, match=message):
+            coord.create_tasks(["fine"] * 100 + [NewTask("bad", **options)])
+    for scope in [{"tag": ""}, {"tag": "llm", "group": "acme"}]:
+        with pytest.raises(InvalidInput):
+            coord.pause_tasks(**scope)
+
+    assert coord.tasks.list() == coord.tasks.pauses() == []
+
+
+def test_a_semaphore_for_each_tenant_still_works(coord):
+    """Earlier releases recommended this, before there were groups."""
+    is_served = threading.Event()
+
+    def handle(task):
+        try:
+            permit = coord.semaphore(f"tenant-{task.title}", 2).acquire(wait=0)
+        except LockHeld:
+            raise Snooze(5, "the tenant is using all its slots") from None
+        with permit:
+            if task.title == "small":
+                is_served.set()
+            assert is_served.wait(PATIENCE)
+
+    *_, small = coord.create_tasks(["large"] * 6 + ["small"])
+    assert coord.work(handle, concurrency=3, until=is_served).retried == 0
+    assert coord.wait_task(small, timeout=0).is_completed
