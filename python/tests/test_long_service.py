@@ -33,6 +33,13 @@ class Server:
     def run(self, *command):
         return subprocess.check_output(["redis-cli", "-p", str(self.port), *command], text=True).strip()
 
+    def skip_hours(self, hours):
+        """Moves the lease clock forward."""
+        script = """local state = cmsgpack.unpack(redis.call('HGET', KEYS[1], 'state'))
+            state[6][1] = state[6][1] + ARGV[1] * 3600000
+            return redis.call('HSET', KEYS[1], 'state', cmsgpack.pack(state))"""
+        assert self.run("eval", script, "1", self.run("keys", "*:hot"), str(hours)) == "0"
+
     def follow_guide(self, word):
         """Runs the block of the backup guide that contains a word."""
         (block,) = (text for text in re.findall(r"```sh\n(.*?)```", BACKUP_GUIDE.read_text(), re.S) if word in text)
@@ -120,6 +127,31 @@ def test_refused_waits_leave_their_slot_to_approved_work(server):
         for task in map(coord.tasks.get, refused):
             assert (task.status, task.attempt) == ("scheduled", 0)
             assert "Redis is too full" in run_command("tasks", "show", task.id).stdout
+
+    server.run("config", "set", "maxmemory", "0")
+    server.skip_hours(1)
+    with CoordinationClient.session("writer") as coord:
+        coord.work(publish, limit=2)
+        assert [coord.tasks.get(task).waiting_for.step for task in refused] == ["publish", "parts"]
+
+
+def test_import_finds_unfinished_tasks_days_later(server, home, agentcoord):
+    def import_tasks(*lines):
+        (home / "tasks.jsonl").write_text("\n".join(map(json.dumps, lines)))
+        preview = json.loads(agentcoord("--json", "tasks", "import", "tasks.jsonl", "--dry-run"))
+        report = json.loads(agentcoord("--json", "tasks", "import", "tasks.jsonl"))
+        assert preview["data"]["duplicates"] == report["data"]["duplicates"]
+
+    draft = {"title": "draft", "key": "a"}
+    import_tasks(draft, {"title": "old chart", "key": "b"})
+    server.skip_hours(72)
+    import_tasks(draft, {"title": "new chart", "key": "b"}, {"title": "send", "depends_on": ["a", "b"]})
+
+    with CoordinationClient.session("reader") as coord:
+        tasks = sorted(coord.tasks.list(), key=lambda task: task.title)
+    assert [task.title for task in tasks] == ["draft", "new chart", "old chart", "send"]
+    shown = agentcoord("tasks", "show", tasks[-1].id)
+    assert [task.id in shown for task in tasks] == [True, True, False, True]
 
 
 def test_server_without_free_connections_is_reported_as_that(server):
