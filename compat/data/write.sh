@@ -94,7 +94,7 @@ scene() {
     as heron board reply "$thread" "Then I wait with the login."
     as wren -o id board post "Lunch" "At noon."
 
-    as amber approvals request deploy "Deploy release 2" --payload '{"command":"make deploy"}' --timeout 8h --quorum 2 || true
+    as amber approvals request deploy "Deploy release 2" --payload '{"command":"make deploy"}' --timeout 3650d --quorum 2 || true
     approval=$(as heron -o id approvals request delete "Delete the old bucket" --timeout 8h || true)
     "$program" approve "$approval" --by ada --note "it is empty"
     "$program" approve "$("$program" --json approvals | grep -o '"id":"[0-9a-f]*"' | head -n 1 | cut -d '"' -f 4)" --by ada

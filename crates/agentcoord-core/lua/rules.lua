@@ -110,6 +110,9 @@ function approval.insert(request, requested_by)
         record.session = ACTOR_NAME
     end
 
+    if not key_table.get(key_kinds.CalendarStart, '') then
+        key_table.put(key_kinds.CalendarStart, '', {seq = record.seq}, limits.NEVER)
+    end
     put('approval', key, record)
     return approval.status_reply(key, record)
 end
@@ -119,10 +122,18 @@ function approval.same_name(one, other)
     return string.lower(one) == string.lower(other)
 end
 
+function approval.follows_calendar(record)
+    local start = key_table.get(key_kinds.CalendarStart, '')
+    return start and start.seq <= record.seq
+end
+
 function approval.is_overdue(record)
+    if record.status ~= 'pending' then
+        return false
+    end
     -- The wall clock only counts after a pause, so that setting it doesn't expire anything.
-    return record.status == 'pending'
-        and (record.deadline <= now or (record.expires_at <= wall and calendar.is_catching_up()))
+    return record.deadline <= now
+        or (record.expires_at <= wall and calendar.is_catching_up() and approval.follows_calendar(record))
 end
 
 -- Refuses changes once the approval is decided or past its deadline. A step only processes a few due items, so an

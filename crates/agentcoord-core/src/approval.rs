@@ -34,6 +34,15 @@ string_enum! {
     }
 }
 
+/// Says which approvals count the time during which the lease clock is paused.
+///
+/// Earlier releases promised that their requests would outlast any downtime, so an upgrade mustn't expire those.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct CalendarStart {
+    /// The sequence number of the first approval that does.
+    pub(crate) seq: u64,
+}
+
 /// The verdict of a vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -96,6 +96,8 @@ key_kinds! {
     Mailbox = "mailbox/" as crate::workflow::MailboxRecord,
     /// `letter/TASK_ID/NUMBER` is one of those messages.
     Letter = "letter/" as crate::workflow::LetterRecord,
+    /// `calendar-start/` tells approvals from those that were requested before the upgrade.
+    CalendarStart = "calendar-start/" as crate::approval::CalendarStart,
     /// `delay/TASK` has the wall time at which a long snooze or retry delay ends.
     Delay = "delay/" as crate::task::DelayRecord,
     /// `group/NAME` has a group's limit, and the tasks that it has admitted.

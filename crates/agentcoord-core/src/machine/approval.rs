@@ -1,8 +1,8 @@
 //! The rules for approvals, which people vote on and agents wait for.
 
 use crate::approval::{
-    ApprovalRef, ApprovalStatus, CancelApproval, CastVote, ConsumeApproval, Consumed, RequestApproval, Verdict, Vote,
-    same_name,
+    ApprovalRef, ApprovalStatus, CalendarStart, CancelApproval, CastVote, ConsumeApproval, Consumed, RequestApproval,
+    Verdict, Vote, same_name,
 };
 use crate::error::{Noun, Policy, Refusal};
 use crate::key_table::KeyKind;
@@ -12,6 +12,7 @@ use crate::machine::step::{Step, StepResult};
 use crate::op::Actor;
 use crate::principal::Principal;
 use crate::record::ApprovalRecord;
+use crate::time::NEVER;
 
 pub(super) fn request(step: &mut Step<'_>, request: RequestApproval) -> StepResult<ApprovalRef> {
     let requested_by = step.require_principal()?;
@@ -66,6 +67,9 @@ pub(super) fn insert(step: &mut Step<'_>, request: RequestApproval, requested_by
         consumed_at: None,
     };
 
+    if step.get_typed::<CalendarStart>("")?.is_none() {
+        step.put_typed("", &CalendarStart { seq: approval.seq }, NEVER)?;
+    }
     step.put(&key, &approval)?;
     Ok(status_reply(key, &approval))
 }
@@ -150,7 +154,13 @@ fn is_overdue(step: &mut Step<'_>, approval: &ApprovalRecord) -> StepResult<bool
         return Ok(false);
     }
     // The wall clock only counts after a pause, so that setting it doesn't expire anything.
-    Ok(approval.deadline <= step.now || (approval.expires_at <= step.wall && step.is_catching_up()?))
+    Ok(approval.deadline <= step.now
+        || (approval.expires_at <= step.wall && step.is_catching_up()? && follows_calendar(step, approval)?))
+}
+
+pub(super) fn follows_calendar(step: &mut Step<'_>, approval: &ApprovalRecord) -> StepResult<bool> {
+    let start = step.get_typed::<CalendarStart>("")?;
+    Ok(start.is_some_and(|start| start.seq <= approval.seq))
 }
 
 pub(super) fn decide(step: &mut Step<'_>, key: &str, approval: &mut ApprovalRecord, status: ApprovalStatus) {

@@ -39,6 +39,9 @@ fn correct_approval(step: &mut Step<'_>, key: &str) -> StepResult<()> {
     let Some(mut approval) = step.get::<ApprovalRecord>(key)? else {
         return Ok(());
     };
+    if !approval::follows_calendar(step, &approval)? {
+        return Ok(());
+    }
 
     let left = approval.expires_at.saturating_sub(step.wall);
     if left == 0 {
