@@ -1,26 +1,19 @@
 //! Creates a task every minute. Run as many copies as you like: each minute still gets exactly one task.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
-
 use agentcoord::{CoordinationClient, NewTask, Result};
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    let coord = CoordinationClient::session("scheduler").use_settings().await?;
-    schedule(&coord, "triage", Duration::from_secs(60)).await
+    let coord = CoordinationClient::session("triager").use_settings().await?;
+    schedule_triage(&coord, "* * * * *").await?;
+
+    // The schedule runs in the background for as long as the client is open.
+    coord.worker("triage").run(async |_| Ok("nothing new")).await?;
+    coord.close().await
 }
 
-pub(crate) async fn schedule(coord: &CoordinationClient, name: &str, period: Duration) -> Result<()> {
-    loop {
-        // Every process computes the same start time, so they all use the same key.
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let run = now.as_millis() / period.as_millis() + 1;
-        let start = Duration::from_millis((run * period.as_millis()) as u64);
-
-        let task = NewTask::titled(name).tag(name).not_before(UNIX_EPOCH + start);
-        coord
-            .create_task(task.key(format!("{name}/{}", start.as_millis())))
-            .await?;
-        tokio::time::sleep(start - now).await;
-    }
+pub(crate) async fn schedule_triage(coord: &CoordinationClient, cron: &str) -> Result<()> {
+    let task = NewTask::titled("Triage new issues").tag("triage");
+    coord.schedule("triage", cron, task).await?;
+    Ok(())
 }

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, cast
 from . import _json, _native, _sigterm
 from . import _parse as parse
 from ._sync.events import EventStream
+from ._sync.limiter import Limiter, Reservation
 from ._sync.semaphore import Permit, Semaphore
 from ._sync.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, TaskQueue
 from ._sync.workflow import WorkflowMethods
@@ -29,7 +30,7 @@ from ._session import absolute, create_temporary, delete_temporary, name_crash, 
 from ._thread_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, check_arguments, wait_forever
 from ._unused import WarnsIfUnused
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed
-from .records import LockInfo, TaskInfo, TaskOutcome, Worked
+from .records import LockInfo, Schedule, TaskInfo, TaskOutcome, Worked
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
@@ -45,11 +46,13 @@ __all__ = [
     "EventStream",
     "Fatal",
     "FileLock",
+    "Limiter",
     "Lock",
     "Message",
     "NewTask",
     "NoMessage",
     "Permit",
+    "Reservation",
     "Semaphore",
     "Snooze",
     "Task",
@@ -234,6 +237,49 @@ class CoordinationClient:
         value applies.
         """
         return Semaphore(self._session, name, permits)
+
+    def limiter(
+        self,
+        name: str,
+        *,
+        per: Duration = 60,
+        requests: int | None = None,
+        tokens: int | None = None,
+        burst: Duration | None = None,
+    ) -> Limiter:
+        """Returns the rate limiter with this name, which allows `requests` calls and `tokens` tokens every `per`.
+
+        Every process in the workspace shares it, and there's nothing to create or delete. `burst` is how much unused
+        quota can be spent at once, as the time that it takes to earn. The default is a sixtieth of `per`.
+        """
+        limiter = _native.Limiter(
+            self._session,
+            parse.text("name", name),
+            parse.seconds("per", per),
+            parse.optional(parse.integer, "requests", requests),
+            parse.optional(parse.integer, "tokens", tokens),
+            parse.optional(parse.seconds, "burst", burst),
+        )
+        return Limiter(limiter)
+
+    def schedule(self, name: str, cron: str, task: NewTask | str, *, zone: str = "UTC") -> Schedule:
+        """Creates a copy of `task` whenever `cron` matches, in the background, until this client is closed.
+
+        Any number of processes can run the same schedule, and each occurrence gets one task. If none of them was
+        running, the next to start makes one late run. The task can't have a key, a start time or dependencies.
+        """
+        call = _native.start_schedule(
+            self._session, parse.text("name", name), parse.text("cron", cron), parse.text("zone", zone), encode(task)
+        )
+        return run(call)
+
+    def unschedule(self, name: str) -> bool:
+        """Stops a schedule in every process, until one of them starts it again. Returns whether it existed."""
+        return run(_native.remove_schedule(self._session, parse.text("name", name)))
+
+    def schedules(self) -> list[Schedule]:
+        """Lists the workspace's schedules by name, each with its last and next run."""
+        return run(_native.list_schedules(self._session))
 
     def create_task(
         self,

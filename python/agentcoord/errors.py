@@ -31,6 +31,15 @@ class LockHeld(AgentCoordError):
     """When the lock expires unless it's renewed, or `None` if it lasts as long as the holder's session."""
 
 
+class RateLimited(AgentCoordError):
+    """`Limiter.take` would have had to wait for longer than you allowed."""
+
+    name: str
+    """The limiter's name."""
+    retry_after: float
+    """How long the wait would have been, in seconds. A handler can pass this to `Snooze`."""
+
+
 class Deadlock(AgentCoordError):
     """Waiting for this lock would block forever, because its holder is waiting for one of your locks."""
 

@@ -199,6 +199,21 @@ class TaskDetail(TaskInfo):
 
 
 @dataclass(frozen=True)
+class Schedule:
+    """A schedule, with its last and next run."""
+
+    name: str
+    cron: str
+    zone: str
+    next_run: datetime
+    """When its next task is due. If no process is running the schedule, this may be in the past."""
+    last_run: datetime | None
+    """When it last created a task."""
+    last_task: str | None
+    """That task's ID."""
+
+
+@dataclass(frozen=True)
 class LockInfo:
     """A lock that one agent holds on one path."""
 

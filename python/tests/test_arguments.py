@@ -110,6 +110,10 @@ class Api:
             held.append(coord.claim_task_by_id(coord.create_task("claimed")))
         elif cls == "TaskOutcome":
             return coord.wait_task(self.task_id)
+        elif cls in {"Limiter", "Reservation"}:
+            # A new name keeps an earlier pause or charge from delaying this call.
+            limiter = coord.limiter(os.urandom(8).hex(), tokens=1000)
+            return limiter if cls == "Limiter" else limiter.take()
         elif cls == "EventStream":
             held.append(coord.events(since=0))
         elif cls == "TempWorkspace":
@@ -128,6 +132,9 @@ class Api:
             "name": "amber",
             "paths": "file",
             "tasks": "title",
+            "task": "title",
+            "cron": "@yearly",
+            "requests": 5,
             "new_tasks": "title",
             "function": lambda: None,
             "cls": object,

@@ -25,9 +25,15 @@ async def wait_for_votes(coord, _):
     await (await coord.request_approval("deploy", "Deploy")).wait(600)
 
 
+async def exhaust_quota(coord, _):
+    for _ in range(2):
+        await coord.limiter("model", per=600, requests=1).take()
+
+
 WAITS = {
     "lock_file": lambda coord, _: hang_in(coord.lock_file("taken.txt", wait=600)),
     "semaphore": lambda coord, _: hang_in(coord.semaphore("taken", 1)),
+    "limiter": exhaust_quota,
     "claim_task": lambda coord, _: coord.claim_task("nothing", wait=600),
     "wait_task": lambda coord, other: coord.wait_task(other),
     "wait_tasks": lambda coord, other: coord.wait_tasks([other]),

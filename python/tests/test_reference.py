@@ -18,7 +18,8 @@ INTRODUCTION = """\
 
 Everything here can be imported from `agentcoord`, apart from `agentcoord.testing.WorkflowTest`. For asyncio, use
 `agentcoord.testing.AsyncWorkflowTest` and the classes in `agentcoord.aio`, and await every
-method except `locks`, `semaphore`, `watch_task`, `payload_as` and `EventStream.close`. `FileLock` is another name for
+method except `locks`, `semaphore`, `limiter`, `watch_task`, `payload_as` and `EventStream.close`.
+`FileLock` is another name for
 `Lock`. The [guide](../guides/python.md) has examples.
 
 In the examples, `coord` is an open session, and `ask_model` stands for your own code. The signatures use these aliases:
@@ -37,6 +38,7 @@ This page is generated from the package by `python/tests/test_reference.py`.
 """
 SECTIONS = {
     "Sessions, locks and tasks": ["blocking.py", "_new_task.py", "_sync/semaphore.py", "_sync/events.py"],
+    "Rate limits": ["_sync/limiter.py"],
     "Views": ["_sync/views.py"],
     "Records": ["records.py", "_native.pyi"],
     "Exceptions": ["errors.py"],

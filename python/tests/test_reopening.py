@@ -47,6 +47,17 @@ def test_the_first_call_after_a_loss_works_and_the_agent_is_the_same(lose_sessio
         coord.create_task("closed")
 
 
+def test_schedules_and_limiters_outlive_their_session(lose_sessions):
+    with CoordinationClient.session("api") as coord:
+        coord.schedule("digest", "* * * * * *", "Digest")
+        lose_sessions()
+        assert coord.work(lambda task: None, limit=2).completed == 2
+
+        limiter = coord.limiter("model", tokens=450_000)
+        lose_sessions()
+        limiter.take(5).used(3)
+
+
 @pytest.mark.parametrize("kind", ["lock", "permit", "claim"])
 def test_writes_fail_until_the_program_has_left_what_it_lost(lose_sessions, kind):
     with ThreadPoolExecutor() as pool, CoordinationClient.session("api") as coord:

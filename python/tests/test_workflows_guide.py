@@ -9,7 +9,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import make_dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import timedelta
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
@@ -145,25 +145,12 @@ def test_the_unit_test_passes(home):
     load("test_notes_are_returned_after_three_quiet_days", collect_notes=load("collect_notes"), timedelta=timedelta)()
 
 
-def test_callers_share_one_quota(coord):
-    wait_for_quota = load("wait_for_quota")
+def test_a_semaphore_can_still_serve_as_a_quota(coord):
+    def wait_for_quota(coord, per_minute):
+        with coord.semaphore("quota", 1):
+            time.sleep(60 / per_minute)
+
     with CoordinationClient.session("heron") as other, ThreadPoolExecutor(6) as pool:
         started = time.monotonic()
         list(pool.map(wait_for_quota, [coord, other] * 3, [600] * 6))
         assert time.monotonic() - started >= 0.6
-
-
-@pytest.mark.parametrize(("hour", "days"), [(1, 0), (2, 1), (23, 1)])
-def test_each_night_gets_one_task(coord, hour, days):
-    midnight = datetime(2100, 1, 1, tzinfo=timezone.utc)
-
-    class Clock(datetime):
-        @classmethod
-        def now(cls, _zone):
-            return midnight + timedelta(hours=hour)
-
-    schedule_nightly = load("schedule_nightly")
-    schedule_nightly.__globals__["datetime"] = Clock
-
-    assert schedule_nightly(coord) == schedule_nightly(coord)
-    assert [task.scheduled_for for task in coord.tasks.list()] == [midnight + timedelta(days=days, hours=2)]

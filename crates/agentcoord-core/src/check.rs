@@ -42,6 +42,16 @@ pub(crate) fn person(field: &'static str, value: &str) -> Result<()> {
     Ok(())
 }
 
+/// Like [`name`], with an example in the error.
+pub(crate) fn name_like(field: &'static str, value: &str, example: &str) -> Result<()> {
+    name(field, value).map_err(|mut error| {
+        if let Error::Invalid { allowed, .. } = &mut error {
+            *allowed = format!("{allowed}, such as `{example}`");
+        }
+        error
+    })
+}
+
 /// Checks that a list has at most `max` items.
 pub(crate) fn count(field: &'static str, list: &[String], max: usize) -> Result<()> {
     if list.len() > max {

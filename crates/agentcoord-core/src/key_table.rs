@@ -98,6 +98,10 @@ key_kinds! {
     Letter = "letter/" as crate::workflow::LetterRecord,
     /// `calendar-start/` tells approvals from those that were requested before the upgrade.
     CalendarStart = "calendar-start/" as crate::approval::CalendarStart,
+    /// `limiter/NAME` says how far ahead a limiter's quotas have been spent.
+    Limiter = "limiter/" as crate::limiter::LimiterRecord,
+    /// `schedule/all/NAME` has a schedule's times, and its last and next run.
+    Schedule = "schedule/" as crate::schedule::Schedule,
     /// `delay/TASK` has the wall time at which a long snooze or retry delay ends.
     Delay = "delay/" as crate::task::DelayRecord,
     /// `group/NAME` has a group's limit, and the tasks that it has admitted.

@@ -24,6 +24,7 @@ pub mod invisible;
 #[doc(hidden)]
 pub mod json;
 mod key_table;
+pub mod limiter;
 pub mod limits;
 pub mod lock;
 pub mod machine;
@@ -40,6 +41,7 @@ pub mod record;
 pub mod redact;
 pub mod replica;
 pub mod request;
+pub mod schedule;
 pub mod script;
 pub mod snapshot;
 pub mod store;

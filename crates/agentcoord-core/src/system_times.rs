@@ -9,8 +9,23 @@ use crate::audit::AuditEntry;
 use crate::board::{Message, ThreadRecord};
 use crate::lock::{Lock, LockRecord, LockTicketRecord};
 use crate::record::Event;
+use crate::schedule::Schedule;
 use crate::task::{FailedAttemptRecord, Task, TaskRecord};
 use crate::time::system_time;
+
+impl Schedule {
+    /// Returns when the schedule's next task is due.
+    #[must_use]
+    pub fn next_run(&self) -> SystemTime {
+        system_time(self.next_run)
+    }
+
+    /// Returns when the schedule last created a task.
+    #[must_use]
+    pub fn last_run(&self) -> Option<SystemTime> {
+        self.last_run.map(system_time)
+    }
+}
 
 impl TaskRecord {
     /// Returns when the task was created.

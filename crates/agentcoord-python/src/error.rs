@@ -135,6 +135,13 @@ impl CallError {
                 &text,
                 &[("noun", Some(&of.to_string())), ("id", Some(id))],
             ),
+            Error::RateLimited { name, retry_after } => {
+                let error = exception(py, "RateLimited", &text, &[("name", Some(name))]);
+                match error.value(py).setattr("retry_after", retry_after.as_secs_f64()) {
+                    Ok(()) => error,
+                    Err(failure) => failure,
+                }
+            }
             Error::Refused { policy, .. } => exception(py, "Refused", &text, &[("rule", Some(policy))]),
             Error::Ambiguous { .. } => exception(py, "Refused", &text, &[("rule", Some("ambiguous"))]),
             Error::WrongState { .. } => exception(py, "Refused", &text, &[("rule", Some("wrong_state"))]),

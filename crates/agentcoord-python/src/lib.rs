@@ -16,6 +16,7 @@ mod error;
 mod events;
 mod holds;
 mod interpreter;
+mod limiter;
 mod lock;
 mod log;
 mod new_task;
@@ -23,6 +24,7 @@ mod outcome;
 mod permit;
 mod record;
 mod runtime;
+mod schedule;
 mod session;
 mod settings;
 mod task;
@@ -49,11 +51,15 @@ mod _native {
     #[pymodule_export]
     use super::events::{Events, follow_events};
     #[pymodule_export]
+    use super::limiter::{Limiter, Reservation};
+    #[pymodule_export]
     use super::lock::Lock;
     #[pymodule_export]
     use super::log::next_warning;
     #[pymodule_export]
     use super::permit::Permit;
+    #[pymodule_export]
+    use super::schedule::{list_schedules, remove_schedule, start_schedule};
     #[pymodule_export]
     use super::session::{Message, Session, open};
     #[pymodule_export]

@@ -40,7 +40,7 @@ pub(crate) struct TaskOptions {
 }
 
 impl TaskOptions {
-    fn into_new_task(self) -> Result<TaskSpec> {
+    pub(crate) fn into_new_task(self) -> Result<TaskSpec> {
         let in_millis = |field, value: Option<f64>| value.map(|value| seconds(field, value).map(millis)).transpose();
 
         let mut spec = TaskSpec::from(NewTask {

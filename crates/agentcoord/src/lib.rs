@@ -61,6 +61,8 @@
 //! |---|---|---|
 //! | lock files | [`CoordinationClient::lock_file`], [`FileLock`] | [`FileLocks`] |
 //! | limit concurrency across processes | [`CoordinationClient::semaphore`] | [`Semaphore::holders`] |
+//! | stay within a provider's rate limit | [`CoordinationClient::limiter`] | |
+//! | create tasks on a schedule | [`CoordinationClient::schedule`] | [`Store::schedules`] |
 //! | say what an agent is doing | [`CoordinationClient::working_on`] | [`AgentRegistry`] |
 //! | hand out work and collect results | [`NewTask`], [`Worker`], [`CoordinationClient::wait_tasks`] | [`TaskQueue`] |
 //! | save steps, and wait without a worker | [`Task::step`], [`Task::approval`], [`Task::subtasks`] | [`TaskWatch`] |
@@ -91,11 +93,13 @@ mod events;
 mod failover;
 mod host;
 mod leader;
+mod limiter;
 mod lock;
 mod lock_paths;
 mod mode;
 mod path_like;
 mod real_path;
+mod schedule;
 mod semaphore;
 mod session;
 mod spelling;
@@ -142,8 +146,12 @@ pub use connection::Advisory;
 pub use connection::{Ballot, Connection};
 pub use engine::ProcessLifetime;
 pub use events::{EventStream, StreamItem};
+pub use limiter::{Limiter, Reservation, TakeBuilder};
 pub use lock::{FileLock, LockBuilder};
 pub use path_like::PathLike;
+pub use schedule::ScheduleBuilder;
+#[doc(hidden)]
+pub use schedule::Scheduler;
 pub use semaphore::{Permit, PermitBuilder, Semaphore};
 #[doc(hidden)]
 pub use session::ReopeningClient;
@@ -185,6 +193,7 @@ pub use agentcoord_core::{
     owner::Owner,
     page::Page,
     record::Event,
+    schedule::Schedule,
     store::Backend,
     task::{Backoff, CreatedTask, Dependency, Task as TaskInfo, TaskDetail, TaskFilter, TaskQueue, TaskStatus},
     task::{Hold, Pause, StepWait, TaskFacts, WaitCause},

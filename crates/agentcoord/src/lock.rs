@@ -318,6 +318,11 @@ impl LockBuilder {
     /// acquired. A task that waits for its own lock will wait forever, but we can't tell that apart from two tasks
     /// taking turns, so each line only gets one warning.
     async fn warn_about_own_locks<T>(&self, paths: &[LockPath], reply: impl Future<Output = T>) -> T {
+        // It's normal to wait for a permit while another part of the program has one.
+        if self.semaphore.is_some() {
+            return reply.await;
+        }
+
         tokio::pin!(reply);
         tokio::select! {
             reply = &mut reply => return reply,

@@ -9,10 +9,11 @@ use crate::command;
 const PACKAGE: &str = "python/agentcoord";
 
 /// Each asyncio module and its blocking counterpart.
-const MODULES: [(&str, &str); 7] = [
+const MODULES: [(&str, &str); 8] = [
     ("aio.py", "blocking.py"),
     ("_async/__init__.py", "_sync/__init__.py"),
     ("_async/events.py", "_sync/events.py"),
+    ("_async/limiter.py", "_sync/limiter.py"),
     ("_async/semaphore.py", "_sync/semaphore.py"),
     ("_async/testing.py", "_sync/testing.py"),
     ("_async/views.py", "_sync/views.py"),
@@ -25,7 +26,7 @@ const DIFFERENCES: [(&str, &str); 23] = [
     ("..aio import", "..blocking import"),
     ("._async.", "._sync."),
     ("._task_pool import", "._thread_pool import"),
-    (", pending, run", ", run"),
+    (" pending, run", " run"),
     ("    @pending\n", ""),
     ("import Awaitable, ", "import "),
     (", overload", ""),

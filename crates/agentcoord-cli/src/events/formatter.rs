@@ -149,7 +149,7 @@ fn noun_of_verb(verb: &str) -> &str {
     match verb.split('/').next().unwrap_or_default() {
         // Whoever watches approvals or tasks also wants the ones that workflows create.
         "workflow" if verb == "workflow/ask" => "approval",
-        "workflow" => "task",
+        "workflow" | "schedule" => "task",
         noun => noun,
     }
 }

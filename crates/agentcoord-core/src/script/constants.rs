@@ -4,7 +4,7 @@
 
 use crate::audit::chain;
 use crate::key_table::KeyKind;
-use crate::{ids, limits, time};
+use crate::{ids, limiter, limits, time};
 
 macro_rules! by_name {
     ($($module:ident::$name:ident,)+) => { &[$((stringify!($name), $module::$name as u64)),+] };
@@ -19,6 +19,8 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
     ids::TOKENS_OF_TIME,
     ids::TOKEN_LEAP,
     ids::TOKEN_LIMIT,
+    limiter::MAX_PRICE,
+    limiter::MICROS_PER_MS,
     limits::AUDIENCE,
     limits::BACKOFF_FIRST,
     limits::BACKOFF_JITTER,

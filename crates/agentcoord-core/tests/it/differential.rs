@@ -12,7 +12,12 @@ use agentcoord_testkit::{differential, harness, size};
 #[test]
 fn derived_rows_match_the_records() {
     let mut successes: BTreeMap<&str, usize> = BTreeMap::new();
-    for seed in 1..=size::pick(2, 4) {
+    for seed in 1..=8 {
+        // A verb that rarely succeeds may need more seeds, since any change to the generator reshuffles them all.
+        if seed > size::pick(2, 4) && successes.values().all(|done| *done > 0) {
+            break;
+        }
+
         let clock = Arc::new(ManualClock::default());
         let engine = Arc::new(MemoryEngine::new(Epoch(1), clock.clone(), Box::new(|_| {})));
 

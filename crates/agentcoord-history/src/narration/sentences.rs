@@ -9,6 +9,7 @@ use agentcoord::core::record::{
     ApprovalRecord, AuditRecord, Event, LockRecord, LockTicketRecord, SessionRecord, TaskRecord, TaskTicketRecord,
     ThreadRecord,
 };
+use agentcoord::core::schedule::SetSchedule;
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{Pause, TaskStatus, TurnTasks};
 use agentcoord::outcome::{Outcome, Record};
@@ -53,6 +54,7 @@ fn describe_action(event: &Event, who: &str, names: &NameCache, detail: Detail) 
         "task" if matches!(verb, "pause" | "resume") => describe_pause(event, who),
         "task" => describe_task_event(event, verb, who),
         "workflow" => describe_workflow_event(event, verb, who),
+        "schedule" => describe_schedule_event(event, verb, who),
         "board" => describe_board_event(event, verb, who),
         "approval" => describe_approval_event(event, verb, who),
         "audit" => describe_audit_event(event, who, detail),
@@ -287,6 +289,18 @@ fn describe_workflow_event(event: &Event, verb: &str, who: &str) -> Option<Strin
         }
         _ => return None,
     })
+}
+
+fn describe_schedule_event(event: &Event, verb: &str, who: &str) -> Option<String> {
+    if verb == "run" {
+        let task = find_subject_tasks(event, verb).pop()?;
+        return Some(format!("{} added {}", task.created_by, label_task(&task)));
+    }
+
+    // The other two verbs have the same reply.
+    let schedule = reply::<SetSchedule>(event).filter(|schedule| schedule.has_changed)?;
+    let action = if verb == "remove" { "removed" } else { "set" };
+    Some(format!("{who} {action} the schedule {}", schedule.name))
 }
 
 fn label_task(task: &Keyed<TaskRecord>) -> String {

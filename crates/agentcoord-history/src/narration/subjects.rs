@@ -20,7 +20,7 @@ use crate::records::{reply, written_records};
 /// Finds the tasks that a request was about. Only its reply tells them apart from the others.
 pub(super) fn find_subject_tasks(event: &Event, verb: &str) -> Vec<Keyed<TaskRecord>> {
     let keys = match verb {
-        "create" => reply::<CreateTasks>(event).map(|created| {
+        "create" | "run" => reply::<CreateTasks>(event).map(|created| {
             let new_tasks = created.items.into_iter().filter(|task| !task.duplicate);
             new_tasks.map(|task| task.key).collect()
         }),
@@ -82,7 +82,9 @@ pub fn find_task_key(event: &Event) -> Option<String> {
         Some(_) => None,
         None if event.verb.starts_with("workflow/") => find_workflow_task(event),
         None => {
-            let verb = event.verb.strip_prefix("task/")?;
+            let ("task" | "schedule", verb) = event.verb.split_once('/')? else {
+                return None;
+            };
             let mut tasks = find_subject_tasks(event, verb);
             if tasks.len() != 1 {
                 return None;

@@ -60,7 +60,8 @@ pub(super) fn describe_change(
 /// Whether the first event that shows a task is the one that created it.
 pub(super) fn is_creation(event: &Event, task: &TaskRecord) -> bool {
     // A parent also retries its subtasks with this verb.
-    event.verb == "task/create" || (event.verb == "workflow/spawn" && task.created_at == event.at)
+    matches!(event.verb.as_str(), "task/create" | "schedule/run")
+        || (event.verb == "workflow/spawn" && task.created_at == event.at)
 }
 
 pub(super) fn is_restart(event: &Event, key: &str) -> bool {

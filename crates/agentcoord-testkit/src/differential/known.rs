@@ -6,10 +6,12 @@ use agentcoord_core::audit::{Appended, Sealed};
 use agentcoord_core::board::{InboxRead, Inherited, Posted};
 use agentcoord_core::history::{OutcomeRecorded, Pruned};
 use agentcoord_core::ids::{Id, RequestNo, Ticket, Token};
+use agentcoord_core::limiter::{QuotaAdjusted, QuotaTaken};
 use agentcoord_core::lock::{Acquire, Grant, Released, Revoked};
 use agentcoord_core::op::{Actor, Answer, Call, Verb};
 use agentcoord_core::record::Event;
 use agentcoord_core::request::Voided;
+use agentcoord_core::schedule::ScheduleChanged;
 use agentcoord_core::task::{Claim, ClaimRef, Created, Pause, Swept, TaskChanged, TaskScope, Turned, Withdrawn};
 use agentcoord_core::workflow::{AskApproval, Sent, StepSaved};
 
@@ -259,6 +261,9 @@ ignore_replies!(
     Inherited,
     OutcomeRecorded,
     Pruned,
+    QuotaAdjusted,
+    QuotaTaken,
+    ScheduleChanged,
     Sent,
     StepSaved,
     Swept,

@@ -11,6 +11,7 @@ mod history;
 mod known;
 mod known_workflows;
 mod operations;
+mod pacing;
 mod tasks;
 mod workflows;
 

@@ -322,6 +322,9 @@ impl Generator {
         if self.random.one_in(3) {
             return self.workflow_request();
         }
+        if self.random.one_in(15) {
+            return self.pacing_request();
+        }
 
         match self.random.below(100) {
             0..6 => self.register(),

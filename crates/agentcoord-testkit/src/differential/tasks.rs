@@ -13,7 +13,7 @@ use super::known::PendingRequest;
 use super::operations::{CAPABILITIES, Generator, PATHS, Request, TAGS};
 
 impl Generator {
-    fn new_task(&mut self) -> NewTask {
+    pub(super) fn new_task(&mut self) -> NewTask {
         let mut task = NewTask::titled(format!("task {}", self.random.number() % 100));
         let known = self.known.task_ids.pick(&mut self.random);
         let fresh = self.random.id();
@@ -245,7 +245,7 @@ impl Generator {
     }
 
     pub(super) fn task_request(&mut self) -> Request {
-        match self.random.below(55) {
+        match self.random.below(58) {
             0..8 => {
                 let actor = self.pick_actor();
                 let count = if self.random.one_in(25) {

@@ -63,7 +63,9 @@ fn documented_cases(module: &str) -> BTreeSet<String> {
 #[test]
 fn every_documented_behavior_has_a_case() {
     let mut documented = BTreeSet::new();
-    for module in ["lock", "agent", "task", "board", "approval", "audit", "workflow"] {
+    for module in [
+        "lock", "agent", "task", "board", "approval", "audit", "workflow", "limiter", "schedule",
+    ] {
         let count_before = documented.len();
         documented.extend(documented_cases(module));
         assert!(documented.len() > count_before, "{module} documents no behavior");

@@ -323,6 +323,7 @@ impl CoordinationClient {
             stop_workers: watch::Sender::new(false),
             held_locks: HeldLocks::default(),
             enlisted_tags: Default::default(),
+            schedules: Default::default(),
             cwd,
             temporary,
         };

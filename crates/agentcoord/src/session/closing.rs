@@ -50,6 +50,7 @@ impl CoordinationClient {
     #[boxed]
     async fn release_and_close(&self, release: Release) -> Result<()> {
         self.session.is_closing.send_replace(true);
+        self.running_schedules().stop_all();
 
         let preparation = async {
             // A task whose handler closes the session would otherwise stop one worker after another, forever.

@@ -11,13 +11,14 @@ mod options;
 mod reads;
 mod reopen;
 mod reopening_client;
+mod running_schedules;
 mod standing;
 
 use std::collections::HashSet;
 use std::fmt;
 use std::path::Path;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use agentcoord_core::agent::{ANY_TAG, Register, Registered, SendHeartbeat, UpdateAgent};
@@ -37,6 +38,7 @@ use held_locks::HeldLocks;
 pub(crate) use held_locks::{CallSite, HeldLockEntry};
 use parking_lot::Mutex;
 pub use reopening_client::ReopeningClient;
+use running_schedules::RunningSchedules;
 pub use standing::Standing;
 use tempfile::TempDir;
 use tokio::sync::watch;
@@ -100,6 +102,8 @@ struct Session {
     stop_workers: watch::Sender<bool>,
     held_locks: HeldLocks,
     enlisted_tags: Mutex<HashSet<String>>,
+    /// The sessions of a [`ReopeningClient`] share these.
+    schedules: OnceLock<Arc<RunningSchedules>>,
     /// The directory that relative paths are resolved against.
     cwd: Box<Path>,
     temporary: Option<Arc<TempDir>>,
@@ -310,6 +314,10 @@ impl CoordinationClient {
 
     pub(crate) fn held_locks(&self) -> &HeldLocks {
         &self.session.held_locks
+    }
+
+    pub(crate) fn running_schedules(&self) -> &Arc<RunningSchedules> {
+        self.session.schedules.get_or_init(Arc::default)
     }
 
     pub(crate) fn actor(&self) -> &Actor {

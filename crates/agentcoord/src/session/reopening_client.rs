@@ -91,9 +91,16 @@ async fn keep_open(current: watch::Sender<CoordinationClient>) {
                     client.name(),
                     successor.name()
                 );
+                successor
+                    .session
+                    .schedules
+                    .get_or_init(|| Arc::clone(client.running_schedules()));
                 current.send_replace(successor);
             }
-            Err(Error::Stale { .. }) => return,
+            Err(Error::Stale { .. }) => {
+                client.running_schedules().stop_all();
+                return;
+            }
             Err(error) => {
                 tracing::warn!(%error, "could not open a new session; still trying");
                 tokio::time::sleep(RECHECK_INTERVAL).await;

@@ -94,7 +94,7 @@ impl CoordinationClient {
     }
 
     /// Makes the paths that the tasks touch relative to the workspace's root.
-    pub(super) fn resolve_touches(&self, tasks: &mut [TaskSpec]) -> Result<()> {
+    pub(crate) fn resolve_touches(&self, tasks: &mut [TaskSpec]) -> Result<()> {
         let root = &self.connection().config().root;
         for TaskSpec { task, .. } in tasks {
             let paths = lock_paths(root, self.cwd(), &task.touches)?;

@@ -3,13 +3,12 @@
 #[allow(dead_code, reason = "`main` only passes on its argument")]
 #[path = "../../../../examples/fan_out.rs"]
 mod fan_out;
-#[allow(dead_code, reason = "`main` only picks a name and a period")]
+#[allow(dead_code, reason = "`main` would wait for a minute")]
 #[path = "../../../../examples/recurring.rs"]
 mod recurring;
 
 use std::collections::BTreeSet;
 use std::process::Stdio;
-use std::time::Duration;
 
 use agentcoord::{Ballot, CoordinationClient, EngineKind, StreamItem};
 use agentcoord_testkit::redis_server::RedisServer;
@@ -115,21 +114,16 @@ async fn fan_out_survives_a_killed_worker_and_a_failover() {
 #[tokio::test]
 async fn several_schedulers_create_each_run_once() {
     let env = TestEnv::sqlite();
-    let period = Duration::from_millis(100);
-    let schedule = async |name| {
-        let coord = env.session(name).await.unwrap();
-        recurring::schedule(&coord, "triage", period).await
-    };
-    let coord = env.session("worker").await.unwrap();
-
-    tokio::select! {
-        stopped = schedule("one") => panic!("{stopped:?}"),
-        stopped = schedule("two") => panic!("{stopped:?}"),
-        summary = coord.worker("triage").limit(4).run(async |_| Ok(())) => assert_eq!(summary.unwrap().completed, 4),
+    let coord = env.session("one").await.unwrap();
+    let other = env.session("two").await.unwrap();
+    for client in [&coord, &other] {
+        recurring::schedule_triage(client, "* * * * * *").await.unwrap();
     }
 
+    let worker = coord.worker("triage").limit(2).run(async |_| Ok(()));
+    timeout(TEST_TIMEOUT, worker).await.unwrap().unwrap();
+
     let tasks = coord.tasks().await.unwrap();
-    let starts: BTreeSet<u64> = tasks.iter().map(|task| task.not_before.unwrap()).collect();
-    assert_eq!(starts.len(), tasks.len());
-    assert!(starts.iter().all(|start| start % 100 == 0));
+    let seconds: BTreeSet<u64> = tasks.iter().map(|task| task.created_at / 1_000).collect();
+    assert_eq!(seconds.len(), tasks.len());
 }

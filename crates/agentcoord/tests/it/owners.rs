@@ -141,6 +141,12 @@ async fn waiting_for_own_lock_logs_where_it_was_acquired(env: &TestEnv) {
     let mut log = Log::open();
     let client = env.session("agent").await.unwrap();
 
+    // This wait starts earlier, so if it caused a warning, that would be the first one.
+    let semaphore = client.semaphore("model", 1);
+    let _permit = semaphore.acquire().await.unwrap();
+    tokio::spawn(semaphore.acquire().into_future());
+    wait::until_async("a wait for the permit", async || count_waiters(&client).await > 0).await;
+
     let line = line!() + 1;
     let _held = client.lock_file("src/").await.unwrap();
 

@@ -3,6 +3,7 @@
 
 mod costs;
 mod groups;
+mod limiter;
 mod memory;
 mod outages;
 mod plans;
@@ -27,5 +28,6 @@ pub(crate) async fn measure(bench: &mut Bench) {
     scale::measure(bench).await;
     memory::measure(bench).await;
     service::measure(bench).await;
+    limiter::measure(bench).await;
     outages::measure(bench).await;
 }

@@ -8,6 +8,7 @@ mod done;
 mod edit;
 mod extend;
 mod fail;
+mod fields;
 mod follow;
 mod graph;
 mod import;
@@ -19,10 +20,13 @@ mod progress;
 mod release;
 mod resume;
 mod retry;
+mod schedule;
+mod schedules;
 mod send;
 mod show;
 mod start;
 mod tick;
+mod unschedule;
 pub(crate) mod view;
 mod wait;
 mod work;
@@ -79,5 +83,11 @@ super::noun! {
         Wait(wait),
         /// Run a command for each task in the queue, until stopped
         Work(work),
+        /// Add a task whenever a cron expression matches, until stopped
+        Schedule(schedule),
+        /// List schedules, with their last and next runs
+        Schedules(schedules),
+        /// Stop a schedule in every process that runs it
+        Unschedule(unschedule),
     }
 }

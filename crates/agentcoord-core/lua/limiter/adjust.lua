@@ -1,0 +1,21 @@
+-- limiter/adjust: corrects what a limiter has charged, or pauses it.
+-- request {name, requests, tokens, pause}
+-- returns {paused_for}
+
+local function charge(spent, price)
+    local earliest = now * limits.MICROS_PER_MS
+    local charged = math.max(spent, earliest) + price
+    return math.min(math.max(charged, earliest), earliest + limits.MAX_PRICE)
+end
+
+return run_step(function(request)
+    local limiter = key_table.get(key_kinds.Limiter, request.name) or {requests = 0, tokens = 0, paused_until = 0}
+
+    limiter.requests = charge(limiter.requests, request.requests)
+    limiter.tokens = charge(limiter.tokens, request.tokens)
+    limiter.paused_until = math.max(limiter.paused_until, now + request.pause)
+
+    local paid_at = math.ceil(math.max(limiter.requests, limiter.tokens) / limits.MICROS_PER_MS)
+    key_table.put(key_kinds.Limiter, request.name, limiter, math.max(paid_at, limiter.paused_until))
+    return {paused_for = limiter.paused_until - now}
+end)

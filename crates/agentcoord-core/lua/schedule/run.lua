@@ -1,0 +1,28 @@
+-- schedule/run: creates a schedule's task if it's due.
+-- request {schedule, task, options}
+-- returns {items = {{key, duplicate} ..}}
+
+-- If the following occurrence has passed too, the request was delayed, and would leave the schedule due again.
+local function is_due(schedule, times)
+    local has_times = schedule.cron == times.cron and schedule.zone == times.zone
+    return has_times and schedule.next_run <= wall and wall < times.next_run
+end
+
+return run_step(function(request)
+    local times = request.schedule
+    local record_name = 'all/' .. times.name
+    local schedule = key_table.get(key_kinds.Schedule, record_name)
+    if not schedule or schedule.is_removed or not is_due(schedule, times) then
+        -- These are the task's description and payload.
+        refused_blobs[1], refused_blobs[2] = true, true
+        return {items = {}}
+    end
+
+    local key = task.insert(request.task, 'schedule:' .. times.name, request.options)
+    schedule.next_run = times.next_run
+    schedule.last_run = wall
+    schedule.last_task = key
+    key_table.put(key_kinds.Schedule, record_name, schedule, limits.NEVER)
+
+    return {items = {{key = key, duplicate = false}}}
+end)

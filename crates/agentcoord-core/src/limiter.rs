@@ -1,0 +1,131 @@
+//! Rate limits, using the generic cell rate algorithm.
+//!
+//! The client turns a call's cost into a *price*, which is how long the quota takes to earn that much. A limiter only
+//! stores how far ahead each quota has been spent, so there's nothing to configure, and an idle one stores nothing.
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::Result;
+use crate::op::Verb;
+use crate::time::LeaseMs;
+use crate::{check, limits};
+
+/// Prices are in microseconds, because a token can cost much less than a millisecond.
+pub(crate) const MICROS_PER_MS: u64 = 1_000;
+
+/// The highest price. It keeps every sum exact in Lua's doubles.
+pub const MAX_PRICE: u64 = limits::DURATION * MICROS_PER_MS;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LimiterRecord {
+    /// How far the quota of requests has been spent, in microseconds of lease time.
+    pub(crate) requests: u64,
+    /// The same for tokens.
+    pub(crate) tokens: u64,
+    pub(crate) paused_until: LeaseMs,
+}
+
+/// Reserves the earliest time at which a limiter's quotas allow a call.
+///
+/// # Behavior
+/// - `calls_are_spaced_by_their_price_after_a_burst`.
+/// - `a_call_larger_than_the_burst_goes_first_and_pays_later`.
+/// - `calls_that_waited_for_tokens_stay_within_the_requests`.
+/// - `a_call_that_cannot_wait_is_not_charged`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TakeQuota {
+    /// The limiter.
+    pub name: String,
+    /// The price of one request, in microseconds.
+    pub requests: u64,
+    /// The price of the call's tokens, in microseconds.
+    pub tokens: u64,
+    /// How far ahead a quota may be spent without waiting, in microseconds.
+    pub burst: u64,
+    /// The longest acceptable delay, in milliseconds.
+    pub wait: u64,
+}
+
+impl TakeQuota {
+    /// Creates a request that costs nothing, and accepts any delay.
+    #[must_use]
+    pub fn new(name: impl Into<String>) -> Self {
+        Self {
+            name: name.into(),
+            wait: limits::DURATION,
+            ..Self::default()
+        }
+    }
+}
+
+impl Verb for TakeQuota {
+    const NAME: &'static str = "limiter/take";
+    type Reply = QuotaTaken;
+
+    fn validate(&self) -> Result<()> {
+        check::name_like("name", &self.name, "claude")?;
+        check::range("price", self.requests.max(self.tokens), 0, MAX_PRICE)?;
+        check::range("burst", self.burst, 0, MAX_PRICE)?;
+        check::range("wait", self.wait, 0, limits::DURATION)
+    }
+}
+
+/// The outcome of a [`TakeQuota`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct QuotaTaken {
+    /// Whether the delay was acceptable. If not, nothing was charged.
+    pub is_reserved: bool,
+    /// How long the call has to wait, in milliseconds.
+    pub delay: u64,
+}
+
+/// Corrects what a limiter has charged, or pauses it.
+///
+/// # Behavior
+/// - `corrections_move_later_calls_but_leave_no_credit`.
+/// - `the_longest_pause_holds_despite_refunds`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct AdjustQuota {
+    /// The limiter.
+    pub name: String,
+    /// What to charge to the quota of requests, in microseconds. A refund is negative.
+    pub requests: i64,
+    /// The same for tokens.
+    pub tokens: i64,
+    /// For how long no call may start, in milliseconds.
+    pub pause: u64,
+}
+
+impl AdjustQuota {
+    /// Creates a request that changes nothing.
+    #[must_use]
+    pub fn new(name: impl Into<String>) -> Self {
+        Self {
+            name: name.into(),
+            ..Self::default()
+        }
+    }
+}
+
+impl Verb for AdjustQuota {
+    const NAME: &'static str = "limiter/adjust";
+    type Reply = QuotaAdjusted;
+
+    fn validate(&self) -> Result<()> {
+        check::name_like("name", &self.name, "claude")?;
+        check::range("price", self.requests.unsigned_abs(), 0, MAX_PRICE)?;
+        check::range("price", self.tokens.unsigned_abs(), 0, MAX_PRICE)?;
+        check::range("pause", self.pause, 0, limits::DURATION)
+    }
+}
+
+/// The outcome of an [`AdjustQuota`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct QuotaAdjusted {
+    /// How much longer the limiter is paused, in milliseconds.
+    pub paused_for: u64,
+}

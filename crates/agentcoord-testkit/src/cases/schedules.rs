@@ -1,0 +1,104 @@
+//! Schedules. The rules don't interpret an expression, so these use a period in milliseconds as one.
+
+use agentcoord_core::schedule::{RemoveSchedule, RunSchedule, Schedule, SetSchedule};
+use agentcoord_core::task::{NewTask, TaskStatus};
+use agentcoord_core::time::Clock;
+
+use crate::actor::Scene;
+
+fn every(scene: &Scene, period: u64) -> SetSchedule {
+    SetSchedule::new("digest", &period.to_string(), "UTC", scene.clock().read().wall + period)
+}
+
+async fn set(scene: &Scene, period: u64) {
+    scene.system().await.run(every(scene, period)).await.expect("valid");
+}
+
+async fn run(scene: &Scene, times: SetSchedule) -> Option<String> {
+    let task = NewTask::titled("Digest").description("Sum up the day");
+    let request = RunSchedule::new(times, task.group("digest"));
+    let mut created = scene.system().await.run(request).await.expect("valid");
+    created.items.pop().map(|task| task.key)
+}
+
+async fn list(scene: &Scene) -> Vec<Schedule> {
+    scene.store().schedules().await.expect("readable")
+}
+
+/// Checks that only the first request after the due time creates a task, and that the listing shows it.
+pub async fn each_occurrence_creates_one_task(scene: Scene) {
+    set(&scene, 1_000).await;
+    scene.advance(999).await;
+    assert_eq!(run(&scene, every(&scene, 1_000)).await, None);
+
+    scene.advance(1).await;
+    let key = run(&scene, every(&scene, 1_000)).await.expect("due");
+    assert_eq!(run(&scene, every(&scene, 1_000)).await, None);
+
+    let detail = scene.detail(&key).await;
+    assert_eq!(detail.task.created_by, "schedule:digest");
+    assert_eq!(detail.description.as_deref(), Some("Sum up the day"));
+
+    let schedule = list(&scene).await.remove(0);
+    assert_eq!(schedule.last_task, Some(key));
+    assert_eq!(schedule.last_run, Some(detail.task.created_at));
+    assert_eq!(schedule.next_run, detail.task.created_at + 1_000);
+
+    // Its group keeps the next run from overlapping.
+    scene.advance(1_000).await;
+    let next = run(&scene, every(&scene, 1_000)).await.expect("due");
+    assert_eq!(scene.task(&next).await.status, TaskStatus::Blocked);
+}
+
+/// Checks a request that was prepared before an outage, and arrives after it.
+pub async fn a_delayed_request_cannot_cause_two_late_runs(scene: Scene) {
+    set(&scene, 1_000).await;
+    scene.advance(1_000).await;
+    let delayed = every(&scene, 1_000);
+    scene.advance(5_000).await;
+
+    assert_eq!(run(&scene, delayed).await, None);
+    assert!(run(&scene, every(&scene, 1_000)).await.is_some());
+}
+
+/// Checks that a restart after downtime makes one late run, whether or not it changes the times.
+pub async fn setting_a_schedule_keeps_a_missed_run(scene: Scene) {
+    set(&scene, 1_000).await;
+
+    for period in [1_000, 2_000] {
+        scene.advance(10_000).await;
+        set(&scene, period).await;
+        assert!(run(&scene, every(&scene, period)).await.is_some());
+        assert_eq!(run(&scene, every(&scene, period)).await, None);
+    }
+}
+
+/// Checks that a process with outdated times can't bring them back.
+pub async fn the_newest_times_apply(scene: Scene) {
+    set(&scene, 1_000).await;
+    set(&scene, 2_000).await;
+    scene.advance(1_000).await;
+    assert_eq!(run(&scene, every(&scene, 2_000)).await, None);
+
+    scene.advance(1_000).await;
+    assert_eq!(run(&scene, every(&scene, 1_000)).await, None);
+    assert!(run(&scene, every(&scene, 2_000)).await.is_some());
+}
+
+/// Checks that a removed schedule is neither listed nor run, and owes nothing when it comes back.
+pub async fn a_removed_schedule_is_gone_until_it_is_set_again(scene: Scene) {
+    let eve = scene.human("eve").await;
+    set(&scene, 1_000).await;
+    for has_changed in [true, false] {
+        let removed = eve.run(RemoveSchedule::new("digest")).await.expect("valid");
+        assert_eq!(removed.has_changed, has_changed);
+    }
+
+    scene.advance(1_000).await;
+    assert_eq!(run(&scene, every(&scene, 1_000)).await, None);
+    assert_eq!(list(&scene).await, []);
+
+    set(&scene, 1_000).await;
+    assert_eq!(run(&scene, every(&scene, 1_000)).await, None);
+    assert_eq!(list(&scene).await.len(), 1);
+}

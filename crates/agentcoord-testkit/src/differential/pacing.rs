@@ -1,0 +1,66 @@
+//! Random requests for limiters and schedules.
+
+use agentcoord_core::limiter::{AdjustQuota, MAX_PRICE, TakeQuota};
+use agentcoord_core::limits;
+use agentcoord_core::schedule::{RemoveSchedule, RunSchedule, SetSchedule};
+use agentcoord_core::task::NewTask;
+
+use super::operations::{Generator, Request};
+
+impl Generator {
+    pub(super) fn pacing_request(&mut self) -> Request {
+        let actor = self.pick_actor();
+        let name = self.pick(&["model", "model", "zoë/\"eu\""]);
+
+        match self.random.below(12) {
+            0..3 => {
+                let mut body = TakeQuota::new(name);
+                body.requests = self.pick_price();
+                body.tokens = self.pick_price();
+                body.burst = self.pick_price();
+                body.wait = [0, 20_000, limits::DURATION][self.random.below(3)];
+                self.encode(actor, body)
+            }
+            3..5 => {
+                let mut body = AdjustQuota::new(name);
+                body.requests = -self.pick_price().cast_signed();
+                body.tokens = self.pick_price().cast_signed() - self.pick_price().cast_signed();
+                body.pause = [0, 40_000][self.random.below(2)];
+                self.encode(actor, body)
+            }
+            5..7 => {
+                let body = self.pick_times(name);
+                self.encode(actor, body)
+            }
+            7 => self.encode(actor, RemoveSchedule::new(name)),
+            _ => {
+                let task = NewTask {
+                    key: None,
+                    not_before: None,
+                    ..self.new_task()
+                };
+                let spec = if self.random.one_in(3) {
+                    task.group("scheduled")
+                } else {
+                    task.into()
+                };
+                let body = RunSchedule::new(self.pick_times(name), spec);
+                self.encode(actor, body)
+            }
+        }
+    }
+
+    fn pick_price(&mut self) -> u64 {
+        match self.random.below(100) {
+            0 => MAX_PRICE,
+            1..20 => 0,
+            _ => self.random.number() % 60_000_000,
+        }
+    }
+
+    fn pick_times(&mut self, name: &str) -> SetSchedule {
+        let cron = if self.random.one_in(8) { "@daily" } else { "* * * * *" };
+        let zone = if self.random.one_in(8) { "Asia/Tokyo" } else { "UTC" };
+        SetSchedule::new(name, cron, zone, self.wall + self.random.number() % 6 * 2_000)
+    }
+}

@@ -1,0 +1,95 @@
+"""Rate limits. Most tests use a token per second, so a refusal's `retry_after` shows what has been charged."""
+
+import asyncio
+import re
+import subprocess
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+from agentcoord import CoordinationClient, InvalidInput, RateLimited, SessionEnded, aio
+from clients import PATIENCE, async_test
+from operations import eventually
+
+QUOTA = {"per": 86_400, "tokens": 86_400, "burst": 0}
+GUIDE = Path(__file__).parents[2] / "docs/guides/flow-control.md"
+
+
+def read_delay(coord, name="model"):
+    """Returns how long the next call would wait, to the nearest 1,000 seconds."""
+    with pytest.raises(RateLimited, match="try again in") as refused:
+        coord.limiter(name, **QUOTA).take(wait=0)
+    return round(refused.value.retry_after, -3)
+
+
+def test_processes_share_a_quota_that_is_corrected_by_use(coord):
+    program = f"import agentcoord; agentcoord.CoordinationClient.session('b').limiter('model', **{QUOTA}).take(wait=1)"
+
+    with coord.limiter("model", **QUOTA).take(tokens=9_000) as call:
+        assert "RateLimited" in subprocess.run([sys.executable, "-c", program], capture_output=True, text=True).stderr
+        for tokens in [9_000, 2_000, 2_000, 100_000]:
+            call.used(tokens=tokens)
+            assert read_delay(coord) == tokens
+
+
+@async_test
+async def test_a_cancelled_wait_is_refunded_and_closing_ends_one(coord):
+    async with aio.CoordinationClient.session("caller") as caller:
+        limiter = caller.limiter("model", **QUOTA)
+        async with limiter.take(5_000):
+            kept, cancelled = (asyncio.create_task(limiter.take(3_000)) for _ in range(2))
+        await asyncio.to_thread(eventually, lambda: read_delay(coord) == 11_000)
+        # Replies arrive in order, so both are asleep after this one.
+        await limiter.pause(0)
+
+        cancelled.cancel()
+        await asyncio.to_thread(eventually, lambda: read_delay(coord) == 8_000)
+
+    with pytest.raises(SessionEnded):
+        await kept
+
+
+@async_test
+async def test_a_pause_holds_up_a_caller_that_is_already_waiting(workspace):
+    async with aio.CoordinationClient.session("caller") as coord:
+        limiter = coord.limiter("model", **QUOTA)
+        await limiter.take(3)
+        async with coord.events() as events:
+            waiting = asyncio.create_task(limiter.take(1, wait=PATIENCE))
+            while (await events.next(PATIENCE)).verb != "limiter/take":
+                pass
+
+        await limiter.pause(5_000)
+        with pytest.raises(RateLimited):
+            await waiting
+
+
+def test_the_guides_function_waits_out_a_429(coord):
+    class RateLimitError(Exception):
+        response = SimpleNamespace(headers={"retry-after": "0.1"})
+
+    replies = [None, SimpleNamespace(text="hello", total_tokens=12)]
+
+    def call_model(prompt, max_tokens):
+        if reply := replies.pop(0):
+            return reply
+        raise RateLimitError
+
+    [block] = [block for block in re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.S) if "def ask(" in block]
+    variables = {"coord": coord, "call_model": call_model, "RateLimitError": RateLimitError}
+    exec(block, variables)
+    assert variables["ask"]("hi") == "hello"
+
+
+def test_bad_limits_are_refused_at_once(home):
+    with CoordinationClient.session("amber", backend="sqlite") as coord:
+        for bad in [{"name": " a"}, {"per": 0}, {"requests": 0}, {"requests": None}, {"tokens": 0}, {"burst": 61}]:
+            with pytest.raises(InvalidInput, match="such as"):
+                coord.limiter(**{"name": "model", "requests": 5} | bad)
+
+        limiter = coord.limiter("model", tokens=100)
+        with pytest.raises(InvalidInput, match="at most 100"):
+            limiter.take(101)
+        with pytest.raises(InvalidInput, match="at most a day"):
+            limiter.pause(1_800_000_000)
