@@ -41,6 +41,7 @@ fn journey_conversation_stays_in_order_through_a_pause_and_a_retry() {
     assert_eq!(claim.exit, 6);
     for view in [
         claim.text(),
+        terminal.run(&["tasks", "work", "--until-empty", "--", "true"]).stderr,
         run(terminal, "status"),
         run(terminal, "log"),
         run(terminal, &format!("tasks show {second}")),

@@ -16,7 +16,9 @@ use agentcoord_util::duration;
 use agentcoord_work::{ExitCodes, Job, ResultFormat, Shutdown, SnoozeRule};
 use serde::Serialize;
 
-use self::report::{Console, announce_shutdown, report_crashed_tasks, report_fate, report_stuck_tasks, summarize};
+use self::report::{
+    Console, announce_shutdown, report_crashed_tasks, report_fate, report_pauses, report_stuck_tasks, summarize,
+};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -223,6 +225,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         && let Ok(store) = context.store().await
     {
         report_stuck_tasks(&store, &args.tags).await;
+        report_pauses(&store).await;
     }
     let has_crashed_task = report_crashed_tasks(context, args.tags, started).await;
 

@@ -15,6 +15,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::operations::tasks::bulk::Selection;
 use crate::output;
+use crate::output::pause::{PauseView, describe_pauses};
 use crate::output::text::count;
 use crate::process::start_failure_exit;
 
@@ -154,6 +155,15 @@ pub(super) async fn report_stuck_tasks(store: &Store, tags: &[String]) {
             count(stuck.len() as u64, "task"),
             text::summarize(causes, MAX_LISTED_TASKS)
         ));
+    }
+}
+
+/// Reports any pauses, so that an empty queue isn't mistaken for finished work.
+pub(super) async fn report_pauses(store: &Store) {
+    // This isn't worth failing for either.
+    let pauses = store.pauses().await.unwrap_or_default();
+    for line in describe_pauses(&Vec::from_iter(pauses.into_iter().map(PauseView::from))) {
+        output::write_stderr(&format!("still paused: {line}\n"));
     }
 }
 
