@@ -2,6 +2,7 @@
 
 import json
 import re
+import runpy
 import subprocess
 import sys
 import threading
@@ -128,7 +129,7 @@ def test_the_tool_loop_pays_for_each_turn_once(coord, provider):
     task_id = coord.create_task("Help", payload="Refund my orders")
 
     with ThreadPoolExecutor() as pool:
-        pool.submit(coord.work, load("support_agent"), until_empty=True)
+        pool.submit(coord.work, runpy.run_path(ROOT / "examples/tool_loop.py")["support_agent"], until_empty=True)
         load("review", input=lambda _: next(answers))(coord, task_id, "ada")
 
     assert coord.wait_task(task_id).result() == "Refunded A; Not allowed: it was delivered"

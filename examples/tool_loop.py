@@ -1,0 +1,43 @@
+"""A handler that lets Claude call a tool, and asks a person before each refund. Pass `support_agent` to `work`."""
+
+import anthropic
+from agentcoord import Denied, Fatal, Snooze, Task
+from anthropic.types import Message, MessageParam, ToolParam, ToolResultBlockParam, ToolUseBlock
+
+claude = anthropic.Anthropic()
+REFUND: ToolParam = {"name": "refund", "input_schema": {"type": "object", "properties": {"order": {"type": "string"}}}}
+
+
+def think(messages: list[MessageParam]) -> Message:
+    try:
+        return claude.messages.create(model="claude-sonnet-4-5", max_tokens=1024, tools=[REFUND], messages=messages)
+    except anthropic.RateLimitError as limited:
+        raise Snooze(float(limited.response.headers.get("retry-after", 30)), "rate limited") from limited
+
+
+def refund(order: str) -> str:
+    return f"Refunded {order}"
+
+
+def use_tool(task: Task, name: str, call: ToolUseBlock) -> ToolResultBlockParam:
+    try:
+        task.approval(f"allow-{name}", "Refund an order", payload=call.input)
+        output = task.step(name, refund, str(call.input["order"]))
+    except Denied as denied:
+        output = f"Not allowed: {denied.note or denied.status}"
+    except ConnectionError as error:
+        output = f"The refund failed: {error}"
+    return {"type": "tool_result", "tool_use_id": call.id, "content": output}
+
+
+def support_agent(task: Task) -> str:
+    messages: list[MessageParam] = [{"role": "user", "content": task.payload}]
+    for turn in range(20):
+        blocks = task.step(f"think-{turn}", think, messages).content
+        calls = [block for block in blocks if block.type == "tool_use"]
+        results = [use_tool(task, f"tool-{turn}-{number}", call) for number, call in enumerate(calls)]
+        if not results:
+            return "".join(block.text for block in blocks if block.type == "text")
+        messages.append({"role": "assistant", "content": blocks})
+        messages.append({"role": "user", "content": results})
+    raise Fatal("the agent didn't finish in 20 turns")
