@@ -19,7 +19,7 @@ from selenium.webdriver.support.wait import WebDriverWait
 DOCS = ROOT / "docs"
 PAGES = sorted(page.relative_to(DOCS).as_posix() for page in DOCS.rglob("*.md"))
 SEARCHES = {
-    "rate limit": "guides/workflows.md",
+    "rate limit": "guides/flow-control.md",
     "approve": "guides/approvals.md",
     "hung": "guides/supervising.md",
     "retry": "guides/tasks.md",
