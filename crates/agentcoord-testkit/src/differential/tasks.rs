@@ -245,7 +245,7 @@ impl Generator {
     }
 
     pub(super) fn task_request(&mut self) -> Request {
-        match self.random.below(58) {
+        match self.random.below(65) {
             0..8 => {
                 let actor = self.pick_actor();
                 let count = if self.random.one_in(25) {
