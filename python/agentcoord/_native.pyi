@@ -286,6 +286,7 @@ def open(
     capabilities: list[str],
     redis_url: str | None,
     backend: str | None,
+    durability: str | None,
     namespace: str | None,
     directory: str | None,
     state_dir: str | None,

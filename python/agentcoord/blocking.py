@@ -103,6 +103,7 @@ class CoordinationClient:
         *,
         redis_url: str | None = None,
         backend: Literal["auto", "sqlite", "redis", "fallback", "files"] | None = None,
+        durability: Literal["process", "power"] | None = None,
         namespace: str | None = None,
         directory: Path | None = None,
         state_dir: Path | None = None,
@@ -119,8 +120,10 @@ class CoordinationClient:
         ```
 
         Without Redis, the agents on this machine share a SQLite database. If you omit `redis_url`, `backend`,
-        `namespace` or `state_dir`, it's read from the corresponding environment variable, such as
+        `durability`, `namespace` or `state_dir`, it's read from the corresponding environment variable, such as
         `AGENTCOORD_REDIS_URL`. The `agentcoord` command uses the same variables.
+
+        With `durability="power"`, each write to SQLite waits for the disk, so that it also survives a power failure.
 
         `directory` selects the workspace, and relative paths start from it. If you omit it, the current directory
         selects the workspace, and relative paths follow the current directory for as long as it's in the same worktree.
@@ -142,6 +145,7 @@ class CoordinationClient:
             capabilities=parse.words("capabilities", capabilities),
             redis_url=parse.optional(parse.text, "redis_url", redis_url) or default("AGENTCOORD_REDIS_URL"),
             backend=parse.optional(parse.text, "backend", backend) or default("AGENTCOORD_BACKEND"),
+            durability=parse.optional(parse.text, "durability", durability) or default("AGENTCOORD_DURABILITY"),
             namespace=parse.optional(parse.text, "namespace", namespace) or default("AGENTCOORD_NAMESPACE"),
             directory=parse.optional(parse.local_path, "directory", directory),
             state_dir=parse.optional(parse.local_path, "state_dir", state_dir) or default("AGENTCOORD_STATE_DIR"),

@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use agentcoord::core::board::{Mail, ThreadPriority};
 use agentcoord::core::limits;
 use agentcoord::settings::{AdoptedRedis, GENERIC_REDIS_VARIABLE, keys};
-use agentcoord::{BackendChoice, CoordinationClient, Error, SessionBuilder};
+use agentcoord::{BackendChoice, CoordinationClient, Durability, Error, SessionBuilder};
 use agentcoord_system::files::real;
 use agentcoord_util::environment::Environment;
 use pyo3::prelude::*;
@@ -31,7 +31,7 @@ use crate::writer::Writer;
 /// Opens a session. `use_settings` is `None` if the program hasn't said whether it wants the settings.
 #[pyfunction]
 #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
-#[pyo3(signature = (*, name, role, working_on, capabilities, redis_url, backend, namespace, directory, state_dir, state_home, use_settings, approvers, revoked_approvers))]
+#[pyo3(signature = (*, name, role, working_on, capabilities, redis_url, backend, durability, namespace, directory, state_dir, state_home, use_settings, approvers, revoked_approvers))]
 pub(crate) fn open(
     name: String,
     role: String,
@@ -39,6 +39,7 @@ pub(crate) fn open(
     #[pyo3(from_py_with = from_list)] capabilities: Vec<String>,
     redis_url: Option<String>,
     backend: Option<String>,
+    durability: Option<String>,
     namespace: Option<String>,
     directory: Option<PathBuf>,
     state_dir: Option<PathBuf>,
@@ -72,6 +73,11 @@ pub(crate) fn open(
             let invalid = || Error::invalid("backend", &name, "one of auto, sqlite, redis, fallback");
             builder = builder.backend(BackendChoice::from_name(&name).ok_or_else(invalid)?);
             explicit.push(keys::BACKEND);
+        }
+        if let Some(name) = durability {
+            let invalid = || Error::invalid("durability", &name, "one of process, power");
+            builder = builder.durability(Durability::from_name(&name).ok_or_else(invalid)?);
+            explicit.push(keys::DURABILITY);
         }
         // The generic variable only applies if the program has neither passed a URL nor asked for the settings.
         let adopted_url = if redis_url.is_none() && use_settings != Some(true) {

@@ -14,7 +14,7 @@ use crate::runtime::lock;
 /// The warnings that this process has already logged.
 static LOGGED: PerProcess<Mutex<BTreeSet<String>>> = PerProcess::new();
 
-/// Logs a warning, once per process, if the settings name another workspace or approvers. The keys in `explicit` were
+/// Logs a warning, once per process, if the settings would have made a difference. The keys in `explicit` were
 /// given as arguments, so opting in wouldn't change them.
 pub(crate) async fn warn_about_ignored_settings(connection: &Connection, dir: &Path, explicit: &[Key]) {
     let mut ignored = find_ignored_settings(connection, dir, &Environment::process()).await;
@@ -29,8 +29,9 @@ pub(crate) async fn warn_about_ignored_settings(connection: &Connection, dir: &P
         .map(|setting| format!("`{}` ({})", setting.key, setting.origin))
         .collect();
     let warning = format!(
-        "this session ignores {}, so it may not share its locks or approval rules with the agentcoord command and \
-         the hooks; pass use_settings=True to follow the settings, or use_settings=False to silence this warning",
+        "this session ignores {}, so it may not share its locks, approval rules or durability with the agentcoord \
+         command and the hooks; pass use_settings=True to follow the settings, or use_settings=False to silence this \
+         warning",
         names.join(" and ")
     );
 

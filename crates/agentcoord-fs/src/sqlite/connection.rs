@@ -39,6 +39,18 @@ pub enum Durability {
     Power,
 }
 
+impl Durability {
+    /// Parses `process` or `power`.
+    #[must_use]
+    pub fn from_name(name: &str) -> Option<Self> {
+        match name {
+            "process" => Some(Self::Process),
+            "power" => Some(Self::Power),
+            _ => None,
+        }
+    }
+}
+
 /// Opens a writable connection to an existing database. Only [`create`] creates one.
 pub(super) fn connect(path: &Path, durability: Durability) -> Result<Connection> {
     set_durability(open(path, OpenFlags::empty())?, durability)

@@ -23,7 +23,7 @@ use super::heartbeat::Heartbeats;
 use super::options::ConnectionOptions;
 use super::{BuilderFuture, CoordinationClient, HeldLocks, Session, Standing};
 use crate::approver::Approvers;
-use crate::config::BackendChoice;
+use crate::config::{BackendChoice, Durability};
 use crate::connection::Connection;
 use crate::host::machine_name;
 use crate::settings::Settings;
@@ -130,6 +130,13 @@ impl SessionBuilder {
     /// Sets which backends may be used. Defaults to [`BackendChoice::Auto`].
     pub fn backend(mut self, backend: BackendChoice) -> Self {
         self.options.backend = Some(backend);
+        self
+    }
+
+    /// Sets what a write survives on SQLite, including its copy of a private Redis. Defaults to [`Durability::Process`].
+    /// On a shared Redis, that depends on the server's `appendfsync` instead.
+    pub fn durability(mut self, durability: Durability) -> Self {
+        self.options.durability = Some(durability);
         self
     }
 
@@ -241,6 +248,10 @@ impl SessionBuilder {
                 "combined with a connection that has none",
                 allowed,
             ));
+        }
+        if self.options.durability == Some(Durability::Power) && connection.config().durability != Durability::Power {
+            let allowed = "the connection's own durability; set it in its `Config`";
+            return Err(Error::invalid("durability", "higher than the connection's", allowed));
         }
         Ok(connection.clone())
     }

@@ -7,7 +7,7 @@ use agentcoord_core::Result;
 use agentcoord_util::environment::Environment;
 
 use crate::approver::Approvers;
-use crate::config::{BackendChoice, Config};
+use crate::config::{BackendChoice, Config, Durability};
 use crate::host::naming::refuse_inherited_default;
 use crate::settings::{Overrides, Settings, find_temporary_state_dir, keys};
 use crate::workspace::Workspace;
@@ -23,6 +23,7 @@ pub(super) struct ConnectionOptions {
     /// Whether `redis_url` comes from `REDIS_URL`.
     pub(super) is_url_inherited: bool,
     pub(super) backend: Option<BackendChoice>,
+    pub(super) durability: Option<Durability>,
     pub(super) approvers: Option<Approvers>,
     pub(super) session_ttl: Option<Duration>,
     pub(super) patience: Option<Duration>,
@@ -97,10 +98,11 @@ impl ConnectionOptions {
             .with(keys::REDIS_URL, self.redis_url.clone(), "redis_url")
             .with(keys::BACKEND, backend, "backend");
 
-        // These have no exact form as text, so `apply_to` sets them afterwards.
+        // `apply_to` sets these afterwards, which saves converting them to text.
         for (key, is_given) in [
             (keys::APPROVERS, self.approvers.is_some()),
             (keys::DETECTION, self.detection.is_some()),
+            (keys::DURABILITY, self.durability.is_some()),
             (keys::RETURN_AFTER, self.return_after.is_some()),
         ] {
             if is_given {
@@ -116,6 +118,7 @@ impl ConnectionOptions {
             namespace: self.namespace.clone().or(base.namespace),
             redis_url: self.redis_url.clone().or(base.redis_url),
             approvers: self.approvers.clone().or(base.approvers),
+            durability: self.durability.unwrap_or(base.durability),
             session_ttl: self.session_ttl.unwrap_or(base.session_ttl),
             patience: self.patience.unwrap_or(base.patience),
             detection: self.detection.unwrap_or(base.detection),

@@ -10,11 +10,11 @@ use super::keys;
 use super::resolved::Settings;
 use super::setting::{Origin, Setting};
 use super::sources::Overrides;
-use crate::config::BackendChoice;
+use crate::config::{BackendChoice, Durability};
 use crate::connection::Connection;
 
-/// Lists the settings in `dir` that name a different workspace from the one `connection` uses, or that name
-/// approvers.
+/// Lists the settings in `dir` that name a different workspace from the one `connection` uses, or that ask for
+/// approvers or more durability.
 ///
 /// Unapproved values count too, since the CLI will use them once they're approved. Settings that can't be read are
 /// skipped: the session doesn't depend on them, and the CLI reports the problem.
@@ -31,6 +31,9 @@ pub async fn find_ignored_settings(connection: &Connection, dir: &Path, environm
 
     let differs = |setting: &Setting, value: &str| match setting.key {
         keys::APPROVERS => config.approvers.is_none(),
+        keys::DURABILITY => {
+            Durability::from_name(value) == Some(Durability::Power) && config.durability != Durability::Power
+        }
         keys::NAMESPACE => value != connection.namespace(),
         keys::REDIS_URL => RedisUrl::parse(value).is_ok_and(|url| redis_in_use != Some(&url.to_string())),
         keys::BACKEND => BackendChoice::from_name(value) == Some(BackendChoice::Files) && redis_in_use.is_some(),

@@ -111,6 +111,9 @@ keys! {
         "the git trailer that records which agent made a commit";
     DETECTION = "detection", NeedsApproval, timeout(limits::DETECTION),
         "how long Redis can be unresponsive before the workspace fails over to SQLite";
+    DURABILITY = "durability", NeedsApproval, Choice(&["process", "power"]),
+        "what a write to SQLite survives: `process` means a crash, and `power` also a power failure, by waiting for the \
+         disk";
     HOOKS_HEAVY = "hooks.heavy", AnyFile, Commands,
         "additional commands that must wait for a build slot";
     HOOKS_MODE = "hooks.mode", AnyFile, Choice(&["auto", "warn", "off"]),

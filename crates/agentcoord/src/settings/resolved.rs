@@ -22,7 +22,7 @@ use super::sources::{Overrides, Sources};
 use super::temporary_state::find_temporary_state_dir;
 use super::trust::Trust;
 use crate::approver::{Approvers, KeyList};
-use crate::config::{BackendChoice, Config};
+use crate::config::{BackendChoice, Config, Durability};
 use crate::host::naming::refuse_inherited_default;
 use crate::workspace::Workspace;
 
@@ -381,6 +381,10 @@ impl Settings {
             namespace: self.value(keys::NAMESPACE).map(str::to_owned),
             redis_url: self.value(keys::REDIS_URL).map(str::to_owned),
             backend: self.backend,
+            durability: self
+                .value(keys::DURABILITY)
+                .and_then(Durability::from_name)
+                .unwrap_or_default(),
             retention: self.retention(),
             detection: self.duration(keys::DETECTION),
             return_after: self.duration(keys::RETURN_AFTER),
