@@ -131,3 +131,15 @@ def test_no_warning_when_the_settings_make_no_difference(repository, agentcoord,
     CoordinationClient.session(name="heron", use_settings=False).close()
 
     assert not caplog.records
+
+
+def test_durability_is_checked_and_never_silently_ignored(repository, caplog, monkeypatch):
+    configure(repository, 'durability = "power"')
+    with CoordinationClient.session("heron"):
+        assert "ignores `durability`" in caplog.text
+
+    with pytest.raises(InvalidInput, match="process, power"):
+        CoordinationClient.session("heron", durability="full")
+    monkeypatch.setenv("AGENTCOORD_DURABILITY", "full")
+    with pytest.raises(InvalidInput, match="process, power"):
+        CoordinationClient.session("heron")

@@ -55,6 +55,11 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
     /// Reads up to `limit` index entries, in order.
     async fn scan(&self, range: &Range, limit: usize) -> Result<Vec<Entry>>;
 
+    /// Counts a range's index entries, apart from the first `skip`, up to `limit`.
+    async fn count_after(&self, range: &Range, skip: usize, limit: usize) -> Result<usize> {
+        Ok(self.scan(range, skip + limit).await?.len().saturating_sub(skip))
+    }
+
     /// Reads the shared state and the backend's clocks.
     async fn state(&self) -> Result<(State, Reading)>;
 

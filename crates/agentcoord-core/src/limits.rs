@@ -65,6 +65,8 @@ pub const TASKS_PER_LOOK: usize = 10_000;
 pub const SAVED_STEPS: usize = 1_000;
 /// Maximum size of the result of a step or a subtask. The same limit applies to all of a task's saved failures together.
 pub const STEP_BYTES: usize = 8 << 20; // bytes
+/// Maximum size of the saved steps that a worker keeps in memory between runs. One task can use half of that.
+pub const STEP_CACHE_BYTES: usize = 64 << 20; // bytes
 /// Maximum messages that a task can be sent. Each may be as large as a payload.
 pub const TASK_MESSAGES: usize = 1_000;
 /// Maximum length of the name of a step or a wait.

@@ -1,11 +1,14 @@
 //! Requests with which a task saves its steps, and waits for an approval, its subtasks, a message or a time.
 
 mod call_log;
+mod known_steps;
 mod messages;
 mod record;
 mod wait;
 
 pub use call_log::{CallLogRecord, FailureSite, RedoStep, SaveCallLog};
+#[doc(hidden)]
+pub use known_steps::KnownSteps;
 pub(crate) use messages::{LetterRecord, MailboxRecord, letter_name};
 pub use messages::{SendToTask, Sent, TaskMessage};
 pub(crate) use record::{RETRY_KIND, StepRecord, step_key, steps_of, steps_of_kind};

@@ -109,6 +109,10 @@ impl Engine for FsEngine {
         self.read(|reader| reader.entries(range, limit))
     }
 
+    async fn count_after(&self, range: &Range, skip: usize, limit: usize) -> Result<usize> {
+        self.read(|reader| reader.count_entries(range, skip, limit))
+    }
+
     async fn state(&self) -> Result<(State, Reading)> {
         let state = self.read(Reader::state)?;
         Ok((state, self.clock.read()))

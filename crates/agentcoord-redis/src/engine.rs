@@ -345,6 +345,20 @@ impl RedisEngine {
     /// # Errors
     /// Same as [`Engine::scan`].
     pub async fn scan_with_log(&self, range: &Range, limit: usize, known: Option<Csn>) -> Result<WithLog<Vec<Entry>>> {
+        self.scan_after_with_log(range, 0, limit, known).await
+    }
+
+    /// Like [`Self::scan_with_log`], but leaves out the first `skip` entries.
+    ///
+    /// # Errors
+    /// Same as [`Engine::scan`].
+    pub async fn scan_after_with_log(
+        &self,
+        range: &Range,
+        skip: usize,
+        limit: usize,
+        known: Option<Csn>,
+    ) -> Result<WithLog<Vec<Entry>>> {
         // In Redis, `[` marks an inclusive bound and `(` an exclusive one.
         let bound = |marker: u8, bytes: &[u8]| [&[marker], bytes].concat();
         let mut pipe = redis::pipe();
@@ -352,7 +366,7 @@ impl RedisEngine {
             .arg(self.keys.index())
             .arg(bound(b'[', &range.from))
             .arg(bound(b'(', &range.to));
-        pipe.arg("LIMIT").arg(0).arg(limit);
+        pipe.arg("LIMIT").arg(skip).arg(limit);
 
         let WithLog { answer, after, events } = self.read_one::<Vec<Vec<u8>>>(pipe, known).await?;
         Ok(WithLog {
@@ -496,6 +510,11 @@ impl Engine for RedisEngine {
 
     async fn scan(&self, range: &Range, limit: usize) -> Result<Vec<Entry>> {
         Ok(self.scan_with_log(range, limit, None).await?.answer)
+    }
+
+    async fn count_after(&self, range: &Range, skip: usize, limit: usize) -> Result<usize> {
+        // ZLEXCOUNT would be more direct, but a server's ACL may not allow it.
+        Ok(self.scan_after_with_log(range, skip, limit, None).await?.answer.len())
     }
 
     async fn state(&self) -> Result<(State, Reading)> {

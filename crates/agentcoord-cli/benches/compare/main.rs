@@ -23,6 +23,7 @@ mod page;
 mod peers;
 mod place;
 mod plan;
+mod postgres;
 mod process;
 mod programs;
 mod results;

@@ -1,6 +1,7 @@
-"""Workflows in AgentCoord and in DBOS, each on SQLite with its default settings.
+"""Workflows in AgentCoord and in DBOS. Without a URL, each uses SQLite.
 
-    python workflows.py agentcoord|dbos
+    python workflows.py agentcoord [power|REDIS_URL]
+    python workflows.py dbos [POSTGRES_URL]
 
 Each line on stdin names a measurement and its size, and is answered with the seconds that it took per item.
 """
@@ -17,6 +18,8 @@ from agentcoord import CoordinationClient, Task
 
 SLOTS = 8
 STEPS = 5
+TURN_BYTES = 5_000
+TURN_PAUSE = 0.01
 
 
 def answer(number: int) -> str:
@@ -47,14 +50,28 @@ def time_resumption(decide: Callable[[], object], resumed: "queue.Queue[float]")
     return resumed.get() - started
 
 
-def serve_agentcoord() -> None:
-    coord = CoordinationClient.session("worker", backend="sqlite", state_dir="state")
+def open_session(storage: str) -> CoordinationClient:
+    if storage.startswith("redis:"):
+        return CoordinationClient.session(
+            "worker", backend="redis", redis_url=storage, namespace="bench", state_dir="state"
+        )
+    return CoordinationClient.session(
+        "worker", backend="sqlite", durability="power" if storage == "power" else None, state_dir="state"
+    )
+
+
+def serve_agentcoord(storage: str = "") -> None:
+    coord = open_session(storage)
     resumed: queue.Queue[float] = queue.Queue()
 
     def handle(task: Task) -> None:
         if task.title == "steps":
             for number in range(task.payload):
                 task.step(f"step-{number}", answer, number)
+        elif task.title == "conversation":
+            for number in range(task.payload):
+                task.step(f"reply-{number}", str.ljust, "reply", TURN_BYTES)
+                task.sleep(f"pause-{number}", TURN_PAUSE)
         elif task.title == "subtasks":
             task.subtasks("parts", ["part"] * task.payload)
         elif task.title in ("waiting", "resume"):
@@ -74,6 +91,11 @@ def serve_agentcoord() -> None:
     def steps(count: int) -> None:
         coord.create_task("steps", payload=count)
         finish(1)
+
+    def conversation(turns: int) -> None:
+        coord.create_task("conversation", payload=turns)
+        worked = coord.work(handle, limit=turns + 1)
+        assert worked.completed == 1, worked
 
     def subtasks(count: int) -> None:
         coord.create_task("subtasks", payload=count)
@@ -97,14 +119,14 @@ def serve_agentcoord() -> None:
         worker.join()
         return delay
 
-    measurements = {work.__name__: per_item(work) for work in (workflows, steps, subtasks, waiting)}
+    measurements = {work.__name__: per_item(work) for work in (workflows, steps, conversation, subtasks, waiting)}
     serve(measurements | {"resume": lambda count: statistics.median(resume_once() for _ in range(count))})
 
 
-def serve_dbos() -> None:
+def serve_dbos(url: str = "sqlite:///dbos.sqlite") -> None:
     from dbos import DBOS
 
-    DBOS(config={"name": "bench", "system_database_url": "sqlite:///dbos.sqlite", "log_level": "ERROR"})
+    DBOS(config={"name": "bench", "system_database_url": url, "log_level": "ERROR"})
     step = DBOS.step()(answer)
     resumed: queue.Queue[float] = queue.Queue()
 
@@ -137,4 +159,4 @@ def serve_dbos() -> None:
 
 
 if __name__ == "__main__":
-    {"agentcoord": serve_agentcoord, "dbos": serve_dbos}[sys.argv[1]]()
+    {"agentcoord": serve_agentcoord, "dbos": serve_dbos}[sys.argv[1]](*sys.argv[2:])

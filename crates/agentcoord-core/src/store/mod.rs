@@ -20,6 +20,7 @@ mod lock;
 mod pending;
 mod schedule;
 mod search;
+mod steps;
 mod task;
 mod workers;
 mod workflow;

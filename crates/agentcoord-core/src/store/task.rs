@@ -370,12 +370,15 @@ impl Store {
 
     #[boxed]
     async fn read_detail(&self, key: String, record: TaskRecord, clock: &LeaseClock) -> Result<TaskDetail> {
-        // Most tasks have no texts, so skip the read rather than keep a worker waiting.
-        let has_texts = [record.has_description, record.has_payload, record.has_result].contains(&Some(true));
+        // A worker is waiting for this, so only ask for what exists. On Redis, a result takes an extra round trip.
         let texts = async {
-            if has_texts {
-                let fields = [record.description_name(), "payload", "result"];
-                self.read_texts("task", &record.id, fields).await
+            let description = record.description_name();
+            if record.has_result == Some(true) {
+                self.read_texts("task", &record.id, [description, "payload", "result"])
+                    .await
+            } else if [record.has_description, record.has_payload].contains(&Some(true)) {
+                let [description, payload] = self.read_texts("task", &record.id, [description, "payload"]).await?;
+                Ok([description, payload, None])
             } else {
                 Ok([const { None }; 3])
             }

@@ -48,7 +48,7 @@ pub(crate) fn steps_of_kind(task: &Id, kind: StepKind) -> Range {
 }
 
 /// A step's [`KeyRecord`]. Its `key` holds `targets`, and its `digest` the other fields, separated by slashes.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StepRecord {
     /// The short IDs of its approval or subtasks, each followed by a comma.
     pub(crate) targets: String,

@@ -70,7 +70,11 @@ impl Reader {
     }
 
     pub(crate) fn records(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
-        self.in_snapshot(|| keys.iter().map(|key| self.record(table, key)).collect())
+        match keys {
+            // A single statement is its own transaction.
+            [key] => Ok(vec![self.record(table, key)?]),
+            _ => self.in_snapshot(|| keys.iter().map(|key| self.record(table, key)).collect()),
+        }
     }
 
     pub(crate) fn blobs(&self, names: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
@@ -79,6 +83,11 @@ impl Reader {
 
     pub(crate) fn entries(&self, range: &Range, limit: usize) -> Result<Vec<Entry>> {
         read_entries(&self.conn, range, limit)
+    }
+
+    pub(crate) fn count_entries(&self, range: &Range, skip: usize, limit: usize) -> Result<usize> {
+        let window = params![range.from, range.to, to_i64(limit as u64), to_i64(skip as u64)];
+        Ok(self.query_column::<bool>(statements::ENTRY_SKIP, window)?.len())
     }
 
     pub(crate) fn mode(&self) -> Result<Option<ModeRow>> {

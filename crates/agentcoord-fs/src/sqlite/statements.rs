@@ -72,6 +72,7 @@ pub(crate) const CLEAR: [&str; 4] = [
 ];
 
 pub(crate) const ENTRY_SCAN: &str = "SELECT entry FROM entry WHERE entry >= ?1 AND entry < ?2 ORDER BY entry LIMIT ?3";
+pub(crate) const ENTRY_SKIP: &str = "SELECT 1 FROM entry WHERE entry >= ?1 AND entry < ?2 LIMIT ?3 OFFSET ?4";
 pub(crate) const ENTRY_ALL: &str = "SELECT entry FROM entry ORDER BY entry";
 pub(crate) const ENTRY_PUT: &str = "INSERT OR IGNORE INTO entry (entry) VALUES (?1)";
 pub(crate) const ENTRY_DELETE: &str = "DELETE FROM entry WHERE entry = ?1";

@@ -3,12 +3,13 @@
 use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::op::Verb;
 use agentcoord_core::task::TaskStatus;
-use agentcoord_core::workflow::{Awaited, Origin, StepKind};
+use agentcoord_core::workflow::{Awaited, KnownSteps, Origin, RedoStep, StepKind};
 use agentcoord_core::{Error, limits};
 
 use super::history::{PRUNE_ALL, prune};
 use crate::actor::{Scene, assert_invalid, assert_refused, consume_request, id_prefix, numbered_tasks};
 use crate::assert_err;
+use crate::random::Random;
 
 /// Checks that neither another agent nor an earlier claim can save, ask, spawn or park.
 pub async fn only_the_claimer_saves_a_step(scene: Scene) {
@@ -246,4 +247,59 @@ pub async fn pruning_gets_past_any_number_of_kept_approvals(scene: Scene) {
     eve.cancel(unfinished.key(), None).await.expect("claimed");
     let pruned = prune(&eve, PRUNE_ALL).await;
     assert_eq!((pruned.tasks, pruned.approvals), (1, kept + 1));
+}
+
+/// Checks that what a worker remembers never changes what it reads, whatever it and others have done in between.
+pub async fn rereading_steps_notices_every_change(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let mut run = ada.start_workflow().await;
+    let mut random = Random::new(1);
+    let mut known = KnownSteps::default();
+
+    for round in 0..300 {
+        let steps = run.steps().await;
+        if random.one_in(2) {
+            let reread;
+            (reread, known) = ada.store().reread_steps(&run.id, known).await.expect("readable");
+            assert_eq!(reread, steps, "in round {round}");
+        }
+
+        if random.one_in(6) {
+            run.fail().await;
+            let retried = match random.below(4) {
+                0 => ada.restart(run.key()).await,
+                1 => {
+                    let keep = steps
+                        .into_iter()
+                        .filter(|_| !random.one_in(3))
+                        .map(|step| step.name)
+                        .collect();
+                    ada.run(RedoStep::new(run.id.clone(), "other".to_owned(), keep, "{}".to_owned()))
+                        .await
+                }
+                _ => ada.redrive(run.key()).await,
+            };
+            retried.expect("failed");
+            run = ada.start_run(run.key()).await;
+            continue;
+        }
+
+        let number = random.below(12);
+        let name = format!("call-{number}");
+        let kind = if number < 6 { StepKind::Step } else { StepKind::Sleep };
+        let mut request = run.save_request(kind, &name);
+        if kind == StepKind::Step || random.one_in(2) {
+            request = request.with_value(round.to_string());
+        }
+
+        // The worker only knows about its own saves, and some of those are never sent.
+        if random.one_in(2) {
+            known.expect_step(&run.id, kind, &name);
+            known.expect_value(&request);
+        }
+        let earlier = steps.iter().find(|step| step.name == name);
+        if earlier.is_none_or(|step| kind == StepKind::Sleep && (step.value.is_none() || step.retried_at.is_some())) {
+            ada.run(request).await.expect("claimed");
+        }
+    }
 }

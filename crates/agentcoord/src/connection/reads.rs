@@ -187,6 +187,11 @@ impl Engine for ActiveReads {
         self.read(|engine| async move { engine.scan(range, limit).await }).await
     }
 
+    async fn count_after(&self, range: &Range, skip: usize, limit: usize) -> Result<usize> {
+        self.read(|engine| async move { engine.count_after(range, skip, limit).await })
+            .await
+    }
+
     async fn state(&self) -> Result<(State, Reading)> {
         self.read(|engine| async move { engine.state().await }).await
     }

@@ -66,6 +66,10 @@ impl Engine for WitnessedEngine {
         self.redis.scan(range, limit).await
     }
 
+    async fn count_after(&self, range: &Range, skip: usize, limit: usize) -> Result<usize> {
+        self.redis.count_after(range, skip, limit).await
+    }
+
     async fn state(&self) -> Result<(State, Reading)> {
         self.redis.state().await
     }

@@ -290,6 +290,14 @@ impl Engine for JournaledEngine {
         self.journal_read(reply).await
     }
 
+    async fn count_after(&self, range: &Range, skip: usize, limit: usize) -> Result<usize> {
+        self.ensure_active()?;
+
+        let known = self.last_journaled();
+        let reply = self.redis.scan_after_with_log(range, skip, limit, Some(known)).await?;
+        Ok(self.journal_read(reply).await?.len())
+    }
+
     async fn state(&self) -> Result<(State, Reading)> {
         self.ensure_active()?;
 

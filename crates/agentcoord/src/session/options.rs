@@ -145,13 +145,14 @@ mod tests {
 
     #[test]
     fn approved_settings_apply_only_to_a_session_that_opts_in() -> Result<()> {
-        let project = Project::new("namespace = 'team'\napprovers = 'keys'\ndetection = '3s'");
+        let project = Project::new("namespace = 'team'\napprovers = 'keys'\ndetection = '3s'\ndurability = 'power'");
         project.write("keys", "");
         project.approve();
 
         let config = options(&project).over_settings(&project.environment(&[]))?;
         assert_eq!(config.namespace.as_deref(), Some("team"));
         assert_eq!(config.detection, Duration::from_secs(3));
+        assert_eq!(config.durability, Durability::Power);
         assert!(config.approvers.is_some());
 
         let config = options(&project).over_defaults(&project.environment(&[]))?;
@@ -161,7 +162,7 @@ mod tests {
 
     #[test]
     fn unapproved_setting_is_refused_unless_an_option_replaces_it() -> Result<()> {
-        let project = Project::new("namespace = 'team'\ndetection = '3s'");
+        let project = Project::new("namespace = 'team'\ndetection = '3s'\ndurability = 'process'");
         let environment = project.environment(&[("AGENTCOORD_NAMESPACE", "from-variable")]);
 
         let refused = options(&project).over_settings(&environment);
@@ -180,11 +181,13 @@ mod tests {
         let explicit = ConnectionOptions {
             namespace: Some("mine".to_owned()),
             detection: Some(Duration::from_millis(5)),
+            durability: Some(Durability::Power),
             ..options(&project)
         };
         let config = explicit.over_settings(&environment)?;
         assert_eq!(config.namespace.as_deref(), Some("mine"));
         assert_eq!(config.detection, Duration::from_millis(5));
+        assert_eq!(config.durability, Durability::Power);
         Ok(())
     }
 

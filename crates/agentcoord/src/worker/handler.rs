@@ -50,7 +50,7 @@ impl Handler {
 
         // A `JoinSet` aborts the handler when it's dropped, which happens before the task is released.
         let mut running = JoinSet::new();
-        task.enter_worker(self.mode);
+        task.enter_worker(self.mode.clone());
         let handle = async move {
             let handling = AssertUnwindSafe(async { start(Arc::clone(&handler_task), claim_lost).await });
             let returned = handling

@@ -68,7 +68,7 @@ impl CoordinationClient {
                 until: Until::Stopped,
                 on_fate: Box::new(|_, _| {}),
             },
-            mode: WorkerMode { is_strict: false },
+            mode: WorkerMode::default(),
             succession: Succession::Stop,
             until: Box::pin(std::future::pending()),
             release: Box::pin(std::future::pending()),
@@ -339,7 +339,7 @@ impl Worker {
 
         let handler = Handler {
             start,
-            mode: self.mode,
+            mode: self.mode.clone(),
             stops_itself: false,
         };
         self.run_slots(handler).await
@@ -351,7 +351,7 @@ impl Worker {
     pub async fn run_raw(self, start: RawHandler) -> Result<WorkerSummary> {
         let handler = Handler {
             start,
-            mode: self.mode,
+            mode: self.mode.clone(),
             stops_itself: true,
         };
         self.run_slots(handler).await

@@ -1,31 +1,30 @@
 //! What workflows cost from Python, beside DBOS and as they grow.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+use redis::{Client, InfoDict};
 
 use crate::peers::{install_python, start_python};
-use crate::place::Place;
+use crate::place::{Place, start_redis};
+use crate::postgres::Postgres;
 use crate::process::Process;
 use crate::{Outcome, Rounds};
 
 const WORKFLOWS_PER_ROUND: usize = 200;
 const VOTES_PER_ROUND: usize = 5;
+const TURNS: usize = 300;
 
 /// Returns the throughput and the delay after a vote beside DBOS's, and then the cost of each step, subtask and waiting
 /// task beside its cost when there are a tenth as many.
 pub(crate) async fn measure(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 5]> {
     let python = python.map_or_else(install_python, Ok)?;
-    let start = |name| start_python(&python, "workflows.py", &place.workspace(name)?, &[name]);
-    let mut ours = start("agentcoord")?;
-    let mut theirs = start("dbos")?;
+    let dir = place.workspace("sqlite")?;
+    let mut ours = start(&python, &dir, &["agentcoord"])?;
+    let mut theirs = start(&python, &dir, &["dbos"])?;
 
-    let mut compare = |name, size| {
-        repeat(place, || {
-            Ok([time_each(&mut ours, name, size)?, time_each(&mut theirs, name, size)?])
-        })
-    };
-    let times = compare("workflows", place.times(WORKFLOWS_PER_ROUND))?;
-    let throughput = times.into_iter().map(|round| round.map(f64::recip)).collect();
-    let resumption = compare("resume", place.times(VOTES_PER_ROUND))?;
+    let throughput = compare_throughput(place, &mut ours, &mut theirs)?;
+    let resume = |side: &mut Process| time_each(side, "resume", place.times(VOTES_PER_ROUND));
+    let resumption = repeat(place, || Ok([resume(&mut ours)?, resume(&mut theirs)?]))?;
 
     let mut scale = |name, size| {
         let size = place.times(size);
@@ -43,6 +42,61 @@ pub(crate) async fn measure(place: &Place, python: Option<PathBuf>) -> Outcome<[
         scale("subtasks", 1_000)?,
         scale("waiting", 10_000)?,
     ])
+}
+
+/// Returns the throughput beside DBOS's when both wait for the disk: on SQLite, and then on Redis and PostgreSQL.
+pub(crate) async fn measure_durable(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 2]> {
+    let python = python.map_or_else(install_python, Ok)?;
+    let compare = |name, ours: &[&str], theirs: &[&str]| {
+        let dir = place.workspace(name)?;
+        compare_throughput(
+            place,
+            &mut start(&python, &dir, ours)?,
+            &mut start(&python, &dir, theirs)?,
+        )
+    };
+    let on_sqlite = compare("sqlite", &["agentcoord", "power"], &["dbos"])?;
+
+    let redis = start_redis();
+    redis.command(&["CONFIG", "SET", "appendfsync", "always"]);
+    let postgres = Postgres::start()?;
+    let on_servers = compare("servers", &["agentcoord", &redis.url()], &["dbos", &postgres.url()])?;
+    Ok([on_sqlite, on_servers])
+}
+
+/// Returns the bytes that Redis sends for a long conversation beside those for a short one, and its socket reads per
+/// turn in each.
+pub(crate) async fn measure_conversation(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 2]> {
+    let python = python.map_or_else(install_python, Ok)?;
+    let server = start_redis();
+    let mut worker = start(&python, &place.workspace("redis")?, &["agentcoord", &server.url()])?;
+
+    let mut bare = Client::open(server.url())?.get_connection()?;
+    let mut converse = |turns| -> Outcome<[f64; 2]> {
+        server.command(&["CONFIG", "RESETSTAT"]);
+        worker.ask("conversation", turns)?;
+
+        let info: InfoDict = redis::cmd("INFO").arg("stats").query(&mut bare)?;
+        let count = |name| info.get::<f64>(name).ok_or("Redis hides its statistics");
+        Ok([
+            count("total_net_output_bytes")?,
+            count("total_reads_processed")? / turns as f64,
+        ])
+    };
+
+    converse(1)?;
+    let long = converse(place.times(TURNS))?;
+    let short = converse(place.times(TURNS) / 10)?;
+    Ok([0, 1].map(|figure| vec![[long[figure], short[figure]]]))
+}
+
+fn start(python: &Path, dir: &Path, arguments: &[&str]) -> Outcome<Process> {
+    start_python(python, "workflows.py", dir, arguments)
+}
+
+fn compare_throughput(place: &Place, ours: &mut Process, theirs: &mut Process) -> Outcome<Rounds> {
+    let rate = |side: &mut Process| time_each(side, "workflows", place.times(WORKFLOWS_PER_ROUND)).map(f64::recip);
+    repeat(place, || Ok([rate(ours)?, rate(theirs)?]))
 }
 
 /// Runs a round to warm up, and then the ones that count.

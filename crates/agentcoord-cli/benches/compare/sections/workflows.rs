@@ -4,7 +4,7 @@ use crate::bench::Bench;
 use crate::library::workflows;
 use crate::place::Place;
 use crate::table::Table;
-use crate::table::Unit::{Rate, Seconds};
+use crate::table::Unit::{Bytes, Count, Rate, Seconds};
 
 const TABLE: Table = Table::new("workflows", ["Measurement", "AgentCoord", "Baseline"]).with_peers();
 
@@ -14,7 +14,7 @@ pub(super) async fn measure(bench: &mut Bench) {
     let rows = [
         (
             "throughput",
-            beside_dbos("Throughput of five-step workflows", Rate).goal(5.0),
+            beside_dbos("Throughput of five-step workflows", Rate).goal(15.0),
         ),
         (
             "resume",
@@ -29,6 +29,33 @@ pub(super) async fn measure(bench: &mut Bench) {
     ];
 
     let python = bench.options.python.clone();
-    let measure = async |place: &Place| workflows::measure(place, python).await;
+    let measure = async |place: &Place| workflows::measure(place, python.clone()).await;
     bench.rows("workflows", rows, measure).await;
+
+    let on_sqlite = beside_dbos("Throughput with `durability` set to `power`", Rate).goal(3.0);
+    let on_redis = TABLE
+        .row("Throughput on Redis with `appendfsync always`", Rate)
+        .baseline("for DBOS on PostgreSQL")
+        .goal(4.0);
+    let measure = async |place: &Place| workflows::measure_durable(place, python.clone()).await;
+    bench
+        .rows(
+            "workflows-durable",
+            [("sqlite", on_sqlite), ("redis", on_redis)],
+            measure,
+        )
+        .await;
+
+    let bytes = TABLE
+        .row("Data read from Redis for a conversation of 300 turns", Bytes)
+        .baseline("for 30")
+        .goal(15.0);
+    let reads = TABLE
+        .row("Redis's socket reads per turn, with 300 turns", Count)
+        .baseline("with 30")
+        .goal(1.2);
+    let measure = async |place: &Place| workflows::measure_conversation(place, python).await;
+    bench
+        .rows("workflows-conversation", [("bytes", bytes), ("reads", reads)], measure)
+        .await;
 }

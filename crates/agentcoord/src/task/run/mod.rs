@@ -9,7 +9,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fmt::Display;
 
 use agentcoord_core::Result;
-use agentcoord_core::workflow::{SavedStep, StepKind, check_name};
+use agentcoord_core::workflow::{KnownSteps, SavedStep, StepKind, check_name};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::sync::{Notify, OnceCell};
 use tokio::time::Instant;
@@ -25,6 +25,8 @@ use super::failure::{Failure, RetryPolicy};
 pub(super) struct Run {
     /// What earlier runs have saved. A run uses each name once, so it never has to look up its own steps.
     saved: OnceCell<HashMap<String, SavedStep>>,
+    /// The same steps and this run's own, for the worker to keep.
+    pub(super) known: Mutex<KnownSteps>,
     // Never held across an await.
     state: Mutex<State>,
     /// Announces the end of each call, and each new stage.

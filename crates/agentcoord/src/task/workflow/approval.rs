@@ -83,7 +83,7 @@ impl Task {
         // This only records that the task has moved on. Each replay verifies the votes again.
         if !is_replay {
             let status = json::encode("status", &decision.status)?;
-            client.run(self.save_request(call).with_value(status)).await?;
+            client.run(self.finish_request(self.save_request(call), status)).await?;
         }
         Ok(ApprovalOutcome {
             id: decision.key,

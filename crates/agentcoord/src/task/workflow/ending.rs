@@ -87,7 +87,9 @@ impl Task {
             // A step that takes longer will run again.
             drop(tokio::time::timeout(Duration::from_millis(limits::STEP_GRACE), run.steps_finished()).await);
         }
-        self.conclude(Err(self.halt().unwrap_or(failure))).await
+        let outcome = self.conclude(Err(self.halt().unwrap_or(failure))).await;
+        self.cache_steps();
+        outcome
     }
 
     /// Updates the call log just before the claim is released, and returns the outcome to record.

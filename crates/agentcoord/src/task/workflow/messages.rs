@@ -160,7 +160,7 @@ impl Task {
         };
 
         client
-            .run(request.with_value(format!("[{}]", message.as_deref().unwrap_or_default())))
+            .run(self.finish_request(request, format!("[{}]", message.as_deref().unwrap_or_default())))
             .await?;
         let taken = message.is_some().then_some(number);
         self.run().history().record_answer(call.name(), taken);

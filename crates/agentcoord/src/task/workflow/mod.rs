@@ -4,6 +4,7 @@
 //! only does what's left. The halves that take a `Call` are shared with Python.
 
 mod approval;
+mod cache;
 mod ending;
 mod messages;
 mod redo;
@@ -16,22 +17,25 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use agentcoord_core::ids::Id;
-use agentcoord_core::workflow::{SaveCallLog, SaveStep, SavedStep, StepKind};
+use agentcoord_core::workflow::{KnownSteps, SaveCallLog, SaveStep, SavedStep, StepKind};
 use agentcoord_core::{Error, Noun, Result, Store, boxed, limits};
 use agentcoord_system::quote::shell_quote;
 pub use approval::TaskApprovalBuilder;
 pub use messages::{ReceiveBuilder, SendBuilder};
+use parking_lot::Mutex;
 pub use step::Replay;
 pub use subtasks::SubtasksBuilder;
 
+use self::cache::StepCache;
 use super::Task;
 use super::run::{Call, Caller, History, Run, WorkflowError};
 use crate::session::CoordinationClient;
 
-/// The options of the worker that's running a task's handler.
-#[derive(Clone, Copy)]
+/// What a task gets from the worker that's running its handler.
+#[derive(Clone, Default)]
 pub(crate) struct WorkerMode {
     pub(crate) is_strict: bool,
+    steps: Arc<Mutex<StepCache>>,
 }
 
 impl Task {
@@ -117,12 +121,24 @@ impl Task {
     async fn load<'a>(&'a self, client: CoordinationClient) -> Result<&'a HashMap<String, SavedStep>> {
         let read = async {
             let store = client.store().await?;
-            let (steps, mut history) = read_history(&store, &self.detail.task.id).await?;
+            let id = &self.detail.task.id;
+            let known = self.worker_mode.get().map(|worker| worker.steps.lock().take(id));
+            let (steps, mut history, known) = read_history(&store, id, known.unwrap_or_default()).await?;
+            *self.run().known.lock() = known;
+
             history.begin_attempt(self.attempt());
             approval::read_verdicts(&store, &steps, &mut history).await?;
             Ok((steps, history))
         };
         self.run().load(read).await
+    }
+
+    /// Leaves this run's steps with the worker, in case it gets the task again.
+    fn cache_steps(&self) {
+        if let (Some(worker), Some(run)) = (self.worker_mode.get(), self.run.get()) {
+            let known = std::mem::take(&mut *run.known.lock());
+            worker.steps.lock().put(&self.detail.task.id, known);
+        }
     }
 
     /// Returns what an earlier run has saved for a call.
@@ -139,6 +155,10 @@ impl Task {
     /// Lets a call act, once the failures that have led the handler to it are safely stored.
     async fn start_call(&self, call: &Call) -> Result<(), WorkflowError> {
         call.start()?;
+        self.run()
+            .known
+            .lock()
+            .expect_step(&self.detail.task.id, call.kind(), call.name());
         self.store_log().await.map_err(|error| call.escalate(error.into()))
     }
 
@@ -177,6 +197,13 @@ impl Task {
         )
     }
 
+    /// Makes a request finish its step with a JSON value, which the next run won't have to read back.
+    fn finish_request(&self, request: SaveStep, value: String) -> SaveStep {
+        let request = request.with_value(value);
+        self.run().known.lock().expect_value(&request);
+        request
+    }
+
     fn stale_claim_error(&self) -> Error {
         Error::Stale {
             noun: Noun::Task,
@@ -187,8 +214,9 @@ impl Task {
     }
 }
 
-async fn read_history(store: &Store, task: &Id) -> Result<(Vec<SavedStep>, History)> {
-    let (steps, (record, entries)) = tokio::try_join!(store.saved_steps(task), store.call_log_with_entries(task))?;
+async fn read_history(store: &Store, task: &Id, known: KnownSteps) -> Result<(Vec<SavedStep>, History, KnownSteps)> {
+    let ((steps, known), (record, entries)) =
+        tokio::try_join!(store.reread_steps(task, known), store.call_log_with_entries(task))?;
     let history = History::new(&steps, record, entries.as_deref())?;
-    Ok((steps, history))
+    Ok((steps, history, known))
 }

@@ -2,7 +2,7 @@
 
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::task::TaskStatus;
-use agentcoord_core::workflow::RedoStep;
+use agentcoord_core::workflow::{KnownSteps, RedoStep};
 use agentcoord_core::{Error, Result, boxed};
 
 use super::read_history;
@@ -32,7 +32,7 @@ impl Connection {
     pub async fn plan_redo(&self, id: &str, step: &str) -> Result<RedoStep> {
         let store = self.store().await?;
         let task = store.tasks().find(&IdPrefix::parse("id", id)?).await?;
-        let (_, history) = read_history(&store, &task.id).await?;
+        let (_, history, _) = read_history(&store, &task.id, KnownSteps::default()).await?;
 
         let names = history.names();
         if !names.contains(&step) {

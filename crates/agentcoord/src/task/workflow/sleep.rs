@@ -37,9 +37,9 @@ impl Task {
 
     async fn sleep_once(&self, call: &Call, duration: Duration) -> Result<(), WorkflowError> {
         let client = self.patient_client();
-        let until = match self.prepare_wait(call).await? {
+        let left = match self.prepare_wait(call).await? {
             Some(saved) if saved.value.is_some() => return Ok(()),
-            Some(saved) => saved.deadline,
+            Some(saved) => self.time_left(saved.deadline).await?,
             None => {
                 let timeout = Some(millis(duration));
                 client
@@ -47,21 +47,19 @@ impl Task {
                         timeout,
                         ..self.save_request(call)
                     })
-                    .await?
-                    .until
-                    .into()
+                    .await?;
+                duration
             }
         };
         self.run().history().record_saved(call.name());
 
-        let left = self.time_left(until).await?;
         if !left.is_zero() {
             self.wait_for(call, WaitCause::Sleep, tokio::time::sleep(left).map(Ok))
                 .await?;
         }
 
         client
-            .run(self.save_request(call).with_value("null".to_owned()))
+            .run(self.finish_request(self.save_request(call), "null".to_owned()))
             .await?;
         Ok(())
     }

@@ -213,7 +213,10 @@ impl Task {
     #[boxed]
     pub async fn save_step(&self, call: &Call, result: String) -> Result<(), WorkflowError> {
         call.keep_name();
-        let request = SaveTimedStep::new(self.save_request(call).with_value(result), millis(call.elapsed()));
+        let request = SaveTimedStep::new(
+            self.finish_request(self.save_request(call), result),
+            millis(call.elapsed()),
+        );
         let save = async { Ok(self.patient_client().run(request).await.map(drop)?) };
         self.within_session(save).await.map_err(|error| call.escalate(error))?;
 

@@ -143,7 +143,7 @@ impl Task {
             ..self.save_request(call)
         };
         client
-            .run(request.with_value(encode_incomplete(&mut outcomes)?))
+            .run(self.finish_request(request, encode_incomplete(&mut outcomes)?))
             .await?;
         Ok(outcomes)
     }

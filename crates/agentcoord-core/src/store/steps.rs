@@ -1,0 +1,170 @@
+//! Reads a task's saved steps, skipping whatever the reader already has.
+
+use std::collections::HashMap;
+
+use futures_util::future::try_join;
+
+use super::{Store, record_keys};
+use crate::boxed;
+use crate::error::{Error, Result};
+use crate::ids::Id;
+use crate::op::Blob;
+use crate::record::KeyRecord;
+use crate::table::Keyed;
+use crate::time::Deadline;
+use crate::workflow::{KnownSteps, RETRY_KIND, SavedStep, StepKind, StepRecord, step_key, steps_of};
+
+impl Store {
+    /// Returns the saved steps of the task with this full ID, in the order they were saved.
+    ///
+    /// # Errors
+    /// `Unavailable` if the backend is unreachable, or `Corrupt` if a step's value is missing.
+    pub async fn saved_steps(&self, task: &Id) -> Result<Vec<SavedStep>> {
+        Ok(self.reread_steps(task, KnownSteps::default()).await?.0)
+    }
+
+    /// Like [`Store::saved_steps`], but only fetches what isn't `known`. Also returns what's known now.
+    ///
+    /// # Behavior
+    /// - `rereading_steps_notices_every_change`.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn reread_steps(&self, task: &Id, known: KnownSteps) -> Result<(Vec<SavedStep>, KnownSteps)> {
+        match self.read_steps(task, known).await {
+            // A retry or a prune can delete a value just after its step has been read.
+            Err(Error::Corrupt { .. }) => self.read_steps(task, KnownSteps::default()).await,
+            steps => steps,
+        }
+    }
+
+    /// Reads when one of a task's waits times out.
+    #[doc(hidden)]
+    pub async fn wait_deadline(&self, task: &Id, kind: StepKind, name: &str) -> Result<Option<Deadline>> {
+        let key = step_key(task, kind.word(), name);
+        let stored = self.get::<KeyRecord>(&key).await?;
+        stored
+            .map(|record| Ok(StepRecord::decode(&key, record)?.deadline()))
+            .transpose()
+    }
+
+    #[boxed]
+    async fn read_steps(&self, task: &Id, mut earlier: KnownSteps) -> Result<(Vec<SavedStep>, KnownSteps)> {
+        let mut records = self.read_unsettled(task, &mut earlier).await?;
+        records.extend(earlier.settled.drain().map(|(key, record)| Keyed { key, record }));
+        records.sort_by_key(|record| record.seq);
+        let mut values = self.complete_values(task, &records, earlier.into_values()).await?;
+
+        let latest = records.last().map(|record| record.seq);
+        let mut known = KnownSteps::default();
+        let mut steps = Vec::with_capacity(records.len());
+        let mut step_records = Vec::with_capacity(records.len());
+        for Keyed { key, record } in records {
+            if key.split('/').nth(2) == Some(RETRY_KIND) {
+                let reopened = self.call_log(task).await?.reopened;
+                mark_retried(&mut steps, &record, &reopened, Some(record.seq) == latest);
+                known.retry = Some(record);
+            } else {
+                steps.push(build_step(&key, &record, values.remove(&record.blob))?);
+                step_records.push((key, record));
+            }
+        }
+
+        for (step, (key, record)) in steps.iter().zip(step_records) {
+            known.remember(key, record, step);
+        }
+        Ok((steps, known))
+    }
+
+    /// Reads every record that isn't among the settled ones. Those are discarded first if they no longer hold.
+    async fn read_unsettled(&self, task: &Id, known: &mut KnownSteps) -> Result<Vec<Keyed<StepRecord>>> {
+        let range = steps_of(task);
+
+        if !known.settled.is_empty() {
+            let keys = known.keys_to_check(task);
+            let count = self.engine.count_after(&range, known.settled.len(), keys.len());
+            let (mut found, count) = try_join(self.read_step_records(keys), count).await?;
+
+            if known.is_confirmed_by(task, &found) {
+                found.retain(|step| !known.settled.contains_key(&step.key));
+                // Any further records come from another worker, so their keys have to be listed.
+                if found.len() == count {
+                    return Ok(found);
+                }
+            } else {
+                known.settled.clear();
+            }
+        }
+
+        let mut keys = record_keys(&self.scan_all(range).await?);
+        keys.retain(|key| !known.settled.contains_key(key));
+        self.read_step_records(keys).await
+    }
+
+    #[boxed]
+    async fn read_step_records(&self, keys: Vec<String>) -> Result<Vec<Keyed<StepRecord>>> {
+        let mut records = Vec::with_capacity(keys.len());
+        for Keyed { key, record } in self.get_keyed::<KeyRecord>(keys).await? {
+            let record = StepRecord::decode(&key, record)?;
+            records.push(Keyed { key, record });
+        }
+        Ok(records)
+    }
+
+    /// Adds the values of `records` that are missing from `values`, which is keyed by blob.
+    async fn complete_values(
+        &self,
+        task: &Id,
+        records: &[Keyed<StepRecord>],
+        mut values: HashMap<String, String>,
+    ) -> Result<HashMap<String, String>> {
+        let blobs = records.iter().map(|record| &record.blob);
+        let missing: Vec<_> = blobs
+            .filter(|blob| !blob.is_empty() && !values.contains_key(*blob))
+            .collect();
+        let names: Vec<_> = missing.iter().map(|blob| Blob::name("task", task, blob)).collect();
+
+        for (blob, value) in missing.into_iter().zip(self.read_blobs(&names).await?) {
+            values.extend(value.map(|value| (blob.clone(), value)));
+        }
+        Ok(values)
+    }
+}
+
+fn build_step(key: &str, record: &StepRecord, value: Option<String>) -> Result<SavedStep> {
+    let [_, _, kind, name] = key.splitn(4, '/').collect::<Vec<_>>()[..] else {
+        return Err(Error::corrupt(key, "it has no name"));
+    };
+    if value.is_none() && !record.blob.is_empty() {
+        return Err(Error::corrupt(key, "its value is missing"));
+    }
+
+    let kind = StepKind::ALL.into_iter().find(|known| known.word() == kind);
+    Ok(SavedStep {
+        name: name.to_owned(),
+        kind: kind.ok_or_else(|| Error::corrupt(key, "a newer version saved it"))?,
+        saved_at: record.at,
+        took: record.took,
+        value,
+        targets: record.targets().map(str::to_owned).collect(),
+        total: record.total,
+        until: record.until,
+        deadline: record.deadline(),
+        retried_at: None,
+    })
+}
+
+/// Marks where a task had stopped before a retry: at any wait that it hadn't left, and at the calls that ended it.
+///
+/// If no call ended it, that's the last step that it saved. Repeating a wait saves it again, after the retry, which
+/// mustn't make the step before it look like the last one. So that step is only marked while the retry `is_latest`.
+fn mark_retried(earlier: &mut [SavedStep], retry: &StepRecord, reopened: &[String], is_latest: bool) {
+    for (distance, step) in earlier.iter_mut().rev().enumerate() {
+        let is_cause = match reopened {
+            [] => distance == 0 && is_latest,
+            names => names.contains(&step.name),
+        };
+        if step.value.is_none() || is_cause {
+            step.retried_at = Some(retry.at);
+        }
+    }
+}

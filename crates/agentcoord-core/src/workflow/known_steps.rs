@@ -1,0 +1,95 @@
+//! What a reader remembers about a task's steps, so that its next read only has to fetch the changes.
+//!
+//! A value never changes, because each save gives its blob a new name. A finished step's record is *settled*, unless a
+//! retry has reopened it. Only two things affect settled records, whichever release does them:
+//!
+//! - A retry either replaces the task's retry record, or deletes every step.
+//! - A restore, or a crash of Redis, loses the newest steps first.
+//!
+//! So if the retry record and the newest settled record haven't changed, neither has any other.
+
+use std::collections::{BTreeSet, HashMap};
+
+use super::{RETRY_KIND, SaveStep, SavedStep, StepKind, StepRecord, step_key};
+use crate::ids::Id;
+use crate::limits;
+use crate::table::Keyed;
+
+/// Roughly how much memory a record takes with its key.
+const RECORD_BYTES: usize = 400;
+
+/// What's known about one task's steps. It's checked on every read, so it may be out of date.
+#[derive(Debug, Default)]
+pub struct KnownSteps {
+    pub(crate) settled: HashMap<String, StepRecord>,
+    pub(crate) retry: Option<StepRecord>,
+    /// The keys of the other steps, and of those that have probably been saved since.
+    unsettled: BTreeSet<String>,
+    /// By the name of their blob.
+    values: HashMap<String, String>,
+    value_bytes: usize,
+}
+
+impl KnownSteps {
+    /// Notes that a step is about to be saved. It does no harm if that never happens.
+    pub fn expect_step(&mut self, task: &Id, kind: StepKind, name: &str) {
+        let key = step_key(task, kind.word(), name);
+        self.settled.remove(&key);
+        self.unsettled.insert(key);
+    }
+
+    /// Keeps the value that a request saves, so that it never has to be read back.
+    pub fn expect_value(&mut self, request: &SaveStep) {
+        if let (Some(blob), Some(value)) = (&request.blob, &request.value) {
+            self.keep_value(blob.as_str(), value);
+        }
+    }
+
+    /// Estimates how much memory this takes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.value_bytes + RECORD_BYTES * (self.settled.len() + self.unsettled.len())
+    }
+
+    /// Adds a step that has just been read.
+    pub(crate) fn remember(&mut self, key: String, record: StepRecord, step: &SavedStep) {
+        if let Some(value) = &step.value {
+            self.keep_value(&record.blob, value);
+        }
+        if step.value.is_some() && step.retried_at.is_none() {
+            self.settled.insert(key, record);
+        } else {
+            self.unsettled.insert(key);
+        }
+    }
+
+    fn keep_value(&mut self, blob: &str, value: &str) {
+        if self.value_bytes + value.len() <= limits::STEP_CACHE_BYTES / 2 {
+            self.value_bytes += value.len();
+            self.values.insert(blob.to_owned(), value.to_owned());
+        }
+    }
+
+    pub(crate) fn into_values(self) -> HashMap<String, String> {
+        self.values
+    }
+
+    /// Lists the keys to read again: those that may have changed, and the two that vouch for the rest.
+    pub(crate) fn keys_to_check(&self, task: &Id) -> Vec<String> {
+        let keys = self.unsettled.iter().chain(self.newest_settled().map(|(key, _)| key));
+        keys.cloned().chain([step_key(task, RETRY_KIND, "")]).collect()
+    }
+
+    /// Returns whether the settled records still hold, given what was found under [`Self::keys_to_check`].
+    pub(crate) fn is_confirmed_by(&self, task: &Id, found: &[Keyed<StepRecord>]) -> bool {
+        let find = |key: &str| found.iter().find(|step| step.key == key).map(|step| &step.record);
+        find(&step_key(task, RETRY_KIND, "")) == self.retry.as_ref()
+            && self
+                .newest_settled()
+                .is_none_or(|(key, record)| find(key) == Some(record))
+    }
+
+    fn newest_settled(&self) -> Option<(&String, &StepRecord)> {
+        self.settled.iter().max_by_key(|(_, record)| record.seq)
+    }
+}

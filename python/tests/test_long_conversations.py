@@ -1,0 +1,100 @@
+"""A long conversation stays cheap, and the steps that a worker remembers never go stale."""
+
+import shutil
+import subprocess
+import threading
+from itertools import count
+
+import pytest
+from agentcoord import CoordinationClient
+from conftest import start_redis
+
+TURNS = 30
+REPLY_BYTES = 20_000
+
+
+@pytest.fixture
+def port(tmp_path):
+    server, port = start_redis(tmp_path)
+    yield port
+    server.kill()
+    server.wait()
+
+
+def read_statistic(port, name):
+    lines = subprocess.check_output(["redis-cli", "-p", str(port), "INFO", "stats"], text=True).split()
+    return next(int(line.partition(":")[2]) for line in lines if line.startswith(f"{name}:"))
+
+
+def wait_for_step(coord, task_id, name):
+    next(task for task in coord.watch_task(task_id) if task.waiting_for and task.waiting_for.step == name)
+
+
+def test_a_worker_does_not_read_back_its_own_steps(home, port):
+    def converse(task):
+        for turn in range(TURNS):
+            assert task.step(f"reply-{turn}", str.ljust, str(turn), REPLY_BYTES).strip() == str(turn)
+            task.sleep(f"pause-{turn}", 0.01)
+
+    url = f"redis://127.0.0.1:{port}"
+    with CoordinationClient.session("amber", redis_url=url, backend="redis", namespace="chat") as coord:
+        coord.create_task("Chat")
+        assert coord.work(converse, limit=TURNS + 1).completed == 1
+
+    # Rereading the replies would take 15 times their size, and rereading only their records a quarter of it.
+    assert read_statistic(port, "total_net_output_bytes") < TURNS * REPLY_BYTES / 4
+
+
+@pytest.mark.parametrize(("option", "replies"), [("--from-start", [3, 4, 5]), ("--from-step=reply-1", [0, 3, 4])])
+def test_a_retry_replaces_the_steps_that_a_running_worker_remembers(coord, agentcoord, option, replies):
+    numbers = count()
+
+    def converse(task):
+        said = []
+        for turn in range(3):
+            said.append(task.step(f"reply-{turn}", lambda: next(numbers)))
+            task.sleep(f"pause-{turn}", 0.001)
+        task.receive("goodbye")
+        return said
+
+    task_id = coord.create_task("Chat")
+    worker = threading.Thread(target=coord.work, args=[converse], kwargs={"until_empty": True})
+    worker.start()
+    wait_for_step(coord, task_id, "goodbye")
+
+    agentcoord("tasks", "retry", task_id, option, "--yes")
+    coord.send_to_task(task_id, "bye")
+    worker.join()
+    assert coord.wait_task(task_id).result() == replies
+
+
+def test_a_running_worker_forgets_the_steps_that_a_restore_has_lost(home, tmp_path, request):
+    (tmp_path / "live").mkdir()
+    server, port = start_redis(tmp_path / "live")
+    request.addfinalizer(server.kill)
+
+    def converse(task):
+        return [task.receive(f"message-{turn}") for turn in range(4)]
+
+    def say(turn, text):
+        wait_for_step(coord, task_id, f"message-{turn}")
+        coord.send_to_task(task_id, text)
+
+    url = f"redis://127.0.0.1:{port}"
+    with CoordinationClient.session("amber", redis_url=url, backend="redis", namespace="chat") as coord:
+        task_id = coord.create_task("Chat")
+        threading.Thread(target=coord.work, args=[converse], kwargs={"until_empty": True}).start()
+        say(0, "kept")
+        wait_for_step(coord, task_id, "message-1")
+        shutil.copytree(tmp_path / "live", tmp_path / "backup")
+        say(1, "lost")
+        say(2, "lost")
+        wait_for_step(coord, task_id, "message-3")
+
+        server.kill()
+        server.wait()
+        restored, _ = start_redis(tmp_path / "backup", port)
+        request.addfinalizer(restored.kill)
+        for turn in (1, 2, 3):
+            say(turn, "new")
+        assert coord.wait_task(task_id).result() == ["kept", "new", "new", "new"]
