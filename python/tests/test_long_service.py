@@ -262,3 +262,10 @@ def test_json_file_that_does_not_parse_is_warned_about(home):
     assert added.returncode == 0
     assert "`job.json` is not valid JSON (expected value at line 2 column 1)" in added.stderr
     assert "JSON" not in run_command("tasks", "add", "job", "--payload-text", "@job.json").stderr
+
+
+def test_adding_with_the_key_of_an_erased_task_says_why_nothing_happens(home, agentcoord):
+    task = agentcoord("tasks", "add", "Report", "--key", "report").split()[0]
+    agentcoord("tasks", "cancel", task)
+    assert "key still prevents a duplicate" in agentcoord("store", "prune", task)
+    assert "use another key" in run_command("tasks", "add", "Report", "--key", "report").stderr

@@ -144,6 +144,7 @@ async fn erase_tasks(context: &Context, actor: &Actor, typed_ids: &[String]) -> 
         "The event log keeps titles, keys, step names, notes, errors and approvals' descriptions until it's trimmed."
             .to_owned(),
         "The audit log keeps votes, approvals' descriptions, and failed tasks' titles and errors forever.".to_owned(),
+        "A task's idempotency key still prevents a duplicate until it expires.".to_owned(),
     ];
     Ok(Fact::from_lines(
         lines,

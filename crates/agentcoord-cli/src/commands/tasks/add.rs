@@ -56,6 +56,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
     let created = context.connection().await?.run(&actor, body).await?;
 
     let key = created.items.first().map_or("", |task| &task.key);
+    let is_duplicate = created.items.iter().any(|task| task.duplicate);
+    if is_duplicate && store.task_records(&[key.to_owned()]).await?.iter().all(Option::is_none) {
+        context
+            .note("nothing was added, because the key still belongs to a task that has been pruned; use another key");
+    }
     if let Actor::Session(session) = &actor {
         track_tasks(&context.settings().state_dir, session, TaskActivity::Added(key));
     }
