@@ -40,10 +40,11 @@ pub(crate) const HISTORIES: [&str; 4] = [
 ];
 
 /// The other tests that do more at full size, each as its module and the start of its name.
-const SIZED: [&str; 15] = [
+const SIZED: [&str; 16] = [
     "conformance::scripts_agree",
     "conformance::sqlite_matches",
     "differential::derived_rows",
+    "groups::no_group_exceeds",
     "interruptions::killed_landings",
     "matrix::",
     "races::",

@@ -4,6 +4,7 @@ use std::any::type_name_of_val;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::path::Path;
+use std::time::Duration;
 
 use agentcoord::approver::{KeyList, Roll};
 use agentcoord::purge::Purge;
@@ -19,7 +20,7 @@ const MAX_BYTES: usize = 1_000;
 /// The types that only hold what their caller gave them or asked for, and never see the configuration.
 const PLAIN_DATA: &str = "Advisory Anchor ApprovalOutcome BackendChange BackendChoice Ballot Decision Doubt Entry \
     Failure FailureCause Fate Missing OutcomeKind ProcessLifetime Purged RedisNow Report Spelling Standing StreamItem \
-    Caller Replay Switched TaskOutcome WorkerSummary WorkflowError Workspace";
+    Caller Replay Scheduler Switched TaskOutcome WorkerSummary WorkflowError Workspace";
 
 /// The parts of `src/` that only the CLI and the Python package use.
 const INTERNAL: [&str; 10] = [
@@ -89,6 +90,7 @@ async fn debug_is_short_and_hides_the_password() {
     let id = client.create_task(large).await.unwrap();
     let task = client.claim_task([]).await.unwrap().unwrap();
     let semaphore = client.semaphore("model", 2);
+    let limiter = client.limiter("model", Duration::from_secs(60)).requests(10);
     let keys = KeyList::Read("keys".into(), vec![b'#'; 10_000]);
     let opened = connection.opened().await.unwrap();
     let purge = Purge::of(Config {
@@ -116,6 +118,8 @@ async fn debug_is_short_and_hides_the_password() {
     );
     check!(purge, purge.extent().await.unwrap());
     check!(client.lock_file("a"), client.lock_file("a").await.unwrap());
+    check!(limiter, limiter.take(1), limiter.take(1).await.unwrap());
+    check!(client.schedule("digest", "@daily", "Write the digest"));
     check!(semaphore, semaphore.acquire(), semaphore.acquire().await.unwrap());
     check!(
         task,

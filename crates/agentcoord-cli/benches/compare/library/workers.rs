@@ -16,7 +16,8 @@ const TASKS_PER_ROUND: usize = 4_000;
 /// Compares the CPU time that the Redis server spends per task, for workers with one slot.
 ///
 /// Under callgrind, the script has no hot spot. Redis commands and MessagePack together take about as many instructions
-/// as BullMQ's whole script, and the rest is spread across the rules. Caching decoded records saves under 5%.
+/// as BullMQ's whole script, and the rest is spread across the rules. Caching decoded records saves under 5%. Even
+/// without the event log and the replay slot, a task would only take 9% fewer.
 pub(crate) async fn measure_redis_cpu(place: &Place) -> Outcome<Rounds> {
     let server = place.redis()?;
     let client = place.on_redis(&server, "ann").await?;
