@@ -142,7 +142,7 @@ fn examine<'a>(report: RunReport<'a>, task: &'a RunTask) -> Concern<'a> {
                 commit.short()
             ));
         }
-        Fate::Landed { .. } if report.0.delivery == Delivery::Unclear && !task.is_merged => {
+        Fate::Landed { .. } if task.is_left_behind => {
             concern.points.extend(report.describe_placement(task));
         }
         Fate::Lost => concern

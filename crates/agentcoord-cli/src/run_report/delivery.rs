@@ -23,6 +23,9 @@ impl RunReport<'_> {
             Delivery::Empty | Delivery::Direct => return None,
             Delivery::Unmerged if has_merged_work => format!("{branch} has more work that hasn't reached {base} yet."),
             Delivery::Unmerged => format!("This work is on {branch}, and hasn't reached {base} yet."),
+            Delivery::Unpulled if self.has_left_work_behind() => {
+                format!("Only part of {branch} matches what was merged on the remote, and your {base} is behind.")
+            }
             Delivery::Unpulled => format!("{branch} has been merged on the remote, and your {base} is behind."),
             Delivery::Merged if !self.0.unmerged_commits.is_empty() => format!(
                 "{branch} has been merged into {base}, but these commits were left out or changed: {}.",
@@ -37,6 +40,11 @@ impl RunReport<'_> {
             }
             Delivery::Deleted => format!("{branch} has been deleted, and {base} doesn't have its work."),
         })
+    }
+
+    /// Returns whether the run seems to have been merged without something that's on its branch.
+    pub(crate) fn has_left_work_behind(self) -> bool {
+        self.0.tasks.iter().any(|task| task.is_left_behind) || !self.0.unmerged_commits.is_empty()
     }
 
     /// Returns a sentence about a task whose work has landed at some point.
@@ -63,6 +71,9 @@ impl RunReport<'_> {
             (Fate::Missing { .. }, _) => format!("Its work has been removed, so {place} doesn't have it."),
             (Fate::Landed { .. }, delivery) if task.is_merged || delivery == Delivery::Direct => {
                 format!("Its work is on {base}.")
+            }
+            (Fate::Landed { .. }, Delivery::Unpulled) if task.is_left_behind => {
+                format!("Its work is on {branch}, and what was merged on the remote doesn't match it.")
             }
             (Fate::Landed { .. }, Delivery::Unpulled) => return self.describe_delivery(),
             (Fate::Landed { .. }, Delivery::Unclear) => {

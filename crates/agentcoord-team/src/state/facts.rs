@@ -38,6 +38,8 @@ pub(crate) struct RunFacts {
     pub(super) checked_out: Option<String>,
     /// A name that the run's branch could be kept under.
     pub(super) spare_name: String,
+    /// Whether `land` has pushed a branch of this name to a pull request.
+    pub(super) has_had_pull_request: bool,
 }
 
 impl RunFacts {
@@ -118,6 +120,7 @@ impl RunFacts {
             return Ok(());
         }
         self.spare_name = find_free_name(refs.git(), &format!("{}-earlier", record.target))?;
+        self.has_had_pull_request = context.find_last_push(&record.target)?.is_some();
 
         // Another branch or worktree may have another plan at the same path.
         if let Some(copy) = read_copy(&context.checkout.root, record)

@@ -76,6 +76,9 @@ pub struct RunState {
     /// The command that lands it, if nothing is known to stand in the way.
     #[serde(skip)]
     pub land_command: Option<String>,
+    /// Whether that command opens a pull request, for the work that the last one has left behind.
+    #[serde(skip)]
+    pub needs_pull_request: bool,
     /// The command that updates its base, if that's behind the remote.
     #[serde(skip)]
     pub pull_command: Option<String>,
@@ -95,7 +98,7 @@ pub enum Delivery {
     Empty,
     /// The work is waiting on the run's branch.
     Unmerged,
-    /// It has been merged on the remote, and the local base is behind.
+    /// It has been merged on the remote, and the local base is behind. Each task says whether it was left behind.
     Unpulled,
     /// It has been merged. Each task says whether its own work was part of that.
     Merged,

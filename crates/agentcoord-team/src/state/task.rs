@@ -25,6 +25,9 @@ pub struct RunTask {
     /// Whether the run's base has its work.
     #[serde(default, rename = "merged")]
     pub is_merged: bool,
+    /// Whether the run seems to have been merged without its work, here or on the remote.
+    #[serde(default, rename = "left_behind", skip_serializing_if = "std::ops::Not::not")]
+    pub is_left_behind: bool,
     /// The ID of the task whose work it changes.
     pub follow_up_of: Option<String>,
     /// What people have told its agents, or asked of it as a follow-up.
@@ -129,6 +132,7 @@ impl RunTask {
             name: entry.into(),
             fate,
             is_merged: false,
+            is_left_behind: false,
             follow_up_of: None,
             decisions: mask(entry.list_decisions()),
             built_on_dropped: Vec::new(),

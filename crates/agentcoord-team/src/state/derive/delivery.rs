@@ -8,7 +8,7 @@ use crate::state::run::Delivery;
 /// A run, compared with the copy of its base that has the most of it.
 pub(super) struct Comparison<'a> {
     facts: &'a RunFacts,
-    base: &'a BaseEvidence,
+    pub(super) base: &'a BaseEvidence,
     pub(super) delivery: Delivery,
 }
 
@@ -103,6 +103,13 @@ impl<'a> Comparison<'a> {
             _ => on_branch,
         };
         (presence, is_merged && presence == Presence::Present)
+    }
+
+    /// Returns whether the run seems to have been merged without the work that its branch has for a task.
+    pub(super) fn is_left_behind(&self, mark: &Mark) -> bool {
+        matches!(self.delivery, Delivery::Unpulled | Delivery::Unclear)
+            && self.base.tasks.contains_key(mark)
+            && self.judge_on_base(mark) != Presence::Present
     }
 
     /// Returns whether the remote's copy of the base has the run, as opposed to only the local one.

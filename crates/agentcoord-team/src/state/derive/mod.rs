@@ -60,7 +60,7 @@ pub(crate) fn derive(facts: &RunFacts) -> RunState {
             Vec::new()
         },
         unmerged_commits: match delivery {
-            Delivery::Merged => facts.evidence.on_base.unmerged_commits.clone(),
+            Delivery::Merged | Delivery::Unpulled => comparison.base.unmerged_commits.clone(),
             _ => Vec::new(),
         },
         tasks,
@@ -79,6 +79,7 @@ pub(crate) fn derive(facts: &RunFacts) -> RunState {
         dir: facts.dir.clone(),
         tip: facts.tips.branch.clone(),
         land_command: None,
+        needs_pull_request: delivery == Delivery::Unclear && facts.has_had_pull_request,
         pull_command: facts.to_pull_base(),
         awaits_review: delivery == Delivery::Unpulled || (is_pending && facts.tips.has_local_branch),
         is_superseded: comparison.is_superseded(),
@@ -114,6 +115,7 @@ impl RunFacts {
         }
         if matches!(task.fate, Fate::Landed { .. }) {
             task.is_merged = is_merged;
+            task.is_left_behind = comparison.is_left_behind(&entry.mark);
             task.built_on_dropped = self.list_dropped_foundations(entry);
         } else if let (Fate::Cancelled { .. }, Some(old)) = (&task.fate, record.find_dropped(entry)) {
             if self.evidence.on_base.dropped.contains(&old.mark) {

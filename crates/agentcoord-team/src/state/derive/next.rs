@@ -13,7 +13,9 @@ pub(super) fn choose_next_step(facts: &RunFacts, state: &RunState) -> (Option<Ne
     if let Some(step) = find_obstacle(facts, state) {
         // Only the person knows whether the rest was rejected. With a remote, `land` may find that it was, and refuse.
         let can_land = matches!(step, NextStep::Settle(_)) && !facts.record.is_pushed;
-        return (Some(step), can_land.then(|| facts.to_land("agentcoord land")));
+        let flag = if state.needs_pull_request { " --pr" } else { "" };
+        let land = can_land.then(|| facts.to_land(&format!("agentcoord land{flag}")));
+        return (Some(step), land);
     }
 
     let any = |test: fn(&Fate) -> bool| state.tasks.iter().any(|task| test(&task.fate));

@@ -71,7 +71,7 @@ impl RunPage<'_> {
     fn render_verdict(&self) -> Markup {
         let run = self.run;
         let base = run.base.as_deref().unwrap_or_default();
-        let can_land = run.land_command.is_some();
+        let can_land = run.land_command.is_some() && !run.needs_pull_request;
         let sentence = match (RunReport(run).describe_delivery(), run.delivery) {
             (Some(sentence), _) => sentence,
             (None, Delivery::Direct) => format!("Each task lands straight on {}.", run.target),
@@ -96,7 +96,7 @@ impl RunPage<'_> {
     fn render_next_steps(&self) -> Markup {
         let run = self.run;
         let mut steps = RunReport(run).list_next_steps();
-        if self.access == Access::ReadWrite {
+        if self.access == Access::ReadWrite && !run.needs_pull_request {
             steps.retain(|(_, command)| Some(command) != run.land_command.as_ref());
         }
 
@@ -198,6 +198,9 @@ fn render_badge(run: &RunState) -> Markup {
         _ if run.standing.is_running => ("running", "Running".to_owned()),
         Delivery::Empty => ("waiting", "Stopped".to_owned()),
         Delivery::Unmerged => ("waiting", format!("Not on {base} yet")),
+        Delivery::Unpulled if RunReport(run).has_left_work_behind() => {
+            ("waiting", "Partly merged on the remote".to_owned())
+        }
         Delivery::Unpulled => ("waiting", "Merged on the remote".to_owned()),
         Delivery::Unclear => ("waiting", format!("Partly on {base}")),
         Delivery::Merged | Delivery::Direct => ("merged", format!("On {base}")),

@@ -78,4 +78,7 @@ pub(super) const JOURNEYS: &[(u32, Start, &[Step])] = &[
     (55, UnpushedPlan, &[ServerOnlySquashes, LandAsAdvised, NextPlan]),
     (56, Usual, &[ColleagueConflicts, LandAsAdvised]),
     (57, Usual, &[TellFromBranch]),
+
+    // A pull request is merged before a follow-up has been pushed to it.
+    (58, Usual, &[OpenPullRequest, Tell, Continue, Server(Squash), Fetch]),
 ];

@@ -35,6 +35,13 @@ pub(super) fn judge_report(report: &Report, run: &Run, files: &Files) -> Vec<Str
         };
 
         let fate = row.fate();
+        if delivery == Delivery::Unpulled && fate == Fate::OnBranch {
+            match (files.upstream.contains_key(&task), row.left_behind) {
+                (false, false) => faults.push(format!("false success: the merge on the remote lacks {task:?}")),
+                (true, true) if !run.is_changed_by_hand(task) => faults.push(format!("{task:?} wasn't left behind")),
+                _ => {}
+            }
+        }
         let right = list_right_fates(task, delivery, run, files);
         if row.merged && !files.base.contains_key(&task) {
             faults.push(format!("false success: the report calls {task:?} merged"));

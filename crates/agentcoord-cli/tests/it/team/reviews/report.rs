@@ -63,6 +63,8 @@ pub(super) struct Row {
     dropped: bool,
     #[serde(default)]
     pub(super) merged: bool,
+    #[serde(default)]
+    pub(super) left_behind: bool,
 }
 
 /// What became of a task.

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::files::Files;
-use super::report::{Advice, Fate, Report, Row};
+use super::report::{Advice, Delivery, Fate, Report, Row};
 use super::run::Run;
 use super::step::Task;
 use crate::terminal::Terminal;
@@ -17,6 +17,7 @@ const PHRASES: [(Fate, &[&str]); 3] = [
     (Fate::Removed, &["removed", "deleted"]),
     (Fate::Dropped, &["dropped"]),
 ];
+const PARTLY_MERGED: &str = "Only part of";
 const LAND_COMMAND: &str = "agentcoord land";
 const LAND_BUTTON: &str = r#"data-action="land""#;
 
@@ -36,6 +37,7 @@ impl Views<'_> {
                 .filter_map(|view| self.compare_advice(view)),
         );
         faults.extend(self.compare_button(page));
+        faults.extend(self.compare_partial_merge(page));
 
         let ticks = self
             .terminal
@@ -91,6 +93,18 @@ impl Views<'_> {
         let land = format!("{LAND_COMMAND} {}", self.run.branch);
         let advises_landing = text.split(&land).skip(1).any(|rest| !rest.starts_with('-'));
         (advises_landing && self.would_land_refuse()).then(|| format!("`{view}` advises a `land` that would refuse"))
+    }
+
+    fn compare_partial_merge(&self, page: &str) -> Option<String> {
+        self.report.tasks.iter().find(|row| row.left_behind)?;
+        let wanted = match self.report.delivery {
+            Delivery::Unpulled => PARTLY_MERGED,
+            _ if self.run.has_pull_request => "land --pr",
+            _ => return None,
+        };
+        let text = self.terminal.run(&["report", &self.run.branch]).stdout;
+        (!text.contains(wanted) || !page.contains(wanted))
+            .then(|| format!("a view of a partial merge lacks `{wanted}`"))
     }
 
     fn compare_button(&self, page: &str) -> Option<String> {
