@@ -3,7 +3,7 @@
 use agentcoord_land::{AutoMergeScope, LandContext, LandError, LandingFailure, Options, State, describe_outcome};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_team::{
-    Fate, Handover, Landing, NextStep, PlanOutcome, RunState, TaskName, TeamError, read_brief_state,
+    Delivery, Fate, Handover, Landing, NextStep, PlanOutcome, RunState, TaskName, TeamError, read_brief_state,
 };
 use agentcoord_util::text::{summarize, summarize_paths};
 
@@ -43,8 +43,12 @@ pub(super) async fn land_run(
 
     // The run's report becomes the pull request's description. A run can land without one.
     if (args.pr || queue.find_last_push(branch)?.is_some())
-        && let Ok(run) = read_run(context, branch).await
+        && let Ok(mut run) = read_run(context, branch).await
     {
+        // Once some of the run has been merged, a pull request only has the rest of its changes.
+        if run.delivery != Delivery::Unmerged {
+            run.changes = None;
+        }
         options.description = Some(RunReport(&run).to_markdown());
     }
 
