@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use agentcoord_git::CommitId;
 use agentcoord_plan::Part;
+use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration::now_millis;
 
 use crate::agent::Cost;
@@ -176,9 +177,15 @@ impl Run {
             Ticked::At(commit) => *record = self.update_record(Some(&commit)).await?,
             Ticked::Nothing => {}
             Ticked::OtherVersion => {
+                // Without a path, the command would also tick the plans of runs that haven't been merged.
+                let path = team.settings.root.join(plan.path.to_string());
+                let path = path.strip_prefix(&team.settings.cwd).unwrap_or(&path);
                 let text = format!(
-                    "{} isn't the same on {}, so `land` will tick it; after any other merge, run `agentcoord tasks tick`",
-                    plan.path, team.target
+                    "{} isn't the same on {}, so `land` will tick it; after any other merge, run \
+                     `agentcoord tasks tick {}`",
+                    plan.path,
+                    team.target,
+                    shell_quote(&path.to_string_lossy())
                 );
                 self.report(Event::Note { text });
             }
