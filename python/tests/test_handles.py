@@ -24,10 +24,12 @@ def test_repr_is_short_and_hides_the_password(home, redis):
             other.post_thread("News", "Hello", to="amber")
 
         semaphore = coord.semaphore("model", 1)
+        limiter = coord.limiter("model", per=60, requests=10)
         with coord.lock_file("a") as lock, semaphore.acquire() as permit, TempWorkspace() as temporary:
             values = [coord, coord.agents, coord.tasks, coord.board, coord.approvals, coord.audit, coord.events()]
             values += [semaphore, lock, permit, temporary, coord.claim_task(), coord.inbox()[0]]
             values += [coord.request_approval("deploy", "Ship it"), agentcoord.NewTask("Work")]
+            values += [limiter, limiter.take()]
 
     for value in values:
         assert PASSWORD not in repr(value) + repr(getattr(value, "__dict__", None))

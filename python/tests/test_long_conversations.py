@@ -83,7 +83,8 @@ def test_a_running_worker_forgets_the_steps_that_a_restore_has_lost(home, tmp_pa
     url = f"redis://127.0.0.1:{port}"
     with CoordinationClient.session("amber", redis_url=url, backend="redis", namespace="chat") as coord:
         task_id = coord.create_task("Chat")
-        threading.Thread(target=coord.work, args=[converse], kwargs={"until_empty": True}).start()
+        worker = threading.Thread(target=coord.work, args=[converse], kwargs={"until_empty": True})
+        worker.start()
         say(0, "kept")
         wait_for_step(coord, task_id, "message-1")
         shutil.copytree(tmp_path / "live", tmp_path / "backup")
@@ -97,4 +98,5 @@ def test_a_running_worker_forgets_the_steps_that_a_restore_has_lost(home, tmp_pa
         request.addfinalizer(restored.kill)
         for turn in (1, 2, 3):
             say(turn, "new")
+        worker.join()
         assert coord.wait_task(task_id).result() == ["kept", "new", "new", "new"]
