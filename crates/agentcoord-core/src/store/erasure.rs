@@ -81,7 +81,7 @@ impl Store {
         let users = self.get_keyed::<TaskRecord>(users).await?;
         match users.iter().find(|user| user.status != TaskStatus::Completed) {
             Some(user) => Err(refuse(&format!(
-                "task {} still needs task {key}; let it complete, or delete both",
+                "task {} still needs task {key}; once it has finished, delete both",
                 user.key
             ))),
             None => Ok(()),
