@@ -13,6 +13,7 @@ use crate::{Outcome, Rounds};
 const WORKFLOWS_PER_ROUND: usize = 200;
 const VOTES_PER_ROUND: usize = 5;
 const TURNS: usize = 300;
+const READS_PER_TURN_GOAL: f64 = 12.0;
 
 /// Returns the throughput and the delay after a vote beside DBOS's, and then the cost of each step, subtask and waiting
 /// task beside its cost when there are a tenth as many.
@@ -65,7 +66,7 @@ pub(crate) async fn measure_durable(place: &Place, python: Option<PathBuf>) -> O
 }
 
 /// Returns the bytes that Redis sends for a long conversation beside those for a short one, and its socket reads per
-/// turn in each.
+/// turn beside the goal.
 pub(crate) async fn measure_conversation(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 2]> {
     let python = python.map_or_else(install_python, Ok)?;
     let server = start_redis();
@@ -85,9 +86,9 @@ pub(crate) async fn measure_conversation(place: &Place, python: Option<PathBuf>)
     };
 
     converse(1)?;
-    let long = converse(place.times(TURNS))?;
-    let short = converse(place.times(TURNS) / 10)?;
-    Ok([0, 1].map(|figure| vec![[long[figure], short[figure]]]))
+    let [long, reads] = converse(place.times(TURNS))?;
+    let [short, _] = converse(place.times(TURNS) / 10)?;
+    Ok([vec![[long, short]], vec![[reads, READS_PER_TURN_GOAL]]])
 }
 
 fn start(python: &Path, dir: &Path, arguments: &[&str]) -> Outcome<Process> {

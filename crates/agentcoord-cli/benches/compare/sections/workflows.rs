@@ -52,8 +52,8 @@ pub(super) async fn measure(bench: &mut Bench) {
         .goal(15.0);
     let reads = TABLE
         .row("Redis's socket reads per turn, with 300 turns", Count)
-        .baseline("with 30")
-        .goal(1.2);
+        .baseline("as the goal")
+        .goal(1.0);
     let measure = async |place: &Place| workflows::measure_conversation(place, python).await;
     bench
         .rows("workflows-conversation", [("bytes", bytes), ("reads", reads)], measure)
