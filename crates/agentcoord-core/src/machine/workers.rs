@@ -8,7 +8,7 @@ use crate::record::SessionRecord;
 use crate::request::KeyRecord;
 use crate::time::NEVER;
 
-/// Gives a new process its record, which tells it apart from those of earlier releases. A shell session doesn't belong
+/// Gives a new process its record, which an earlier release's processes don't have. A shell session doesn't belong
 /// to any one release.
 pub(super) fn mark_process(step: &mut Step<'_>, key: &str, session: &SessionRecord) -> StepResult<()> {
     if session.kind == SessionKind::Process {

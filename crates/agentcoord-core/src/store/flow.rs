@@ -8,7 +8,7 @@ use crate::task::{Group, Membership, Pause, TaskScope};
 use crate::{Result, boxed};
 
 impl Store {
-    /// Lists the pauses that are in effect, oldest first, but with those of groups last. There may be many of those.
+    /// Lists the current pauses, oldest first. Paused groups come last, because there may be many.
     #[boxed]
     pub async fn pauses(&self) -> Result<Vec<Pause>> {
         let entries = self.scan_all(KeyKind::Pause.entries_under(Pause::FOLDER)).await?;

@@ -124,7 +124,7 @@ pub(super) enum Step {
     /// Deletes the file of `T2`.
     ReviewerDeletesFile,
     ColleagueMovesMain,
-    /// Adds a file to main that conflicts with that of `T2`.
+    /// Adds a file to main that conflicts with `T2`'s file.
     ColleagueConflicts,
     /// Lands the run by name, which needs `land.remote`.
     ColleagueLandsRun,
