@@ -138,7 +138,7 @@ impl PullRequest<'_> {
             let updated = github.set_description(number, description, self.interrupt);
             updated.err()?.to_string()
         } else {
-            "someone has edited it".to_owned()
+            "someone has edited it, or another clone wrote it".to_owned()
         };
         Some(format!(
             "the description of pull request #{number} wasn't updated: {reason}"

@@ -51,7 +51,7 @@ impl CoordinationClient {
     /// Lists the pauses that are in effect.
     ///
     /// # Errors
-    /// `Unavailable` if the backend is.
+    /// `Unavailable` if the backend is unreachable.
     pub async fn pauses(&self) -> Result<Vec<Pause>> {
         self.store().await?.pauses().await
     }
