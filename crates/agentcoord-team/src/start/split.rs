@@ -81,6 +81,7 @@ impl Team {
             return Ok(());
         }
 
+        // Refuse before an agent costs money. A mere warning is left to `look_ahead`, so that it only appears once.
         self.guard_pull_request(context, &survey)?;
         self.create_dirs()?;
         let earlier = self.describe_last_run(&survey);

@@ -228,3 +228,15 @@ fn import_says_how_much_belongs_to_no_task() {
     run(&project, 0, &format!("{prose}; agentcoord tasks import PLAN.md"))
         .assert_mentions(&["85% of", "--split agent"]);
 }
+
+#[test]
+fn new_plan_for_a_pushed_branch_gets_one_warning() {
+    let project = project(&["Add the model"], &format!("{SPLITTER}touch $task"));
+    let script = "add_origin; team; git push -qu origin team/plan; change PLAN.md '- [ ] Build a rocket'";
+    run(&project, 0, script);
+
+    for flag in ["--dry-run", "--fresh"] {
+        let text = run(&project, 0, &format!("team --split agent {flag}")).text();
+        assert_eq!(text.matches("another file name").count(), 1, "{text}");
+    }
+}
