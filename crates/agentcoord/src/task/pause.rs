@@ -30,10 +30,8 @@ impl CoordinationClient {
     /// `Invalid` for a bad name or reason.
     #[boxed]
     pub async fn pause_tasks(&self, scope: TaskScope, reason: Option<String>) -> Result<bool> {
-        let paused = self.run(PauseTasks::new(&scope, reason)?).await?;
-        self.connection().finish_sweep(&scope, paused).await?;
-        self.connection().warn_about_outdated_workers().await?;
-        Ok(paused.has_changed)
+        let _call = self.begin_call();
+        self.connection().pause_tasks(self.actor(), &scope, reason).await
     }
 
     /// Ends the pause with exactly this scope, and returns its tasks to the queue in their old order. Other pauses stay
@@ -43,9 +41,8 @@ impl CoordinationClient {
     /// `Invalid` for a bad name.
     #[boxed]
     pub async fn resume_tasks(&self, scope: TaskScope) -> Result<bool> {
-        let resumed = self.run(ResumeTasks::new(&scope)?).await?;
-        self.connection().finish_sweep(&scope, resumed).await?;
-        Ok(resumed.has_changed)
+        let _call = self.begin_call();
+        self.connection().resume_tasks(self.actor(), &scope).await
     }
 
     /// Lists the pauses that are in effect.
@@ -58,10 +55,37 @@ impl CoordinationClient {
 }
 
 impl Connection {
-    /// Warns if a live process runs a release that has no pauses. Those don't record whether they claim tasks.
+    /// Like [`CoordinationClient::pause_tasks`], but for any actor.
     #[doc(hidden)]
     #[boxed]
-    pub async fn warn_about_outdated_workers(&self) -> Result<()> {
+    pub async fn pause_tasks(&self, actor: &Actor, scope: &TaskScope, reason: Option<String>) -> Result<bool> {
+        let paused = self.run(actor, PauseTasks::new(scope, reason)?).await?;
+
+        // The pause is in effect, so an error from here on would mislead the caller.
+        if let Err(error) = self.finish_sweep(scope, paused).await {
+            tracing::warn!(%error, "paused {scope}, but some may still be listed as ready");
+        }
+        if let Err(error) = self.warn_about_outdated_workers().await {
+            tracing::warn!(%error, "could not check for workers that are too old to obey the pause");
+        }
+        Ok(paused.has_changed)
+    }
+
+    /// Like [`CoordinationClient::resume_tasks`], but for any actor.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn resume_tasks(&self, actor: &Actor, scope: &TaskScope) -> Result<bool> {
+        let resumed = self.run(actor, ResumeTasks::new(scope)?).await?;
+
+        // The pause is over, and later steps normally move the remaining tasks.
+        if let Err(error) = self.finish_sweep(scope, resumed).await {
+            tracing::warn!(%error, "resumed {scope}, but some aren't queued yet; if they stay paused, resume again");
+        }
+        Ok(resumed.has_changed)
+    }
+
+    /// Warns if a live process runs a release that has no pauses. Those don't record whether they claim tasks.
+    async fn warn_about_outdated_workers(&self) -> Result<()> {
         let sessions = self.store().await?.outdated_sessions().await?;
         if !sessions.is_empty() {
             let names = Vec::from_iter(sessions.iter().map(|session| session.name.as_str())).join(", ");
@@ -71,9 +95,8 @@ impl Connection {
     }
 
     /// Moves the tasks that didn't fit in the step that paused or resumed them.
-    #[doc(hidden)]
     #[boxed]
-    pub async fn finish_sweep(&self, scope: &TaskScope, mut swept: Swept) -> Result<()> {
+    async fn finish_sweep(&self, scope: &TaskScope, mut swept: Swept) -> Result<()> {
         while swept.has_more {
             swept = self.run(&Actor::System, SweepTasks::new(scope)?).await?;
         }

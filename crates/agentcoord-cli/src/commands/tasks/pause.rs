@@ -1,7 +1,6 @@
 //! `tasks pause`.
 
 use agentcoord::TaskScope;
-use agentcoord::core::task::PauseTasks;
 use agentcoord_caller::IfUnknown;
 
 use crate::context::Context;
@@ -27,21 +26,17 @@ pub(crate) struct Args {
 /// `INVALID` for a bad name or reason.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let scope = TaskScope::from(args.scope);
-    let request = PauseTasks::new(&scope, args.reason)?;
-
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let connection = context.connection().await?;
-    let paused = connection.run(&actor, request).await?;
-    connection.finish_sweep(&scope, paused).await?;
 
     logging::start(context.options().verbose);
-    connection.warn_about_outdated_workers().await?;
+    let has_changed = connection.pause_tasks(&actor, &scope, args.reason).await?;
 
-    let line = if paused.has_changed {
+    let line = if has_changed {
         format!("paused {scope}; any that are running will finish")
     } else {
         format!("{scope} were already paused")
     };
-    let fact = Fact::from_lines(vec![line], [("changed", paused.has_changed.into())]);
+    let fact = Fact::from_lines(vec![line], [("changed", has_changed.into())]);
     Ok(fact.with_last(Tone::Faint, format!("To continue: {}", resume_command(&scope))))
 }

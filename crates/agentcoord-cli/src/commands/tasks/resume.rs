@@ -1,7 +1,6 @@
 //! `tasks resume`.
 
 use agentcoord::TaskScope;
-use agentcoord::core::task::ResumeTasks;
 use agentcoord_caller::IfUnknown;
 use serde::Serialize;
 
@@ -9,7 +8,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::scope::ScopeArgs;
 use crate::output::pause::{PauseView, describe_pauses, resume_command};
-use crate::output::{Page, Render, Tone};
+use crate::output::{Page, Render, Tone, logging};
 
 /// Arguments for `tasks resume`.
 #[derive(Debug, clap::Args)]
@@ -56,17 +55,16 @@ impl Render for View {
 /// `INVALID` for a bad name.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let scope = TaskScope::from(args.scope);
-    let request = ResumeTasks::new(&scope)?;
-
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let connection = context.connection().await?;
-    let resumed = connection.run(&actor, request).await?;
-    connection.finish_sweep(&scope, resumed).await?;
+
+    logging::start(context.options().verbose);
+    let changed = connection.resume_tasks(&actor, &scope).await?;
 
     let pauses = context.store().await?.pauses().await?;
     Ok(View {
         scope,
-        changed: resumed.has_changed,
+        changed,
         pauses: pauses.into_iter().map(PauseView::from).collect(),
     })
 }

@@ -125,3 +125,20 @@ fn earlier_release_gets_a_warning_and_cannot_stall_a_group_for_good() {
         &["may ignore the pause", "heron"],
     );
 }
+
+#[test]
+fn pause_succeeds_even_if_the_workers_cannot_be_checked() {
+    let redis = RedisServer::start();
+    let repository = Repository::new();
+    let terminal = &repository.on_redis(&redis.url());
+    let task = run(terminal, "-o id tasks add Reply");
+    let _worker = terminal.agent("heron").start(&["tasks", "work", "--", "true"]);
+    run(terminal, &format!("tasks wait {}", task.trim()));
+
+    let script = "for _, key in ipairs(redis.call('KEYS', ARGV[1])) do redis.call('SET', key, 'damaged') end return 1";
+    drop(redis.command(&["EVAL", script, "0", "*:key:worker/*"]));
+
+    let paused = terminal.run(&["tasks", "pause"]);
+    assert_says(&paused.text(), &["paused all tasks", "could not check"]);
+    assert_eq!(paused.exit, 0);
+}
