@@ -73,6 +73,23 @@ fn journey_conversation_stays_in_order_through_a_pause_and_a_retry() {
 }
 
 #[test]
+fn pause_says_when_it_matches_no_task() {
+    let repository = Repository::new();
+    let terminal = &repository.terminal();
+    run(terminal, "tasks add Reply --tag llm --group chat");
+
+    for (scope, is_typo) in [
+        ("--tag lmm", true),
+        ("--group caht", true),
+        ("--tag llm", false),
+        ("--group chat", false),
+    ] {
+        let text = run(terminal, &format!("tasks pause {scope}"));
+        assert_eq!(text.contains("no unfinished tasks"), is_typo, "{text}");
+    }
+}
+
+#[test]
 fn bad_groups_and_scopes_are_refused() {
     let repository = Repository::new();
     for (args, message) in [
