@@ -190,6 +190,17 @@ def test_chosen_task_is_erased_with_everything_it_started(coord, agentcoord):
     assert not coord.approvals.list()
 
 
+def test_advice_for_erasing_a_dependency_that_never_completed_works(coord, agentcoord):
+    draft = coord.create_task("draft")
+    send = coord.create_task("send", depends_on=draft)
+    coord.cancel_task(draft)
+    assert "; cancel it, then delete both" in run_command("store", "prune", draft).stderr
+
+    coord.cancel_task(send)
+    assert "; delete both together" in run_command("store", "prune", draft).stderr
+    assert agentcoord("store", "prune", draft, send).startswith("deleted: 2 tasks")
+
+
 def run_sql(database, statement):
     """Uses another process, because closing the file in this one would release the library's locks."""
     program = "import sqlite3, sys; sqlite3.connect(sys.argv[1], timeout=60).execute(sys.argv[2])"

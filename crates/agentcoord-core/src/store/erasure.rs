@@ -79,13 +79,19 @@ impl Store {
         users.retain(|user| !family.contains(user));
 
         let users = self.get_keyed::<TaskRecord>(users).await?;
-        match users.iter().find(|user| user.status != TaskStatus::Completed) {
-            Some(user) => Err(refuse(&format!(
-                "task {} still needs task {key}; once it has finished, delete both",
-                user.key
-            ))),
-            None => Ok(()),
-        }
+        let Some(user) = users.iter().find(|user| user.status != TaskStatus::Completed) else {
+            return Ok(());
+        };
+
+        let advice = if user.status.is_final() {
+            "delete both together"
+        } else if user.status == TaskStatus::Blocked && task.status != TaskStatus::Completed {
+            // Waiting wouldn't help, since a task only runs once its dependencies have completed.
+            "cancel it, then delete both"
+        } else {
+            "wait for it or cancel it, then delete both"
+        };
+        Err(refuse(&format!("task {} still needs task {key}; {advice}", user.key)))
     }
 }
 
