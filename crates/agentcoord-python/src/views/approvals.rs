@@ -67,7 +67,8 @@ impl Approvals {
                 signature,
             };
             let approval = find_approval(&client, &id).await?;
-            Ok(client.connection().vote(&by, &approval, ballot).await?.status.word())
+            let outcome = client.connection().vote(&by, &approval, ballot).await;
+            Ok(outcome.map_err(name_note_argument)?.status.word())
         }))
     }
 
@@ -153,4 +154,12 @@ pub(crate) fn vote_record(py: Python<'_>, vote: Vote) -> PyResult<Object> {
             at = moment(vote.at)
         ),
     )
+}
+
+/// Says which argument holds a vote's reason. The field keeps its released name, because programs may compare it.
+fn name_note_argument(error: Error) -> Error {
+    match error {
+        Error::Invalid { field: "reason", .. } => Error::missing("reason", "some text in the `note` argument"),
+        other => other,
+    }
 }
