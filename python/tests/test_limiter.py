@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 from agentcoord import CoordinationClient, InvalidInput, RateLimited, SessionEnded, aio
-from clients import PATIENCE, async_test
+from clients import async_test
 from operations import eventually
 
 QUOTA = {"per": 86_400, "tokens": 86_400, "burst": 0}
@@ -48,21 +48,6 @@ async def test_a_cancelled_wait_is_refunded_and_closing_ends_one(coord):
 
     with pytest.raises(SessionEnded):
         await kept
-
-
-@async_test
-async def test_a_pause_holds_up_a_caller_that_is_already_waiting(workspace):
-    async with aio.CoordinationClient.session("caller") as coord:
-        limiter = coord.limiter("model", **QUOTA)
-        await limiter.take(3)
-        async with coord.events() as events:
-            waiting = asyncio.create_task(limiter.take(1, wait=PATIENCE))
-            while (await events.next(PATIENCE)).verb != "limiter/take":
-                pass
-
-        await limiter.pause(5_000)
-        with pytest.raises(RateLimited):
-            await waiting
 
 
 def test_the_guides_function_waits_out_a_429(coord):

@@ -34,6 +34,7 @@ mod hung;
 #[path = "../../../../compat/rust/imports.rs"]
 mod imports;
 mod key_types;
+mod limiter;
 mod liveness;
 mod log;
 mod owners;
