@@ -5,6 +5,7 @@ import json
 import os
 import pty
 import subprocess
+import sys
 
 import pytest
 from agentcoord import CoordinationClient, Denied, InvalidInput, Refused, aio
@@ -143,3 +144,27 @@ def test_durability_is_checked_and_never_silently_ignored(repository, caplog, mo
     monkeypatch.setenv("AGENTCOORD_DURABILITY", "full")
     with pytest.raises(InvalidInput, match="process, power"):
         CoordinationClient.session("heron")
+
+
+SYNC_SPY = """
+#include <stdio.h>
+int fsync(int fd) { fputs("synced ", stderr); return 0; }
+int fdatasync(int fd) { return fsync(fd); }
+"""
+
+WRITER = """
+import agentcoord, sys
+with agentcoord.CoordinationClient.session("heron", backend="sqlite", durability=sys.argv[1]) as coord:
+    for _ in range(50):
+        coord.create_task("Reply")
+"""
+
+if sys.platform == "linux":
+
+    @pytest.mark.parametrize("durability", ["process", "power"])
+    def test_only_power_durability_syncs_every_write(home, monkeypatch, durability):
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", "spy.so", "-xc", "-"], input=SYNC_SPY, text=True, check=True)
+        monkeypatch.setenv("LD_PRELOAD", str(home / "spy.so"))
+
+        writer = subprocess.run([sys.executable, "-c", WRITER, durability], capture_output=True, text=True, check=True)
+        assert (writer.stderr.count("synced") >= 50) == (durability == "power")

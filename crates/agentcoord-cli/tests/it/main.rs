@@ -19,6 +19,8 @@ mod crowd;
 mod demo;
 mod demo_serve;
 mod doctor;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+mod durability;
 mod escapes;
 mod formats;
 mod hooks;
