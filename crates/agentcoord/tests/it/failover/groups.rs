@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
-use agentcoord::core::agent::Deregister;
+use agentcoord::core::agent::{Deregister, EvictAgent};
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::Actor;
 use agentcoord::core::record::TaskRecord;
@@ -146,7 +146,19 @@ impl Simulation {
 
     /// Ends the worker's session while it has its tasks, which counts as a crash for each of them.
     async fn lose_worker(&mut self) {
-        self.worker.run(Deregister { reason: None }).await.unwrap();
+        if self.random.one_in(3) {
+            self.worker.run(Deregister { reason: None }).await.unwrap();
+        } else {
+            // This is what the leader sends when a worker's process has been killed.
+            let evict = EvictAgent {
+                session: Some(self.worker.session_id().clone()),
+                agent: None,
+                reason: "its process has ended".to_owned(),
+                audit: "{}".to_owned(),
+            };
+            self.operator.connection().run(&Actor::System, evict).await.unwrap();
+        }
+
         self.running.clear();
         self.worker = with_quick_failback(self.env.session("worker")).await.unwrap();
     }
