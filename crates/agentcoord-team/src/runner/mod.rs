@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use agentcoord::CoordinationClient;
 use agentcoord::core::ids::Id;
 use agentcoord::core::limits;
-use agentcoord::core::task::{Task, TaskStatus, WakeTask};
+use agentcoord::core::task::{Hold, Task, TaskStatus, WakeTask};
 use agentcoord_caller::{Invocation, NoticeLog};
 use agentcoord_land::{Seen, Submission, Withdrawal};
 use tokio::runtime::Handle;
@@ -125,6 +125,7 @@ async fn lead<'scope, 'run>(
         task_count: run.list_tasks(&[]).await?.len(),
         revived: BTreeSet::new(),
         idle_looks: 0,
+        was_paused: false,
     };
     Ok(tokio::select! {
         () = interrupted => Some(Stop::Interrupted),
@@ -231,6 +232,8 @@ struct Watch<'a, 'run> {
     revived: BTreeSet<String>,
     /// How many times in a row there was nothing that could make progress.
     idle_looks: u32,
+    /// Whether the last look found the run held up by a pause.
+    was_paused: bool,
 }
 
 impl Watch<'_, '_> {
@@ -270,6 +273,7 @@ impl Watch<'_, '_> {
         // The count starts again, unless this look also finds nothing to do and stores it below.
         let idle_looks = std::mem::take(&mut self.idle_looks) + 1;
         if run.has_jobs() {
+            self.was_paused = false;
             return Ok(Look::Continue);
         }
         let mut tasks = run.list_tasks(&[]).await?;
@@ -287,11 +291,22 @@ impl Watch<'_, '_> {
             }
         }
 
+        self.report_pause(&tasks);
         if tasks.iter().any(|task| can_make_progress(task, &tasks)) {
             return Ok(self.decide_with_work_left());
         }
         self.idle_looks = idle_looks;
         self.decide_while_idle(&tasks).await
+    }
+
+    /// Says why nothing is happening, once each time that a pause holds up the run.
+    fn report_pause(&mut self, tasks: &[Task]) {
+        let is_paused = tasks.iter().any(|task| task.facts().hold() == Some(Hold::Pause));
+        if is_paused && !self.was_paused {
+            let text = "waiting for paused tasks to be resumed; `agentcoord status` lists the pauses".to_owned();
+            self.run.report(Event::Note { text });
+        }
+        self.was_paused = is_paused;
     }
 
     /// Continues for as long as there's an agent to do the work, and money to pay for it.

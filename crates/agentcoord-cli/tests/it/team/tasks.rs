@@ -242,3 +242,16 @@ fn task_that_is_edited_after_its_work_was_done_goes_back_to_an_agent() {
 
     assert_eq!(project.sh("repo", "git show team/queue:color"), "Use blue");
 }
+
+#[test]
+fn run_says_that_it_is_paused_and_continues_once_resumed() {
+    let agent = "[ $task != T1 ] || person tasks pause; touch $task";
+    let project = project(&["T1", "T2 (depends on T1)"], agent);
+    let script = "team > $TOP/output 2>&1 &
+        until grep -qs 'waiting for paused tasks' $TOP/output; do kill -0 $!; sleep 0.05; done
+        test ! -e $TOP/turns-T2; agentcoord tasks resume; wait $!";
+
+    run(&project, 0, script);
+
+    assert_eq!(landed(&project), "T1 T2");
+}
