@@ -13,6 +13,7 @@ use rusqlite::Connection;
 
 use super::connection::{BUSY_TIMEOUT, Durability};
 use super::database::Database;
+use super::log_flusher::LogFlusher;
 use super::mode_row;
 use super::reads::Reader;
 use super::rows::SqliteRows;
@@ -41,6 +42,7 @@ pub(crate) struct Committer {
     durability: Durability,
     /// A separate connection for commits that may block, so that they don't hold up this process's reads.
     blocking_conn: Option<Connection>,
+    flusher: LogFlusher,
 }
 
 /// A write transaction. It's rolled back on drop, unless it has been committed.
@@ -63,6 +65,7 @@ impl Committer {
             clock,
             durability,
             blocking_conn: None,
+            flusher: LogFlusher::default(),
         }
     }
 
@@ -132,6 +135,13 @@ impl Committer {
         drop(txn);
 
         collect_responses(batch, &committed)
+    }
+
+    /// Does part of the next checkpoint's work in the background.
+    pub(crate) fn prepare_checkpoint(&mut self) {
+        if self.durability == Durability::Process {
+            self.flusher.keep_up(&self.database);
+        }
     }
 
     /// Checkpoints the write-ahead log.

@@ -1,5 +1,6 @@
 //! A namespace's database, with its connections and its write lock.
 
+use std::path::Path;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -171,8 +172,16 @@ impl Database {
         Ok(conn)
     }
 
+    pub(super) fn log_path(&self) -> &Path {
+        &self.files.database_log[0]
+    }
+
+    pub(super) fn log_pages(&self) -> i32 {
+        self.log_pages.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn has_long_log(&self) -> bool {
-        self.log_pages.load(Ordering::Relaxed) >= CHECKPOINT_PAGES
+        self.log_pages() >= CHECKPOINT_PAGES
     }
 
     /// Checkpoints as much of the log as readers allow, without blocking other processes' writes.

@@ -9,6 +9,7 @@ pub(crate) mod commit;
 pub(crate) mod connection;
 pub(crate) mod copies;
 pub(crate) mod database;
+mod log_flusher;
 pub(crate) mod mode_row;
 pub(crate) mod reads;
 pub(crate) mod rows;

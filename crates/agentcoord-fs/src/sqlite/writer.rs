@@ -2,6 +2,9 @@
 //!
 //! If it can be done quickly, a caller commits its own request along with any others in the queue. Anything slow is
 //! left to a background thread: waiting for other processes, waiting for the disk, and checkpointing the log.
+//!
+//! While requests keep overlapping, that thread commits them all. Its batches are larger, and don't block reads. Taking
+//! turns with the callers would also make each side's connection discard its page cache.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -21,6 +24,9 @@ use crate::ipc::signals::Signals;
 /// limit gives other processes a chance to write.
 const CALLER_BATCH_TIME: Duration = Duration::from_millis(1);
 const THREAD_BATCH_TIME: Duration = Duration::from_millis(5);
+
+/// Callers go back to committing their own requests after this many commits of a single request.
+const QUIET_COMMITS: u32 = 8;
 
 /// Where to send a request's response. If the caller has stopped waiting, the response is still stored under the
 /// request number.
@@ -48,7 +54,18 @@ struct Queue {
     /// Committed requests whose responses are held until after the checkpoint, so that a process that exits right away
     /// doesn't leave a long log behind.
     held_responses: Responses<ResponseSender>,
+    /// How many more commits are left to the thread.
+    busy_commits: u32,
     is_closed: bool,
+}
+
+impl Queue {
+    fn record_thread_commit(&mut self, requests: usize) {
+        self.busy_commits = match requests {
+            0 | 1 => self.busy_commits.saturating_sub(1),
+            _ => QUIET_COMMITS,
+        };
+    }
 }
 
 impl Writer {
@@ -114,6 +131,10 @@ impl Shared {
         !self.queue.lock().requests.is_empty()
     }
 
+    fn is_busy(&self) -> bool {
+        self.queue.lock().busy_commits > 0
+    }
+
     fn pop_request(&self) -> Option<(Call, ResponseSender)> {
         self.queue.lock().requests.pop_front()
     }
@@ -122,6 +143,9 @@ impl Shared {
     fn commit_quickly(&self) -> bool {
         if !self.has_requests() {
             return true;
+        }
+        if self.is_busy() {
+            return false;
         }
 
         let Some(committer) = self.committer.try_lock() else {
@@ -168,6 +192,8 @@ impl Shared {
 
             if committer.database().has_long_log() {
                 committer.checkpoint();
+            } else if self.is_busy() {
+                committer.prepare_checkpoint();
             }
             send_responses(responses);
         }
@@ -187,6 +213,7 @@ impl Shared {
             Ok(txn) => {
                 let committed = committer.commit(txn, THREAD_BATCH_TIME, || self.pop_request());
                 self.signals.send(&committed.wakes);
+                self.queue.lock().record_thread_commit(committed.responses.len());
                 committed.responses
             }
             // Fail the requests that arrived in the meantime too. They've been waiting as well, and would only wait

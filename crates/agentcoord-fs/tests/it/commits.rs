@@ -165,3 +165,27 @@ fn short_lived_backends_checkpoint_the_log() {
         );
     });
 }
+
+#[test]
+fn overlapping_callers_lose_nothing_and_keep_the_log_short() {
+    let store = Store::new();
+    let engine = store.engine();
+
+    std::thread::scope(|scope| {
+        for caller in 0..8 {
+            let engine = engine.clone();
+            scope.spawn(move || {
+                run(async {
+                    let agent = Agent::register(engine, &format!("agent-{caller}")).await;
+                    for n in 0..100 {
+                        agent.run(tasks([n.to_string()])).await.unwrap();
+                    }
+                });
+            });
+        }
+    });
+
+    assert_eq!(engine.dump().unwrap().state.counts.pending, 800);
+    let log = std::fs::metadata(store.file("agentcoord.db-wal")).unwrap().len();
+    assert!(log < 1_500 * 4_096, "{log} bytes");
+}
