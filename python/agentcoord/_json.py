@@ -97,6 +97,9 @@ def _encode_plain(value: object) -> str:
 
 def _has_exact_numbers(value: object) -> bool:
     """Returns whether `json`, which is much faster than `_encode_exactly`, would lose some digits."""
+    if type(value) in SCALARS:
+        return False
+
     seen = set()
     groups: list[Any] = [(value,)]
 

@@ -9,7 +9,7 @@ import functools
 import sys
 import time
 from collections.abc import Callable, Generator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING
 
 from ._calls import logger
@@ -49,6 +49,8 @@ def report_run(task: Task) -> Generator[None, None, None]:
 
 def report_step(task: Task, name: str) -> AbstractContextManager[None]:
     """Surrounds a step that isn't being replayed."""
+    if not _is_tracing():
+        return nullcontext()
     return _span(f"step {name}", {**_describe_task(task), "agentcoord.step.name": name}, _classify)
 
 
@@ -68,12 +70,16 @@ def _classify(error: BaseException | None) -> str:
     return "failed"
 
 
+def _is_tracing() -> bool:
+    # A program that collects spans has already imported this. Others shouldn't have to pay for the import.
+    return "opentelemetry.trace" in sys.modules
+
+
 @contextmanager
 def _span(
     name: str, attributes: _Attributes, classify: Callable[[BaseException | None], str]
 ) -> Generator[None, None, None]:
-    # A program that collects spans has already imported this. Others shouldn't have to pay for the import.
-    if "opentelemetry.trace" not in sys.modules:
+    if not _is_tracing():
         yield
         return
 

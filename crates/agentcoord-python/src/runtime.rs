@@ -36,6 +36,12 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Returns this process's ID without a system call, since a single step needs it about twenty times.
+fn process_id() -> u32 {
+    static ID: PerProcess<u32> = PerProcess::new();
+    *ID.get_or_init(std::process::id)
+}
+
 /// A value that belongs to the process that created it.
 ///
 /// A forked process neither uses nor drops its copy. Either could release what the parent holds, or wait for threads
@@ -49,7 +55,7 @@ pub(crate) struct Owned<T> {
 impl<T> Owned<T> {
     pub(crate) fn new(value: T) -> Self {
         Self {
-            process: std::process::id(),
+            process: process_id(),
             value: Some(value),
         }
     }
@@ -61,14 +67,14 @@ impl<T> Owned<T> {
     pub(crate) fn get(&self, py: Python<'_>) -> PyResult<&T> {
         self.value
             .as_ref()
-            .filter(|_| self.process == std::process::id())
+            .filter(|_| self.process == process_id())
             .ok_or_else(|| forked(py, self.process))
     }
 }
 
 impl<T> Drop for Owned<T> {
     fn drop(&mut self) {
-        if self.process != std::process::id() {
+        if self.process != process_id() {
             std::mem::forget(self.value.take());
         }
     }

@@ -18,6 +18,9 @@ _reported: set[tuple[str, str]] = set()
 
 def warn_if_changed(step: str, before: object, after: object) -> None:
     """Warns once for each line of the program, since a step's name often has a number in it."""
+    if type(before) in SCALARS and type(after) is type(before) and before == after:
+        return
+
     change = None
     # Some values, such as arrays, can't be compared. That's no reason to fail a step.
     with suppress(Exception):
