@@ -2,7 +2,7 @@
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -33,6 +33,12 @@ const INSTRUCTIONS: Counter = Counter {
         "--callgrind-out-file=/dev/null",
     ],
     find_count: |line| Some(line.split_once("Collected :")?.1),
+};
+
+/// Leaves out the commands that a worker runs.
+const OWN_INSTRUCTIONS: Counter = Counter {
+    tool: &["valgrind", "--tool=callgrind", "--callgrind-out-file=/dev/null"],
+    ..INSTRUCTIONS
 };
 
 const SYSTEM_CALLS: Counter = Counter {
@@ -111,6 +117,55 @@ pub(crate) async fn count_turn(place: &Place) -> Outcome<Rounds> {
     }
 
     Ok(vec![[ours / tasks as f64, baseline / tasks as f64]])
+}
+
+/// Compares the instructions per plain task with another build's: those of `tasks work` on SQLite, and those of Redis.
+pub(crate) async fn count_tasks(place: &Place, baseline: &Path) -> Outcome<[Rounds; 2]> {
+    let ours = count_tasks_of(place, "ours", &place.program)?;
+    let theirs = count_tasks_of(place, "baseline", baseline)?;
+    Ok([0, 1].map(|backend| vec![[ours[backend], theirs[backend]]]))
+}
+
+fn count_tasks_of(place: &Place, workspace: &str, program: &Path) -> Outcome<[f64; 2]> {
+    const WORK: &[&str] = &["tasks", "work", "--until-empty", "--", "true"];
+    let tasks = place.times(TASKS);
+    let dir = place.workspace(workspace)?;
+    let mut redis = ProfiledRedis::start(place)?;
+    let url = redis.server.url();
+
+    let command = |wrapper: &[&str], backend: &[&str], words: &[&str]| {
+        let mut command = Command::new("env");
+        command.args(wrapper).arg(program).args(backend).args(words);
+        command.current_dir(&dir);
+        command
+    };
+    let import = |backend: &[&str], count: usize| {
+        let lines = (0..count).map(|number| format!(r#"{{"title": "Task {number} of {count}"}}"#));
+        let file = format!("{count}.jsonl");
+        std::fs::write(dir.join(&file), lines.collect::<Vec<_>>().join("\n"))?;
+        run(command(&[], backend, &["tasks", "import", &file]))
+    };
+    let mut count = |tasks: usize| -> Outcome<[f64; 2]> {
+        let on_sqlite = ["--state-dir=sqlite", "--backend=sqlite"];
+        import(&on_sqlite, tasks)?;
+        let in_worker = OWN_INSTRUCTIONS.count(command(OWN_INSTRUCTIONS.tool, &on_sqlite, WORK))?;
+
+        let on_redis = [
+            "--state-dir=redis",
+            "--backend=redis",
+            "--namespace=bench",
+            "--redis-url",
+            &url,
+        ];
+        import(&on_redis, tasks)?;
+        redis.take_count()?;
+        run(command(&[], &on_redis, WORK))?;
+        Ok([in_worker, redis.take_count()?])
+    };
+
+    // The difference leaves out the cost of starting and stopping.
+    let (one, many) = (count(1)?, count(tasks + 1)?);
+    Ok([0, 1].map(|backend| (many[backend] - one[backend]) / tasks as f64))
 }
 
 /// A Redis server under callgrind, which writes a numbered profile and resets its counts on each `LASTSAVE` command.

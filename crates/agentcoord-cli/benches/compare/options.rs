@@ -16,8 +16,8 @@ pub(crate) struct Options {
     /// Include the measurements that install other queues with npm and pip
     #[arg(long)]
     pub(crate) all: bool,
-    /// Use this `agentcoord`, such as an older build, as the baseline for `flow-*`, `program-hook` and
-    /// `program-commit` (an absolute path)
+    /// Use this `agentcoord`, such as an older build, as the baseline for `flow-*`, `program-hook`,
+    /// `program-commit` and `count-tasks` (an absolute path)
     #[arg(long, value_name = "PROGRAM", value_parser = parse_absolute_path)]
     pub(crate) against: Option<PathBuf>,
     /// Measure this `agentcoord`, such as a published one, in `program-*`, `plan-*` and `flow-land` (an absolute path)

@@ -3,6 +3,7 @@
 use agentcoord::EngineKind;
 
 use crate::bench::Bench;
+use crate::counts;
 use crate::library::groups;
 use crate::table::Table;
 use crate::table::Unit::{Seconds, Total};
@@ -39,5 +40,15 @@ pub(super) async fn measure(bench: &mut Bench) {
         let row = row.baseline("beside 2,000").goal(1.5);
         let measure = async |place: &_| groups::beside_paused(place, backend).await;
         bench.row(&format!("groups-paused-{key}"), row, measure).await;
+    }
+
+    if let Some(baseline) = bench.options.against.clone() {
+        let row = |label| TABLE.row(label, Total).baseline("for the other build").goal(1.05);
+        let rows = [
+            ("sqlite", row("A worker's instructions per plain task on SQLite")),
+            ("redis", row("Redis's instructions per plain task")),
+        ];
+        let measure = async |place: &_| counts::count_tasks(place, &baseline).await;
+        bench.rows("count-tasks", rows, measure).await;
     }
 }
