@@ -43,6 +43,8 @@ def test_a_worker_does_not_read_back_its_own_steps(home, port):
 
     # Rereading the replies would take 15 times their size, and rereading only their records a quarter of it.
     assert read_statistic(port, "total_net_output_bytes") < TURNS * REPLY_BYTES / 4
+    # A turn takes 11 round trips. The rest is for starting and stopping.
+    assert read_statistic(port, "total_reads_processed") < TURNS * 11 + 120
 
 
 @pytest.mark.parametrize(("option", "replies"), [("--from-start", [3, 4, 5]), ("--from-step=reply-1", [0, 3, 4])])

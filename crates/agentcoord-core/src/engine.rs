@@ -93,6 +93,8 @@ pub enum Channel {
 
 /// The topic of [`Channel::Leader`].
 pub const LEADER: &str = "leader";
+/// A second topic on [`Channel::Leader`], which says that there's a new process to watch.
+pub const NEW_SESSION: &str = "leader-session";
 
 impl Channel {
     /// Returns the channel's name. This is its topic or, for a client, the ID that all of its topics start with.
@@ -116,7 +118,7 @@ impl Channel {
             Some(("thread", key)) => Some(Self::Thread(key.to_owned())),
             // Different versions can share a backend, so an unknown kind of topic isn't an error.
             Some(_) => None,
-            None if topic == LEADER => Some(Self::Leader),
+            None if topic == LEADER || topic == NEW_SESSION => Some(Self::Leader),
             None => Ticket::from(topic.to_owned()).client().parse().ok().map(Self::Client),
         }
     }

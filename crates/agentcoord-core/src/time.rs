@@ -173,6 +173,12 @@ impl Deadline {
         self.lease.min(clock.now + self.wall.saturating_sub(clock.wall))
     }
 
+    /// Returns whether it had been reached at this wall time.
+    #[must_use]
+    pub fn is_reached_at(self, wall: WallMs) -> bool {
+        self.wall <= wall
+    }
+
     /// Returns whether something that happened at these times was early enough.
     #[must_use]
     pub fn admits(self, lease: LeaseMs, wall: WallMs) -> bool {

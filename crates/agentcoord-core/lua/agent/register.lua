@@ -94,6 +94,12 @@ local function create_agent(request)
     return key, record
 end
 
+local function announce_session()
+    wake('leader-session')
+    -- The leaders of earlier releases only know this topic.
+    wake('leader')
+end
+
 local function resume_session(key, record, request)
     record_heartbeat(record.session, true)
 
@@ -102,7 +108,7 @@ local function resume_session(key, record, request)
         session.working_on = request.working_on or session.working_on
         if request.process then
             session.process = request.process
-            wake('leader')
+            announce_session()
         end
         put('session', record.session, session)
     end
@@ -168,6 +174,6 @@ return run_step(function(request)
     end
 
     record_heartbeat(request.session, true)
-    wake('leader')
+    announce_session()
     return {agent = key, session = request.session, name = record.name, resumed = false}
 end)

@@ -4,7 +4,7 @@ use crate::agent::{
     Beat, Deregister, Deregistered, EvictAgent, Evicted, FullPulseRecord, HandlerPulse, LeaveAgent, Register,
     RegisterAgent, Registered, SendHeartbeat, SessionKind, Tick, Ticked, UpdateAgent,
 };
-use crate::engine::LEADER;
+use crate::engine::{LEADER, NEW_SESSION};
 use crate::error::{Noun, Policy, Refusal};
 use crate::key_table::KeyKind;
 use crate::limits;
@@ -80,7 +80,7 @@ pub(super) fn register(step: &mut Step<'_>, request: RegisterAgent) -> StepResul
     step.put(request.session.as_str(), &session)?;
     workers::mark_process(step, request.session.as_str(), &session)?;
     step.record_heartbeat(&request.session, true)?;
-    step.wake(LEADER);
+    announce_session(step);
 
     Ok(Registered {
         agent: key,
@@ -105,7 +105,7 @@ fn resume_session(
         // The conversation may have moved to another terminal, and therefore to another process.
         if request.process.is_some() {
             record.process = request.process;
-            step.wake(LEADER);
+            announce_session(step);
         }
         step.put(session.as_str(), &record)?;
     }
@@ -513,4 +513,10 @@ pub(super) fn tick(step: &mut Step<'_>, request: Tick) -> StepResult<Ticked> {
         settled: step.reaped,
         next_in,
     })
+}
+
+fn announce_session(step: &mut Step<'_>) {
+    step.wake(NEW_SESSION);
+    // The leaders of earlier releases only know this topic.
+    step.wake(LEADER);
 }

@@ -61,7 +61,7 @@ impl<'a> Subscription<'a> {
         let next_check = Instant::now() + RECHECK_INTERVAL;
         let wake_at = deadline.map_or(next_check, |at| at.min(next_check));
         tokio::select! {
-            _ = select_all(self.interests.iter().map(|interest| Box::pin(interest.changed()))) => {}
+            _ = select_all(self.interests.iter_mut().map(|interest| Box::pin(interest.changed()))) => {}
             _ = self.switches.changed() => {}
             () = tokio::time::sleep_until(wake_at) => {}
         }

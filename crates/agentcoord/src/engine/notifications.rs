@@ -7,7 +7,7 @@ use agentcoord_core::engine::{Channel, Wake, WakeSink};
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_fs::FsWakes;
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::watch;
 
 /// This process's waiting tasks, by topic (a ticket, or `approval/<key>`). Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -24,7 +24,7 @@ type SqliteWakes = (Epoch, Weak<FsWakes>);
 
 #[derive(Debug, Default)]
 struct Waiting {
-    notify: Arc<Notify>,
+    wake_ups: watch::Sender<()>,
     listeners: usize,
 }
 
@@ -32,7 +32,7 @@ struct Waiting {
 #[derive(Debug)]
 pub(crate) struct Interest {
     topic: String,
-    notify: Arc<Notify>,
+    wake_ups: watch::Receiver<()>,
     notifications: Notifications,
 }
 
@@ -67,7 +67,7 @@ impl Notifications {
 
         Interest {
             topic: topic.to_owned(),
-            notify: Arc::clone(&waiting.notify),
+            wake_ups: waiting.wake_ups.subscribe(),
             notifications: self.clone(),
         }
     }
@@ -97,11 +97,8 @@ impl Notifications {
 }
 
 impl Waiting {
-    /// Wakes all waiting tasks, and leaves a permit for one that is about to wait.
     fn notify(&self) {
-        // Several tasks can wait on the same topic, such as a board thread.
-        self.notify.notify_waiters();
-        self.notify.notify_one();
+        self.wake_ups.send_replace(());
     }
 }
 
@@ -112,8 +109,10 @@ impl Interest {
         topics.get(&self.topic).is_none_or(|waiting| waiting.listeners == 1)
     }
 
-    pub(crate) async fn changed(&self) {
-        self.notify.notified().await;
+    /// Waits for a wake-up that this interest hasn't seen yet.
+    pub(crate) async fn changed(&mut self) {
+        // The sender lasts as long as its topic has a listener.
+        self.wake_ups.changed().await.ok();
     }
 }
 
@@ -125,6 +124,30 @@ impl Drop for Interest {
             if waiting.listeners == 0 {
                 topics.remove(&self.topic);
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn each_listener_sees_a_wake_up_once_whether_or_not_it_was_waiting() {
+        let notifications = Notifications::default();
+        let [mut waiting, busy @ ..] = [(); 3].map(|()| notifications.subscribe("thread/1"));
+
+        let mut wait = Box::pin(waiting.changed());
+        assert_eq!(wait.as_mut().now_or_never(), None);
+        notifications.deliver(&Wake::Topic("thread/1".to_owned()));
+        assert_eq!(wait.now_or_never(), Some(()));
+        assert_eq!(waiting.changed().now_or_never(), None);
+
+        for mut interest in busy {
+            assert_eq!(interest.changed().now_or_never(), Some(()));
+            assert_eq!(interest.changed().now_or_never(), None);
         }
     }
 }

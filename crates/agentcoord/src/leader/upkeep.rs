@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use agentcoord_core::agent::{ProcessIdentity, Tick};
-use agentcoord_core::engine::{Channel, LEADER};
+use agentcoord_core::engine::{Channel, LEADER, NEW_SESSION};
 use agentcoord_core::ids::{Csn, Id};
 use agentcoord_core::op::Actor;
 use agentcoord_core::record::{SessionRecord, State};
@@ -73,7 +73,8 @@ struct Leader<'a> {
 #[boxed(?Send)]
 pub(super) async fn run(connection: &Connection, mut candidacy_count: watch::Receiver<usize>) {
     let (exit_sender, mut exits) = mpsc::unbounded_channel();
-    let notifications = connection.notifications().subscribe(LEADER);
+    let mut wake_ups = connection.notifications().subscribe(LEADER);
+    let mut new_sessions = connection.notifications().subscribe(NEW_SESSION);
     let now = Instant::now();
     let mut leader = Leader {
         connection,
@@ -98,7 +99,9 @@ pub(super) async fn run(connection: &Connection, mut candidacy_count: watch::Rec
 
         tokio::select! {
             _ = candidacy_count.wait_for(|n| *n == 0) => return,
-            () = notifications.changed() => leader.sessions_at = Instant::now(),
+            () = new_sessions.changed() => leader.sessions_at = Instant::now(),
+            // A session of an earlier release only shows in the count.
+            () = wake_ups.changed() => leader.poll_at = Instant::now(),
             Some(process) = exits.recv() => {
                 leader.evict_sessions(&process).await;
                 while let Ok(process) = exits.try_recv() {
@@ -285,8 +288,12 @@ impl Leader<'_> {
             let tick = Tick {
                 most: limits::WORK_PER_STEP as u64,
             };
-            self.connection.run(&Actor::System, tick).await?;
-            state = store.state().await?;
+            let ticked = self.connection.run(&Actor::System, tick).await?;
+            match ticked.next_in {
+                // The reply only covers the lease clock.
+                Some(delay) if state.next_calendar > state.clock.wall => state.next_due = state.clock.now + delay,
+                _ => state = store.state().await?,
+            }
         }
         Ok(BUSY_DELAY)
     }

@@ -136,7 +136,7 @@ impl HeartbeatTask {
             // Send the first heartbeat early, since it subscribes to wake-ups. Short commands exit before it's due.
             next_heartbeat: Instant::now() + ttl / 30,
         };
-        let notifications = connection.notifications().subscribe(topic);
+        let mut notifications = connection.notifications().subscribe(topic);
         let mut switches = connection.engine().watch_switches();
 
         while *self.standing.borrow() != Standing::Ended {

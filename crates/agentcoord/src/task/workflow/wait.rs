@@ -68,6 +68,10 @@ impl Task {
         if until == NEVER.into() {
             return Ok(Duration::MAX);
         }
+        // Usually, the end of the wait is the reason for this claim.
+        if self.detail.task.claimed_at.is_some_and(|at| until.is_reached_at(at)) {
+            return Ok(Duration::ZERO);
+        }
         let (_, clock) = self.patient_client().store().await?.now().await?;
         Ok(Duration::from_millis(
             until.lease_time(&clock).saturating_sub(clock.now),
