@@ -12,7 +12,8 @@ pub(super) fn changed_error(what: &str) -> Error {
 pub(crate) fn foreign_namespace_error(host: &Host) -> Error {
     let reason = format!(
         "{} holds a different or newer copy of namespace {}, so it will not be overwritten; if another clone has \
-         shared it, run `agentcoord store join` to use that copy",
+         shared it, run `agentcoord store join` to use that copy; if you've restored a backup, delete that copy \
+         first, as docs/guides/backup.md describes",
         host.redacted_url(),
         host.namespace().name()
     );
