@@ -190,6 +190,19 @@ def test_chosen_task_is_erased_with_everything_it_started(coord, agentcoord):
     assert not coord.approvals.list()
 
 
+def test_erased_text_is_gone_from_the_state_directory(home):
+    def is_on_disk():
+        return subprocess.run(["grep", "-rq", "private remark", home], check=False).returncode == 0
+
+    with CoordinationClient.session("amber", backend="sqlite", state_dir=home / "state") as coord:
+        task_id = coord.create_task("report", payload="private remark")
+        coord.work(lambda task: task.step("quote", str, task.payload), limit=1)
+        assert is_on_disk()
+
+        assert run_command("--state-dir", home / "state", "store", "prune", task_id).returncode == 0
+        assert not is_on_disk()
+
+
 def test_advice_for_erasing_a_dependency_that_never_completed_works(coord, agentcoord):
     draft = coord.create_task("draft")
     send = coord.create_task("send", depends_on=draft)

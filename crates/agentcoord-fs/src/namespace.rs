@@ -158,6 +158,13 @@ impl Namespace {
         }
     }
 
+    /// Empties the write-ahead log. Until then, both it and the database can contain the text of deleted records.
+    ///
+    /// Returns `false` if a reader was still using the log.
+    pub fn empty_log(&self) -> Result<bool> {
+        self.database().empty_log()
+    }
+
     /// Returns the number of stored records.
     pub fn count_records(&self) -> Result<usize> {
         self.database().reader()?.count()

@@ -6,6 +6,7 @@ use agentcoord_core::op::Actor;
 use agentcoord_core::{Error, Result, boxed};
 
 use crate::connection::Connection;
+use crate::failover::replicate::run_blocking;
 
 impl Connection {
     /// Deletes finished tasks with their steps, messages, approvals and subtasks. The event log and the audit log keep
@@ -37,6 +38,11 @@ impl Connection {
                     reason: format!("everything was deleted except {kept}, which other tasks still refer to"),
                 });
             }
+        }
+
+        let namespace = self.host().namespace().clone();
+        if !run_blocking(move || namespace.empty_log()).await.unwrap_or(false) {
+            tracing::warn!("could not empty SQLite's log, so the deleted text stays on disk until it's overwritten");
         }
         Ok(erased)
     }

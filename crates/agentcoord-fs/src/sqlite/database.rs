@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use agentcoord_core::Result;
 use agentcoord_system::files::{FileId, id};
@@ -20,6 +21,8 @@ use crate::open::is_replaced;
 
 /// The write-ahead log is checkpointed once it has this many pages.
 const CHECKPOINT_PAGES: i32 = 1000;
+/// How long emptying the log waits for readers. Nobody can write in the meantime.
+const READER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The database. It doesn't exist on disk until a backend has been chosen.
 #[derive(Debug)]
@@ -190,6 +193,17 @@ impl Database {
             tracing::debug!(%error, "could not checkpoint the write-ahead log; the next commit will retry");
         }
         self.log_pages.store(0, Ordering::Relaxed);
+    }
+
+    /// Checkpoints the whole log and truncates it. Returns `false` if a reader has prevented that.
+    pub(crate) fn empty_log(&self) -> Result<bool> {
+        let conn = self.connect(Durability::Power)?;
+        let _write_guard = self.lock_writes()?;
+        let is_blocked: bool = conn
+            .busy_timeout(READER_TIMEOUT)
+            .and_then(|()| conn.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0)))
+            .map_err(Fault::sqlite("empty the write-ahead log"))?;
+        Ok(!is_blocked)
     }
 
     pub(crate) fn connect_reader(&self) -> Result<Reader> {

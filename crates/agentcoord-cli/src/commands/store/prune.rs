@@ -13,8 +13,8 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::runs::save_run_outcomes;
 use crate::operations::tasks::lookup::resolve_task_ids;
-use crate::output::Fact;
 use crate::output::text::count;
+use crate::output::{Fact, logging};
 
 /// What to keep.
 #[derive(Debug, clap::Args)]
@@ -137,6 +137,7 @@ async fn erase_tasks(context: &Context, actor: &Actor, typed_ids: &[String]) -> 
         .collect::<Result<Vec<_>, _>>()?;
 
     save_run_outcomes(context).await;
+    logging::start(context.options().verbose);
     let Pruned { tasks, approvals, .. } = context.connection().await?.erase_tasks(actor, &ids).await?;
 
     let lines = vec![
@@ -145,6 +146,7 @@ async fn erase_tasks(context: &Context, actor: &Actor, typed_ids: &[String]) -> 
             .to_owned(),
         "The audit log keeps votes, approvals' descriptions, and failed tasks' titles and errors forever.".to_owned(),
         "A task's idempotency key still prevents a duplicate until it expires.".to_owned(),
+        "Backups, Redis's own files and an inactive backend keep their copies until they're overwritten.".to_owned(),
     ];
     Ok(Fact::from_lines(
         lines,
