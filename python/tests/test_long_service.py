@@ -288,6 +288,12 @@ def test_json_file_that_does_not_parse_is_warned_about(home):
     assert "JSON" not in run_command("tasks", "add", "job", "--payload-text", "@job.json").stderr
 
 
+def test_json_file_may_start_with_a_byte_order_mark(coord, agentcoord, tmp_path):
+    (tmp_path / "job.json").write_text('{"pages": 3}', encoding="utf-8-sig")
+    agentcoord("tasks", "add", "job", "--payload", f"@{tmp_path / 'job.json'}")
+    assert coord.claim_task().payload == {"pages": 3}
+
+
 def test_adding_with_the_key_of_an_erased_task_says_why_nothing_happens(home, agentcoord):
     task = agentcoord("tasks", "add", "Report", "--key", "report").split()[0]
     agentcoord("tasks", "cancel", task)

@@ -70,8 +70,10 @@ pub(crate) fn json(
         .is_some_and(|extension| extension.eq_ignore_ascii_case("json"));
     let text = text_or_file(context, field, typed)?;
 
-    match serde_json::from_str::<IgnoredAny>(&text) {
-        Ok(_) if !is_text => Ok(Some(text)),
+    // Some editors start a file with a byte order mark.
+    let json = text.trim_start_matches('\u{feff}');
+    match serde_json::from_str::<IgnoredAny>(json) {
+        Ok(_) if !is_text => Ok(Some(json.to_owned())),
         Err(cause) if !is_text && text.trim_start().starts_with(['{', '[', '"']) => {
             Err(CliError::invalid(format!("{field} is not valid JSON: {cause}"))
                 .next("store it as text", format!("--{field}-text TEXT"))
