@@ -52,7 +52,7 @@ pub(super) async fn measure(bench: &mut Bench) {
         .goal(15.0);
     let reads = TABLE
         .row("Redis's socket reads per turn, with 300 turns", Count)
-        .baseline("as the goal")
+        .baseline("allowed")
         .goal(1.0);
     let measure = async |place: &Place| workflows::measure_conversation(place, python).await;
     bench
