@@ -310,7 +310,7 @@ def test_votes_and_cancellations_follow_the_rules(coord):
     assert coord.approvals.vote(request.id, "approve", by="ada") == "pending"
     with pytest.raises(Refused, match="already voted"):
         coord.approvals.vote(request.id, "approve", by="Ada")
-    with pytest.raises(InvalidInput, match="reason.*`note` argument"):
+    with pytest.raises(InvalidInput, match=r"reason.*`note` argument"):
         coord.approvals.vote(request.id, "reject", by="bob")
     with CoordinationClient.session("heron") as other, pytest.raises(LeaseLost, match="requested by"):
         other.approvals.cancel(request.id)
