@@ -127,7 +127,7 @@ pub(crate) async fn count_tasks(place: &Place, baseline: &Path) -> Outcome<[Roun
 }
 
 fn count_tasks_of(place: &Place, workspace: &str, program: &Path) -> Outcome<[f64; 2]> {
-    const WORK: &[&str] = &["tasks", "work", "--until-empty", "--", "true"];
+    const WORK: &[&str] = &["tasks", "work", "--quiet", "--until-empty", "--", "true"];
     let tasks = place.times(TASKS);
     let dir = place.workspace(workspace)?;
     let mut redis = ProfiledRedis::start(place)?;
@@ -137,6 +137,7 @@ fn count_tasks_of(place: &Place, workspace: &str, program: &Path) -> Outcome<[f6
         let mut command = Command::new("env");
         command.args(wrapper).arg(program).args(backend).args(words);
         command.current_dir(&dir);
+        command.env("AGENTCOORD_DETECTION", format!("{}s", RETRY_PERIOD.as_secs()));
         command
     };
     let import = |backend: &[&str], count: usize| {
