@@ -121,14 +121,6 @@ pub enum Error {
         /// What happened to it instead.
         reason: String,
     },
-    /// A call would have to wait for a limiter for longer than you allowed.
-    #[error("the limiter `{name}` has no quota left; try again in {retry_after:.1?}, or allow a longer wait")]
-    RateLimited {
-        /// The limiter.
-        name: String,
-        /// How long the call would have had to wait.
-        retry_after: std::time::Duration,
-    },
     /// A rule forbids the operation.
     #[error("{reason}")]
     Refused {
@@ -198,6 +190,14 @@ pub enum Error {
         /// The cause.
         #[source]
         source: Option<BoxError>,
+    },
+    /// A call would have to wait for a limiter for longer than you allowed.
+    #[error("the limiter `{name}` has no quota left; try again in {retry_after:.1?}, or allow a longer wait")]
+    RateLimited {
+        /// The limiter.
+        name: String,
+        /// How long the call would have had to wait.
+        retry_after: std::time::Duration,
     },
 }
 
