@@ -93,7 +93,8 @@ pub enum Channel {
 
 /// The topic of [`Channel::Leader`].
 pub const LEADER: &str = "leader";
-/// A second topic on [`Channel::Leader`], which says that there's a new process to watch.
+/// A second topic on [`Channel::Leader`], which says that there's a new process to watch. On Redis, the part
+/// before the dash selects the channel.
 pub const NEW_SESSION: &str = "leader-session";
 
 impl Channel {

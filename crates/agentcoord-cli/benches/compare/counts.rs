@@ -119,7 +119,7 @@ pub(crate) async fn count_turn(place: &Place) -> Outcome<Rounds> {
     Ok(vec![[ours / tasks as f64, baseline / tasks as f64]])
 }
 
-/// Compares the instructions per plain task with another build's: those of `tasks work` on SQLite, and those of Redis.
+/// Compares two builds by instructions per plain task, counted in the worker on SQLite and in the server on Redis.
 pub(crate) async fn count_tasks(place: &Place, baseline: &Path) -> Outcome<[Rounds; 2]> {
     let ours = count_tasks_of(place, "ours", &place.program)?;
     let theirs = count_tasks_of(place, "baseline", baseline)?;

@@ -75,7 +75,7 @@ impl Store {
         Ok((steps, known))
     }
 
-    /// Reads every record that isn't among the settled ones. Those are discarded first if they no longer hold.
+    /// Reads every record that isn't settled. If the settled records are stale, it discards and rereads them too.
     async fn read_unsettled(&self, task: &Id, known: &mut KnownSteps) -> Result<Vec<Keyed<StepRecord>>> {
         let range = steps_of(task);
 
