@@ -253,6 +253,12 @@ class CoordinationClient:
     ) -> Limiter:
         """Returns the rate limiter with this name, which allows `requests` calls and `tokens` tokens every `per`.
 
+        ```python
+        limiter = coord.limiter("model", per=60, requests=1000, tokens=450_000)
+        limiter.take(tokens=500)
+        ask_model("Write a haiku")
+        ```
+
         Every process in the workspace shares it, and there's nothing to create or delete. `burst` is how much unused
         quota can be spent at once, as the time that it takes to earn. The default is a sixtieth of `per`.
         """
@@ -268,6 +274,10 @@ class CoordinationClient:
 
     def schedule(self, name: str, cron: str, task: NewTask | str, *, zone: str = "UTC") -> Schedule:
         """Creates a copy of `task` whenever `cron` matches, in the background, until this client is closed.
+
+        ```python
+        coord.schedule("digest", "0 9 * * 1-5", "Write the digest", zone="Europe/Paris")
+        ```
 
         Any number of processes can run the same schedule, and each occurrence gets one task. If none of them was
         running, the next to start makes one late run. The task can't have a key, a start time or dependencies.
@@ -375,8 +385,12 @@ class CoordinationClient:
     def pause_tasks(self, *, tag: str | None = None, group: str | None = None, reason: str | None = None) -> bool:
         """Keeps the tasks with a tag, the tasks in a group, or by default all tasks from starting.
 
-        That includes tasks that are added later. Running tasks finish, and no attempt is used. Returns `False` if this
-        pause was already in effect.
+        ```python
+        coord.pause_tasks(tag="draft", reason="The model is down")
+        ```
+
+        The pause includes tasks that are added later. Running tasks finish, and no attempt is used. Returns `False` if
+        this pause was already in effect.
         """
         tag, group = parse.optional(parse.text, "tag", tag), parse.optional(parse.text, "group", group)
         return run(self._session.pause_tasks(tag, group, parse.optional(parse.text, "reason", reason)))
