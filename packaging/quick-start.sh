@@ -4,6 +4,7 @@
 #     quick-start.sh                          runs the CLI's quick start, and has `team` land a small plan
 #     quick-start.sh COMMAND...               runs a library's quick start, and checks that it completed its task
 #     quick-start.sh --workflow COMMAND...    runs a workflow with an approval, and checks that it survives a kill
+#     quick-start.sh --service COMMAND...     does the same for the example service, which runs until it's stopped
 #
 # They all need `agentcoord` on the PATH.
 set -eu
@@ -54,8 +55,8 @@ print_saved_steps() {
     as_new_user agentcoord tasks show "$1" --json | grep -o '"kind":"step","saved_at":"[^"]*"'
 }
 
-# Kills a workflow while it waits for its approval, and checks that another process finishes it from there.
-kill_and_resume() {
+# Kills a workflow while it waits for its approval, and then approves it. Sets `task` and `steps`.
+kill_and_approve() {
     # A shell function would run in a subshell, and `$!` wouldn't be the program.
     env -i HOME="$home" PATH="$PATH" "$@" &
     program=$!
@@ -69,10 +70,25 @@ kill_and_resume() {
     task=$(as_new_user agentcoord -o id tasks list --status waiting --status active --status ready)
     steps=$(print_saved_steps "$task")
     as_new_user agentcoord approve "$request" --by ada
-    as_new_user "$@"
+}
 
+# Checks that the task has completed, and still has the steps that it saved before the kill.
+check_resumed() {
     as_new_user agentcoord -o id tasks list --status completed | grep -x "$task"
-    [ "$(print_saved_steps "$task")" = "$steps" ] || { echo "error: a saved step ran again" >&2 && exit 1; }
+    case $(print_saved_steps "$task") in
+        "$steps"*) ;;
+        *) echo "error: a saved step ran again" >&2 && exit 1 ;;
+    esac
+}
+
+# Runs a service until it has finished the task.
+serve_task() {
+    env -i HOME="$home" PATH="$PATH" "$@" &
+    program=$!
+    # A task that doesn't complete is reported later, once the service has stopped.
+    as_new_user agentcoord tasks wait "$task" --timeout 2m || true
+    kill "$program"
+    wait "$program" || [ $? -eq 143 ]
 }
 
 enter_new_repository() {
@@ -94,7 +110,15 @@ if [ $# -eq 0 ]; then
     land_plan
 elif [ "$1" = --workflow ]; then
     shift
-    kill_and_resume "$@"
+    kill_and_approve "$@"
+    as_new_user "$@"
+    check_resumed
+elif [ "$1" = --service ]; then
+    shift
+    as_new_user agentcoord tasks add pricing --tag review
+    kill_and_approve "$@"
+    serve_task "$@"
+    check_resumed
 else
     as_new_user "$@"
     as_new_user agentcoord tasks list --status completed | grep "Add a /health endpoint"

@@ -63,3 +63,4 @@ AGENTCOORD_PROFILE=dev venv/bin/pip install --quiet --disable-pip-version-check 
 test -x venv/bin/agentcoord
 PATH=$place/venv/bin:$PATH
 "$checkout/packaging/quick-start.sh" --workflow python "$checkout/examples/quick_start.py"
+"$checkout/packaging/quick-start.sh" --service python "$checkout/examples/service/worker.py"

@@ -55,7 +55,8 @@ echo "wheel"
 at_home 'python3 -m venv .
     bin/pip install --quiet --disable-pip-version-check --no-index --find-links "$DIST" agentcoord
     bin/agentcoord demo
-    PATH=$HOME/bin:$PATH "$QUICK_START" --workflow python "$EXAMPLES/quick_start.py"'
+    PATH=$HOME/bin:$PATH "$QUICK_START" --workflow python "$EXAMPLES/quick_start.py"
+    PATH=$HOME/bin:$PATH "$QUICK_START" --service python "$EXAMPLES/service/worker.py"'
 
 echo "cargo binstall"
 # The archives are named after its metadata, so only the binary's path inside them can be wrong.
