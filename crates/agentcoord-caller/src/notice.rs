@@ -117,7 +117,7 @@ pub fn describe_fallback(serving: &Serving) -> String {
     match &serving.reason {
         Some(reason) => describe_outage(url, reason),
         None => format!(
-            "this workspace started on SQLite, and will move to {url} once that server has proved healthy; to move it now: \
+            "this workspace is using SQLite, and will move to {url} once that server has proved healthy; to move it now: \
              agentcoord store use redis; if another clone has already put it there: agentcoord store join"
         ),
     }

@@ -68,6 +68,6 @@ fn url_that_is_set_after_first_use_is_not_reported_as_an_outage() {
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
     let output = terminal.run(&["status"]);
 
-    assert!(output.stderr.contains("started on SQLite"), "{}", output.stderr);
+    assert!(output.stderr.contains("is using SQLite"), "{}", output.stderr);
     assert!(output.stdout.contains("hasn't moved there yet"), "{}", output.stdout);
 }
