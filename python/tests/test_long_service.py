@@ -3,9 +3,11 @@
 import json
 import re
 import socket
+import sqlite3
 import subprocess
 import sys
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -203,6 +205,20 @@ def test_erased_text_is_gone_from_the_state_directory(home):
         assert not is_on_disk()
 
 
+def test_erasing_during_a_backup_says_that_the_text_is_still_on_disk(home):
+    options = ["--backend", "sqlite", "--state-dir", home / "state"]
+    task_id = run_command(*options, "tasks", "add", "report").stdout.split()[0]
+    run_command(*options, "tasks", "cancel", task_id)
+
+    (database,) = (home / "state").rglob("agentcoord.db")
+    with closing(sqlite3.connect(database)) as backup:
+        backup.executescript("BEGIN; SELECT * FROM sqlite_schema")
+        pruned = run_command(*options, "store", "prune", task_id)
+
+    assert pruned.returncode == 0
+    assert "until it's overwritten: another process is using the database" in pruned.stderr
+
+
 def test_advice_for_erasing_a_dependency_that_never_completed_works(coord, agentcoord):
     draft = coord.create_task("draft")
     send = coord.create_task("send", depends_on=draft)
@@ -286,6 +302,13 @@ def test_json_file_that_does_not_parse_is_warned_about(home):
     assert added.returncode == 0
     assert "`job.json` is not valid JSON (expected value at line 2 column 1)" in added.stderr
     assert "JSON" not in run_command("tasks", "add", "job", "--payload-text", "@job.json").stderr
+
+
+def test_broken_json_file_is_named_in_the_error(home):
+    Path("job.json").write_text('{"pages": 3,}')
+    added = run_command("tasks", "add", "job", "--payload", "@job.json")
+    assert "`job.json` is not valid JSON" in added.stderr
+    assert "--payload-text @job.json" in added.stderr
 
 
 def test_json_file_may_start_with_a_byte_order_mark(coord, agentcoord, tmp_path):

@@ -17,7 +17,15 @@ impl Connection {
     /// is needed by another task.
     #[boxed]
     pub async fn erase_tasks(&self, actor: &Actor, ids: &[IdPrefix]) -> Result<Pruned> {
-        let mut requests = self.store().await?.plan_erasure(ids).await?;
+        let requests = self.store().await?.plan_erasure(ids).await?;
+        let outcome = self.erase_records(actor, requests).await;
+
+        // Even a failed erasure may have deleted some records.
+        self.empty_log().await;
+        outcome
+    }
+
+    async fn erase_records(&self, actor: &Actor, mut requests: Vec<EraseRecord>) -> Result<Pruned> {
         let mut erased = Pruned::default();
 
         // A failed task needs its subtasks for as long as it exists, so each generation may take another round.
@@ -39,11 +47,6 @@ impl Connection {
                 });
             }
         }
-
-        let namespace = self.host().namespace().clone();
-        if !run_blocking(move || namespace.empty_log()).await.unwrap_or(false) {
-            tracing::warn!("could not empty SQLite's log, so the deleted text stays on disk until it's overwritten");
-        }
         Ok(erased)
     }
 
@@ -54,5 +57,16 @@ impl Connection {
                 return Ok(outcome);
             }
         }
+    }
+
+    /// Removes the copies of deleted records from SQLite's write-ahead log, or warns that they're still there.
+    async fn empty_log(&self) {
+        let namespace = self.host().namespace().clone();
+        let cause = match run_blocking(move || namespace.empty_log()).await {
+            Ok(true) => return,
+            Ok(false) => "another process is using the database".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        tracing::warn!("the deleted text stays in SQLite's log until it's overwritten: {cause}");
     }
 }

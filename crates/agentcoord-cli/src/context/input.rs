@@ -7,6 +7,7 @@ use std::path::Path;
 use agentcoord::core::json::JsonText;
 use agentcoord::core::limits;
 use agentcoord_plan::decode_text;
+use agentcoord_system::quote::shell_quote;
 use anyhow::Context as _;
 use serde::de::IgnoredAny;
 
@@ -75,9 +76,7 @@ pub(crate) fn json(
     match serde_json::from_str::<IgnoredAny>(json) {
         Ok(_) if !is_text => Ok(Some(json.to_owned())),
         Err(cause) if !is_text && text.trim_start().starts_with(['{', '[', '"']) => {
-            Err(CliError::invalid(format!("{field} is not valid JSON: {cause}"))
-                .next("store it as text", format!("--{field}-text TEXT"))
-                .next("read from a file or stdin", "@FILE or -"))
+            Err(invalid_json(field, &file, &cause))
         }
         Err(cause) if !is_text && is_json_file => {
             output::logging::warn(&format!(
@@ -87,6 +86,18 @@ pub(crate) fn json(
             Ok(Some(JsonText::quote(&text).to_string()))
         }
         _ => Ok(Some(JsonText::quote(&text).to_string())),
+    }
+}
+
+/// `file` is empty if the text didn't come from one.
+fn invalid_json(field: &str, file: &str, cause: &serde_json::Error) -> CliError {
+    if file.is_empty() {
+        CliError::invalid(format!("{field} is not valid JSON: {cause}"))
+            .next("store it as text", format!("--{field}-text TEXT"))
+            .next("read from a file or stdin", "@FILE or -")
+    } else {
+        CliError::invalid(format!("the {field} file `{file}` is not valid JSON: {cause}"))
+            .next("store it as text", format!("--{field}-text @{}", shell_quote(file)))
     }
 }
 
