@@ -274,6 +274,7 @@ def test_guide_restores_sqlite_and_leaves_other_keys_in_redis(server, home, agen
         file.unlink()
     (home / "backup.db").rename(database)
     agentcoord("status")
+    assert "docs/guides/backup.md" in run_command("store", "use", "redis").stderr
     server.follow_guide("unlink")
     agentcoord("store", "use", "redis")
 

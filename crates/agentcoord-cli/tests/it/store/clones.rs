@@ -73,7 +73,6 @@ fn clones_sharing_a_redis_server_never_lock_the_same_file() {
     one.agent("ann").data(&["locks", "acquire", "src/a.rs"]);
     let output = two.agent("ben").run(&["locks", "acquire", "src/a.rs"]);
     output.assert_exit(5, "agentcoord store join");
-    output.assert_exit(5, "docs/guides/backup.md");
 
     assert_eq!(
         two.agent("ben").run(&["store", "join", "--yes"]).exit,
