@@ -103,16 +103,15 @@ def test_a_thread_that_hangs_is_replaced(home, caplog):
 
 def test_a_worker_listens_for_lost_claims_even_if_it_never_had_to_wait(home, redis):
     def channels():
-        command = ["redis-cli", "-p", str(redis), "pubsub", "channels"]
+        command = ["redis-cli", "-p", str(redis), "pubsub", "channels", "ac:{listening}:*"]
         names = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
         # The leader subscribes to its own channel in the background, which can happen at any time.
         return {name for name in names if not name.endswith(":leader")}
 
-    with CoordinationClient.session("worker", redis_url=f"redis://127.0.0.1:{redis}") as coord:
+    with CoordinationClient.session("worker", redis_url=f"redis://127.0.0.1:{redis}", namespace="listening") as coord:
         task_id = coord.create_task("ready")
-        before = channels()
 
-        coord.work(lambda task: len(channels() - before), limit=1)
+        coord.work(lambda task: len(channels()), limit=1)
 
         assert coord.wait_task(task_id).result() == 1
 

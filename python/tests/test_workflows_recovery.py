@@ -14,6 +14,7 @@ from agentcoord import CoordinationClient, Denied, Fatal, InvalidInput, NewTask,
 from clients import PATIENCE
 from conftest import start_redis
 from journeys import Service, finish, run_once
+from operations import eventually
 
 
 @pytest.mark.parametrize("workspace", ["files"], indirect=True)
@@ -154,7 +155,9 @@ def test_a_likely_mistake_is_reported_or_refused(coord, agentcoord, caplog, mist
         assert "act" not in service.calls
     else:
         [warning] = task.warnings
-        assert task.status == "completed" and mistake in warning and caplog.text.count(warning) == 1
+        assert task.status == "completed" and mistake in warning
+        # Whichever thread notices the warning first logs it.
+        assert eventually(lambda: caplog.text.count(warning)) == 1
         assert mistake in " ".join(agentcoord("tasks", "show", task.id).split())
 
 
