@@ -299,13 +299,14 @@ async fn workspace_survives_a_kill_while_it_is_recreated() {
     let mut scenario = Scenario::new(false);
     let tasks = vec![NewTask::titled("lost")];
     scenario
-        .observer
+        .connect_patiently()
         .run(&Actor::Human("eve".into()), CreateTasks { tasks })
         .await
         .unwrap();
 
     scenario.delete_local_state();
-    scenario.observer.run(&Actor::System, Tick { most: 1 }).await.unwrap();
+    let connection = scenario.connect_patiently();
+    connection.run(&Actor::System, Tick { most: 1 }).await.unwrap();
     assert!(!scenario.condition().await.protected, "no process has copied the data");
     scenario.server.command(&["FLUSHALL"]);
 

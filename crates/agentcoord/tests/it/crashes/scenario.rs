@@ -13,7 +13,7 @@ use agentcoord::{Condition, Connection, CoordinationClient, Error, ProcessLifeti
 use agentcoord_testkit::history::locks::{Call, Outcome, check};
 use agentcoord_testkit::history::{self, Recorder};
 use agentcoord_testkit::redis_server::RedisServer;
-use agentcoord_testkit::wait;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use super::process::{
     ChildConfig, Fault, Process, history_dir, own_lock_path, start_all, stop_all, with_test_timeouts, write_redis_pid,
@@ -269,10 +269,20 @@ impl Scenario {
         self.assert_healthy(is_victim_dead).await;
     }
 
+    /// Returns a connection that doesn't mistake a busy machine for an outage, and so doesn't fall back to SQLite.
+    pub(super) fn connect_patiently(&self) -> Connection {
+        let mut config = self.env.config();
+        config.detection = TEST_TIMEOUT;
+        Connection::unopened(config, ProcessLifetime::OneShot).unwrap()
+    }
+
     /// Opens the workspace without a leader to copy anything, and checks that losing Redis wouldn't lose any data.
     pub(super) async fn assert_protected_immediately(&self) {
-        self.observer.run(&Actor::System, Tick { most: 1 }).await.unwrap();
-        assert!(self.condition().await.protected);
+        let connection = self.connect_patiently();
+        connection.run(&Actor::System, Tick { most: 1 }).await.unwrap();
+
+        let condition = self.condition().await;
+        assert!(condition.protected, "{condition:?}");
     }
 
     async fn wait_until_protected(&self) {
