@@ -1,4 +1,4 @@
--- frame: what every step goes through: fence, replay, reaping, verb and commit. Mirrors src/machine/step.rs.
+-- frame: what every step goes through: fence, replay, reaping, verb and commit. Mirrors src/machine/transaction.rs.
 --
 -- All writes happen at the end, so a refusal or an error before the commit writes nothing. Redis doesn't roll scripts
 -- back, so anything that can fail is tried before the first write.
@@ -344,13 +344,13 @@ end
 
 -- Makes a refusal permanent, so that a delayed earlier copy of the request is refused too.
 function frame.store_refusal(refusal)
-    reset_step()
+    reset_transaction()
     return frame.begin() or frame.commit(nil, refusal)
 end
 
 -- Runs a verb as one step. A refusal is returned as a normal response, and discards all of the verb's changes.
-local function run_step(verb)
-    reset_step()
+local function run_transaction(verb)
+    reset_transaction()
     local ok, result = pcall(function()
         local answer = frame.begin() or frame.replay()
         if answer then

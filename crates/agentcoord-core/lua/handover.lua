@@ -1,7 +1,7 @@
 -- handover: grants freed paths to their waiters, a bounded amount per step. Mirrors src/machine/lock/handover.rs.
 
 -- Maximum freed paths handled per step.
-lock.PATHS_PER_STEP = 4 * limits.WORK_PER_STEP
+lock.PATHS_PER_TRANSACTION = 4 * limits.WORK_PER_STEP
 -- The extra cost of an offer, which writes as much as three checks read.
 lock.OFFER_COST = 2
 
@@ -136,7 +136,7 @@ hand_over_paths = function()
         freed_paths = {}
     end
 
-    local paths_left = lock.PATHS_PER_STEP
+    local paths_left = lock.PATHS_PER_TRANSACTION
     while #freed_paths > 0 do
         local freed = table.remove(freed_paths, 1)
         local resume_at = freed.from

@@ -1,4 +1,4 @@
--- scans: reads ranges of the index, as they'll be once this step has committed. Mirrors src/machine/step.rs.
+-- scans: reads ranges of the index, as they'll be once this step has committed. Mirrors src/machine/transaction.rs.
 
 -- Returns the range of entries that start with these parts and have at least one more.
 local function under(...)

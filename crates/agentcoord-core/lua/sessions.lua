@@ -1,4 +1,4 @@
--- sessions: which sessions are live, and which one is acting. Mirrors src/machine/step/sessions.rs.
+-- sessions: which sessions are live, and which one is acting. Mirrors src/machine/transaction/sessions.rs.
 
 -- Records a heartbeat.
 local function record_heartbeat(session, progress)

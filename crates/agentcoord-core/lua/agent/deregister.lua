@@ -2,7 +2,7 @@
 -- request {reason}
 -- returns {settled}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local actor = require_actor()
     if not request.reason then
         workers.retire(actor.id, actor.session)

@@ -36,7 +36,7 @@ local function resolve_agent_sessions(id)
     return key, sessions
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     local reason = request.reason
     if ACTOR == 'session' then
         refuse_policy('humans_only')

@@ -53,7 +53,7 @@ local function postpone_check(key, session)
     end
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     local actor = require_actor_without_heartbeat()
     record_actor_heartbeat(actor, request.progress)
     record_handlers(actor.id, request)

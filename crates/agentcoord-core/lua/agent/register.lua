@@ -122,7 +122,7 @@ local function resume_session(key, record, request)
     return {agent = key, session = record.session, name = record.name, resumed = true}
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     if get('session', request.session) then
         refuse_policy('id_taken')
     end

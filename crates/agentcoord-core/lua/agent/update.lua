@@ -2,7 +2,7 @@
 -- request {status, working_on, busy_for, heard}
 -- returns {ttl}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local actor = require_actor()
     local session = edit('session', actor.id)
 

@@ -2,7 +2,7 @@
 -- request {approval}
 -- returns {key, status, duplicate}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local by = require_principal()
     local key, record = resolve('approval', request.approval)
 

@@ -3,7 +3,7 @@
 -- request {approval, key}
 -- returns {key, status, consumed, requested_by, digest, expires_at, votes}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local by = require_principal()
     local key, record = resolve('approval', request.approval)
     if record.requested_by ~= by and (not request.key or request.key ~= record.key) then

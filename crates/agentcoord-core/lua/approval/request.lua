@@ -3,7 +3,7 @@
 --     has_diff}
 -- returns {key, status, duplicate}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local requested_by = require_principal()
     local idempotency_key = request.key and key_kinds.ApprovalKey.prefix .. request.key
     local existing = check_idempotency_key(idempotency_key, request.digest)

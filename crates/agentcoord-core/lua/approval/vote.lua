@@ -26,7 +26,7 @@ local function has_name(list, person, field)
     return false
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     if ACTOR ~= 'human' then
         refuse_policy('humans_only')
     end

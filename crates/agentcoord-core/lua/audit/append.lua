@@ -2,7 +2,7 @@
 -- request {entry}
 -- returns {seq}
 
-return run_step(function(request)
+return run_transaction(function(request)
     if ACTOR == 'session' then
         require_actor()
     end

@@ -2,7 +2,7 @@
 -- request {after, hashes, labels}
 -- returns {sealed}
 
-return run_step(function(request)
+return run_transaction(function(request)
     if ACTOR == 'session' then
         refuse_policy('sealed_by_no_agent')
     end

@@ -26,7 +26,7 @@ local function inherit(address, running, request)
     return true
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     local namesakes = succession.list_namesakes(request.reader)
     local running = succession.filter_running(namesakes)
 

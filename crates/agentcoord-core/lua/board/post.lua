@@ -2,7 +2,7 @@
 -- request {thread, message, to, mentions, status, key, digest}
 -- returns {thread, messages, duplicate, away}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local author = require_principal()
     local idempotency_key = request.key and key_kinds.MessageKey.prefix .. request.key
     local posted = board.find_earlier_post(idempotency_key, request.digest)

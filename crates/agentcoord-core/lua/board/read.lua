@@ -2,7 +2,7 @@
 -- request {up_to}
 -- returns {up_to}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local reader = require_principal()
     if not board.has_inbox(reader) then
         refuse_policy('no_session')

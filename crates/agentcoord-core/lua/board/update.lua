@@ -2,7 +2,7 @@
 -- request {thread, status, priority, tags}
 -- returns {thread, messages, duplicate, away}
 
-return run_step(function(request)
+return run_transaction(function(request)
     require_principal()
     local key, thread = resolve('thread', request.thread)
 

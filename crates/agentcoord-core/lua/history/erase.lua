@@ -2,7 +2,7 @@
 -- request {key, is_approval}
 -- returns {tasks, threads, approvals, sessions, agents, more}
 
-return run_step(function(request)
+return run_transaction(function(request)
     if ACTOR == 'session' then
         refuse_policy('humans_only')
     end

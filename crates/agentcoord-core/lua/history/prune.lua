@@ -149,7 +149,7 @@ local NOUNS = {
     {table = 'session', counter = 'sessions', delete = delete_session},
 }
 
-return run_step(function(request)
+return run_transaction(function(request)
     if ACTOR == 'session' then
         refuse_policy('humans_only')
     end

@@ -2,7 +2,7 @@
 -- request {subject, text, fold}
 -- returns {count}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local key = key_kinds.Outcome.prefix .. request.subject
     local latest = get('key', key)
     local repeats = 0

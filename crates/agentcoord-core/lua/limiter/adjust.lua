@@ -8,7 +8,7 @@ local function charge(spent, price)
     return math.min(math.max(charged, earliest), earliest + limits.MAX_PRICE)
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     local limiter = key_table.get(key_kinds.Limiter, request.name) or {requests = 0, tokens = 0, paused_until = 0}
 
     limiter.requests = charge(limiter.requests, request.requests)

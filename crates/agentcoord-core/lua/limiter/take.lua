@@ -2,7 +2,7 @@
 -- request {name, requests, tokens, burst, wait}
 -- returns {is_reserved, delay}
 
-return run_step(function(request)
+return run_transaction(function(request)
     require_principal()
     local limiter = key_table.get(key_kinds.Limiter, request.name) or {requests = 0, tokens = 0, paused_until = 0}
 

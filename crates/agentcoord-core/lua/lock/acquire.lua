@@ -3,6 +3,6 @@
 -- returns granted {number, token, paths, mode, ticket, deadline_at?, reacquired} | queued {ticket, tick_in?}
 --     | contended {conflicts} | deadlock {cycle}
 
-return run_step(function(request)
+return run_transaction(function(request)
     return lock.acquire_or_enqueue(request)
 end)

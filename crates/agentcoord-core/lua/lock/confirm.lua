@@ -2,7 +2,7 @@
 -- request {ticket}
 -- returns granted {..} | free | queued {ticket, tick_in?} | deadlock {cycle} | lapsed {ticket}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local actor = require_actor()
     local waiter = get('lock_ticket', request.ticket)
     if not waiter or waiter.session ~= actor.id then

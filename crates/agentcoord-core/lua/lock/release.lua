@@ -14,7 +14,7 @@ local function require_automatic_lock(id)
     return record
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     local record = ACTOR == 'system' and require_automatic_lock(request.number)
         or lock.require_own_lock(require_actor(), request.number)
 

@@ -2,7 +2,7 @@
 -- request {number, ttl}
 -- returns {number, token, paths, mode, ticket, deadline_at?, reacquired}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local record = lock.require_own_lock(require_actor(), request.number)
     record.deadline = request.ttl and now + request.ttl
     put('lock', format_int(request.number), record)

@@ -2,7 +2,7 @@
 -- request {path, reason, audit}
 -- returns {grants}
 
-return run_step(function(request)
+return run_transaction(function(request)
     if ACTOR ~= 'human' then
         refuse_policy('revoke_humans_only')
     end

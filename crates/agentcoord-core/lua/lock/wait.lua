@@ -2,6 +2,6 @@
 -- request {paths, mode, lane, intent, wait}
 -- returns free | queued {ticket, tick_in?} | contended {conflicts} | deadlock {cycle}
 
-return run_step(function(request)
+return run_transaction(function(request)
     return lock.acquire_or_enqueue(request, 'waiting')
 end)

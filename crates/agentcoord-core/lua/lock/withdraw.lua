@@ -9,7 +9,7 @@ local function find_granted_lock(number)
     return granted and not granted.reacquired and granted.number
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     local ticket = ticket_for(request.request)
     local paths = {}
 

@@ -2,7 +2,7 @@
 -- request {client, request}
 -- returns {settled}
 
-return run_step(function(request)
+return run_transaction(function(request)
     if ACTOR ~= 'system' then
         refuse_policy('system_only')
     end

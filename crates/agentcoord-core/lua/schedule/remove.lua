@@ -2,7 +2,7 @@
 -- request {name}
 -- returns {name, has_changed}
 
-return run_step(function(request)
+return run_transaction(function(request)
     require_principal()
     local record_name = 'all/' .. request.name
     local schedule = key_table.get(key_kinds.Schedule, record_name)

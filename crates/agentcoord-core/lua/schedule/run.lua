@@ -8,7 +8,7 @@ local function is_due(schedule, times)
     return has_times and schedule.next_run <= wall and wall < times.next_run
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     local times = request.schedule
     local record_name = 'all/' .. times.name
     local schedule = key_table.get(key_kinds.Schedule, record_name)

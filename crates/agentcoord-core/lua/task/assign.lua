@@ -2,7 +2,7 @@
 -- request {key, to, fallback}
 -- returns {key, status}
 
-return run_step(function(request)
+return run_transaction(function(request)
     if ACTOR ~= 'human' then
         refuse_policy('humans_only')
     end

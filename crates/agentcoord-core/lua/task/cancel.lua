@@ -2,7 +2,7 @@
 -- request {key, reason}
 -- returns {key, status}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local by = require_principal()
     local key, record = resolve('task', request.key)
     if record.status == 'completed' or record.status == 'cancelled' then

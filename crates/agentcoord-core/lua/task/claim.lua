@@ -49,7 +49,7 @@ local function claim_next(request, actor)
     return task.queued_reply(ticket, waiter)
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     local actor = require_actor()
     return request.id and claim_by_id(request, actor) or claim_next(request, actor)
 end)

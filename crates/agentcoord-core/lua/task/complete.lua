@@ -2,7 +2,7 @@
 -- request {key, id, token, has_result}
 -- returns {key, status}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local answer, refusal = task.complete_task(require_actor(), request)
     return answer or refuse(refusal)
 end)

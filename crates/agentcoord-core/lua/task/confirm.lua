@@ -2,7 +2,7 @@
 -- request {ticket}
 -- returns claimed {..} | queued {ticket, tick_in?} | lapsed {ticket}
 
-return run_step(function(request)
+return run_transaction(function(request)
     -- Asking again isn't progress, but getting a task is.
     local actor = require_actor_without_heartbeat()
     record_actor_heartbeat(actor, false)

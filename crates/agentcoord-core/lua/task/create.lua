@@ -14,7 +14,7 @@ local function create_task(new, created_by, options)
     return {key = key, duplicate = false}
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     local created_by = require_principal()
     local items = {}
     for i, new in ipairs(request.tasks) do

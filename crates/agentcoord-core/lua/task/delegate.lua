@@ -2,7 +2,7 @@
 -- request {key, token, to, lease, note}
 -- returns {key, status}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local key, record = task.require_claim(request.key, request.token)
     require_session(request.to)
 

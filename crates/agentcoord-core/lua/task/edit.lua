@@ -2,7 +2,7 @@
 -- request {id, title, priority, tags, issue, text, remove_description}
 -- returns {key, status}
 
-return run_step(function(request)
+return run_transaction(function(request)
     require_principal()
     local key, record = resolve('task', request.id)
 

@@ -2,7 +2,7 @@
 -- request {key, token, reason, retry, chance, audit}
 -- returns {key, status}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local answer, refusal = task.fail_task(require_actor(), request)
     return answer or refuse(refusal)
 end)

@@ -2,7 +2,7 @@
 -- request {tag, reason}
 -- returns {has_changed, has_more}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local by = require_principal()
     local name = pauses.name(request.tag)
     local earlier = key_table.get(key_kinds.Pause, name)

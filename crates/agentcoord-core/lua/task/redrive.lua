@@ -2,7 +2,7 @@
 -- request {key}
 -- returns {key, status}
 
-return run_step(function(request)
+return run_transaction(function(request)
     require_principal()
     local key, record = resolve('task', request.key)
     if record.status == 'blocked' and task.drop_deleted_dependencies(key, record) then

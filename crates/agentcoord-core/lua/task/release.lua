@@ -2,7 +2,7 @@
 -- request {key, token}
 -- returns {key, status}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local key, record = task.require_claim(request.key, request.token)
     task.end_claim(key, record)
     record.attempt = math.max(0, record.attempt - 1)

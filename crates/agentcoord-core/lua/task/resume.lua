@@ -2,7 +2,7 @@
 -- request {tag}
 -- returns {has_changed, has_more}
 
-return run_step(function(request)
+return run_transaction(function(request)
     require_principal()
     local has_changed = key_table.delete_if_stored(key_kinds.Pause.prefix .. pauses.name(request.tag))
     pauses.forget_check()

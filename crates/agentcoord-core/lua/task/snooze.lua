@@ -2,7 +2,7 @@
 -- request {key, token, delay, reason}
 -- returns {key, status}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local key, record = task.require_claim(request.key, request.token)
     task.end_claim(key, record)
 

@@ -2,6 +2,6 @@
 -- request {tag}
 -- returns {has_changed, has_more}
 
-return run_step(function(request)
+return run_transaction(function(request)
     return {has_changed = false, has_more = pauses.sweep_tag(request.tag)}
 end)

@@ -40,7 +40,7 @@ local function claim_best(actor, filter)
     return claims
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     local actor = require_actor()
     local answers, any_ended = end_tasks(actor, request.ends)
     local may_claim = request.claim and (any_ended or #request.ends == 0)

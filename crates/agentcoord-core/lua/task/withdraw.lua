@@ -22,7 +22,7 @@ local function return_to_queue(key, ticket)
     return key
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     local ticket = ticket_for(request.request)
 
     local returned_key = nil

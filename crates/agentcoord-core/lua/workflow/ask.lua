@@ -2,7 +2,7 @@
 -- request {key, token, approval}
 -- returns {key, status, duplicate}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local key, record = task.require_claim(request.key, request.token)
     local requested_by = require_principal()
     local new = request.approval

@@ -2,7 +2,7 @@
 -- request {id, token, log}
 -- returns {key, status}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local key, record = task.require_claim(request.id, request.token)
 
     local earlier = key_table.get(key_kinds.CallLog, record.id)

@@ -13,7 +13,7 @@ local function detach_request(step_key)
     end
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     local key, record = task.require_claim(request.key, request.token)
     task.end_claim(key, record)
     record.attempt = math.max(0, record.attempt - 1)

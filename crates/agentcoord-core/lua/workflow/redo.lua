@@ -2,7 +2,7 @@
 -- request {id, name, keep, blob}
 -- returns {key, status}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local keep = {}
     for _, name in ipairs(request.keep) do
         keep[name] = true

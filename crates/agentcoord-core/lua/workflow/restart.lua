@@ -2,7 +2,7 @@
 -- request {key}
 -- returns {key, status}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local reply = workflow.start_over(request.key, {})
     return reply
 end)

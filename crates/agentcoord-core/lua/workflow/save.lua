@@ -2,7 +2,7 @@
 -- request {id, token, kind, name, timeout, total, blob, took}
 -- returns {until}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local key, record = task.require_claim(request.id, request.token)
     local step_key = workflow.step_key(record.id, request.kind, request.name)
     local earlier = workflow.get_step(step_key)

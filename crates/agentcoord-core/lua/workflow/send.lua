@@ -2,7 +2,7 @@
 -- request {id, key, blob}
 -- returns {key, duplicate}
 
-return run_step(function(request)
+return run_transaction(function(request)
     local by = require_principal()
     local key, record = resolve('task', request.id)
 

@@ -7,7 +7,7 @@ local function last_target(step)
     return string.match(string.sub(step.targets, -2 * limits.SHORT_ID - 1), '([^,]+),$')
 end
 
-return run_step(function(request)
+return run_transaction(function(request)
     local key, record = task.require_claim(request.key, request.token)
     local created_by = require_principal()
     local origin = workflow.origin_key(key, request.name)

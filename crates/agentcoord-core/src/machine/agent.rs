@@ -10,7 +10,7 @@ use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::reap::reap;
 use crate::machine::session::{end_session, mark_ended, release_holdings};
-use crate::machine::step::{Step, StepResult, stale_session};
+use crate::machine::transaction::{Transaction, TransactionResult, stale_session};
 use crate::machine::workers;
 use crate::machine::{audit, lock};
 use crate::op::Actor;
@@ -20,19 +20,19 @@ use crate::record::{AgentRecord, InboxRecord, SessionRecord};
 use crate::table::{Range, index};
 use crate::time::NEVER;
 
-pub(super) fn register(step: &mut Step<'_>, request: RegisterAgent) -> StepResult<Registered> {
+pub(super) fn register(txn: &mut Transaction<'_>, request: RegisterAgent) -> TransactionResult<Registered> {
     let RegisterAgent {
         register: request,
         is_generated,
         former_name,
     } = request;
 
-    if step.get::<SessionRecord>(request.session.as_str())?.is_some() {
+    if txn.get::<SessionRecord>(request.session.as_str())?.is_some() {
         return Err(Policy::IdTaken.into());
     }
 
     let parent = match &request.parent {
-        Some(owner) => Some(resolve_parent(step, owner)?),
+        Some(owner) => Some(resolve_parent(txn, owner)?),
         None => None,
     };
     let parent_path = parent.as_ref().map(|parent| parent.path.clone());
@@ -41,27 +41,27 @@ pub(super) fn register(step: &mut Step<'_>, request: RegisterAgent) -> StepResul
         // A command that runs under its agent's name acts for that agent, instead of becoming a second one with that
         // name.
         Some(parent) if parent.agent.name == request.name => (parent.agent_key, parent.agent),
-        _ => match find_existing_agent(step, &request, is_generated, former_name)? {
-            ExistingAgent::Live(key, agent) => return resume_session(step, key, agent, request),
+        _ => match find_existing_agent(txn, &request, is_generated, former_name)? {
+            ExistingAgent::Live(key, agent) => return resume_session(txn, key, agent, request),
             ExistingAgent::Ended(key, mut agent) => {
                 reuse_agent(&mut agent, &request);
-                step.put(&key, &agent)?;
+                txn.put(&key, &agent)?;
                 (key, agent)
             }
-            ExistingAgent::New(name) => create_agent(step, &request, is_generated, name)?,
+            ExistingAgent::New(name) => create_agent(txn, &request, is_generated, name)?,
         },
     };
 
     let session = SessionRecord {
         agent: key.clone(),
         name: agent.name.clone(),
-        client: (request.kind == SessionKind::Process).then(|| step.call.client.clone()),
+        client: (request.kind == SessionKind::Process).then(|| txn.call.client.clone()),
         kind: request.kind,
         host: request.host,
         ttl: request.ttl,
         // If this check finds a process silent, it still has the other half of its TTL to send a heartbeat.
-        due: step.now + request.ttl / 2,
-        started_at: step.wall,
+        due: txn.now + request.ttl / 2,
+        started_at: txn.wall,
         parent: parent_path,
         process: request.process,
         status: None,
@@ -77,10 +77,10 @@ pub(super) fn register(step: &mut Step<'_>, request: RegisterAgent) -> StepResul
         role: Some(agent.role.clone()),
     };
 
-    step.put(request.session.as_str(), &session)?;
-    workers::mark_process(step, request.session.as_str(), &session)?;
-    step.record_heartbeat(&request.session, true)?;
-    announce_session(step);
+    txn.put(request.session.as_str(), &session)?;
+    workers::mark_process(txn, request.session.as_str(), &session)?;
+    txn.record_heartbeat(&request.session, true)?;
+    announce_session(txn);
 
     Ok(Registered {
         agent: key,
@@ -92,27 +92,27 @@ pub(super) fn register(step: &mut Step<'_>, request: RegisterAgent) -> StepResul
 
 /// Continues an agent's live session, instead of starting another one.
 fn resume_session(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     key: String,
     mut agent: AgentRecord,
     request: Register,
-) -> StepResult<Registered> {
+) -> TransactionResult<Registered> {
     let session = agent.session.clone();
-    step.record_heartbeat(&session, true)?;
+    txn.record_heartbeat(&session, true)?;
 
-    if let Some(mut record) = step.get::<SessionRecord>(session.as_str())? {
+    if let Some(mut record) = txn.get::<SessionRecord>(session.as_str())? {
         record.working_on = request.working_on.or(record.working_on);
         // The conversation may have moved to another terminal, and therefore to another process.
         if request.process.is_some() {
             record.process = request.process;
-            announce_session(step);
+            announce_session(txn);
         }
-        step.put(session.as_str(), &record)?;
+        txn.put(session.as_str(), &record)?;
     }
 
     if request.metadata.is_some() && request.metadata != agent.metadata {
         agent.metadata = request.metadata;
-        step.put(&key, &agent)?;
+        txn.put(&key, &agent)?;
     }
 
     Ok(Registered {
@@ -158,18 +158,18 @@ enum ExistingAgent {
 /// That's the caller's own agent if its session has ended or the caller resumes it. Failing that, a chosen name takes
 /// over from whichever agent last had it.
 fn find_existing_agent(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     request: &Register,
     is_generated: bool,
     former_name: Option<String>,
-) -> StepResult<ExistingAgent> {
+) -> TransactionResult<ExistingAgent> {
     // A caller whose session expired gets its former name back, unless a live agent has it.
     if let Some(name) = former_name {
-        let Some(entry) = step.scan(&Range::under(&["name", &name]), 1)?.pop() else {
+        let Some(entry) = txn.scan(&Range::under(&["name", &name]), 1)?.pop() else {
             return Ok(ExistingAgent::New(Some(name)));
         };
-        if let Some(agent) = step.get::<AgentRecord>(entry.key())?
-            && step.live_session(&agent.session)?.is_none()
+        if let Some(agent) = txn.get::<AgentRecord>(entry.key())?
+            && txn.live_session(&agent.session)?.is_none()
         {
             return Ok(ExistingAgent::Ended(entry.key().to_owned(), agent));
         }
@@ -177,20 +177,20 @@ fn find_existing_agent(
 
     // First come the caller's own agents, which have its configured name and key. Last comes the agent that currently
     // goes by the requested name, which may belong to someone else.
-    let mut candidates = step.scan(
+    let mut candidates = txn.scan(
         &Range::under(&["configured", &request.name, &request.key]),
         limits::WORK_PER_STEP,
     )?;
     let configured_count = candidates.len();
-    candidates.extend(step.scan(&Range::under(&["name", &request.name]), 1)?);
+    candidates.extend(txn.scan(&Range::under(&["name", &request.name]), 1)?);
 
     for (position, entry) in candidates.iter().enumerate() {
         let key = entry.key().to_owned();
-        let Some(agent) = step.get::<AgentRecord>(&key)? else {
+        let Some(agent) = txn.get::<AgentRecord>(&key)? else {
             continue;
         };
         let is_own = position < configured_count || is_same_conversation(&agent, request);
-        let is_live = step.live_session(&agent.session)?.is_some();
+        let is_live = txn.live_session(&agent.session)?.is_some();
 
         let may_resume = is_own && request.resume;
         // Only a name that the caller chose can take over someone else's agent.
@@ -221,17 +221,17 @@ struct Parent {
 }
 
 /// Looks up the owner that a new session runs under. Refuses if it has ended, or is already nested too deeply.
-fn resolve_parent(step: &mut Step<'_>, parent: &Owner) -> StepResult<Parent> {
+fn resolve_parent(txn: &mut Transaction<'_>, parent: &Owner) -> TransactionResult<Parent> {
     let id = &parent.session;
-    let session = step.require_session(id)?;
-    let owner = lock::resolve_owner(step, id, &session, &parent.lane)?;
+    let session = txn.require_session(id)?;
+    let owner = lock::resolve_owner(txn, id, &session, &parent.lane)?;
 
     // The new session adds one part to this path.
     if ancestors_and_self(&owner).count() == limits::OWNER_DEPTH {
         return Err(Policy::TooDeep.into());
     }
 
-    let agent = step
+    let agent = txn
         .get::<AgentRecord>(&session.agent)?
         .ok_or_else(|| stale_session(id))?;
     Ok(Parent {
@@ -242,15 +242,15 @@ fn resolve_parent(step: &mut Step<'_>, parent: &Owner) -> StepResult<Parent> {
 }
 
 fn create_agent(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     request: &Register,
     is_generated: bool,
     name: Option<String>,
-) -> StepResult<(String, AgentRecord)> {
-    let key = step.allocate_key::<AgentRecord>(&request.agent, |record| &record.id)?;
+) -> TransactionResult<(String, AgentRecord)> {
+    let key = txn.allocate_key::<AgentRecord>(&request.agent, |record| &record.id)?;
     let name = match name {
         Some(name) => name,
-        None => allocate_name(step, &request.name, &key, is_generated)?,
+        None => allocate_name(txn, &request.name, &key, is_generated)?,
     };
     let agent = AgentRecord {
         id: request.agent.clone(),
@@ -260,16 +260,16 @@ fn create_agent(
         role: request.role.clone(),
         capabilities: request.capabilities.clone(),
         session: request.session.clone(),
-        created_at: step.wall,
+        created_at: txn.wall,
         metadata: request.metadata.clone(),
     };
-    step.put(&key, &agent)?;
+    txn.put(&key, &agent)?;
 
     let inbox = Principal::Agent(&agent.name).to_string();
     // A chosen name continues its inbox. In a new inbox, earlier messages to the agent's role don't count as unread.
-    if is_generated || step.get::<InboxRecord>(&inbox)?.is_none() {
-        let read = step.state.seq;
-        step.put(&inbox, &InboxRecord { read })?;
+    if is_generated || txn.get::<InboxRecord>(&inbox)?.is_none() {
+        let read = txn.state.seq;
+        txn.put(&inbox, &InboxRecord { read })?;
     }
 
     Ok((key, agent))
@@ -277,7 +277,7 @@ fn create_agent(
 
 /// Finds the first free name among `name`, `name-2`, `name-3` and so on. After too many tries, appends the short ID
 /// instead.
-fn allocate_name(step: &mut Step<'_>, base: &str, key: &str, is_generated: bool) -> StepResult<String> {
+fn allocate_name(txn: &mut Transaction<'_>, base: &str, key: &str, is_generated: bool) -> TransactionResult<String> {
     for number in 1..=limits::WORK_PER_STEP {
         let name = if number == 1 {
             base.to_owned()
@@ -285,8 +285,8 @@ fn allocate_name(step: &mut Step<'_>, base: &str, key: &str, is_generated: bool)
             format!("{base}-{number}")
         };
 
-        let is_taken = !step.scan(&Range::under(&["name", &name]), 1)?.is_empty();
-        let is_unavailable = is_taken || (is_generated && has_mail(step, &name)?);
+        let is_taken = !txn.scan(&Range::under(&["name", &name]), 1)?.is_empty();
+        let is_unavailable = is_taken || (is_generated && has_mail(txn, &name)?);
         if !is_unavailable {
             return Ok(name);
         }
@@ -295,37 +295,37 @@ fn allocate_name(step: &mut Step<'_>, base: &str, key: &str, is_generated: bool)
 }
 
 /// Messages can outlive the agent that they were for, and their threads still address it by name.
-pub(super) fn has_mail(step: &mut Step<'_>, name: &str) -> StepResult<bool> {
+pub(super) fn has_mail(txn: &mut Transaction<'_>, name: &str) -> TransactionResult<bool> {
     let address = Principal::Agent(name).to_string();
-    Ok(!step.scan(&Range::under(&["inbox", &address]), 1)?.is_empty())
+    Ok(!txn.scan(&Range::under(&["inbox", &address]), 1)?.is_empty())
 }
 
-pub(super) fn heartbeat(step: &mut Step<'_>, request: SendHeartbeat) -> StepResult<Beat> {
-    let actor = step.require_actor_without_heartbeat()?;
+pub(super) fn heartbeat(txn: &mut Transaction<'_>, request: SendHeartbeat) -> TransactionResult<Beat> {
+    let actor = txn.require_actor_without_heartbeat()?;
     // A heartbeat alone isn't progress, because the thread that sends it keeps running while the agent is hung.
-    step.record_actor_heartbeat(&actor, request.progress)?;
-    record_handlers(step, actor.id.as_str(), &request)?;
-    workers::enlist(step, actor.id.as_str(), &actor.session, &request.tags)?;
-    postpone_check(step, actor.id.as_str(), &actor.session)?;
+    txn.record_actor_heartbeat(&actor, request.progress)?;
+    record_handlers(txn, actor.id.as_str(), &request)?;
+    workers::enlist(txn, actor.id.as_str(), &actor.session, &request.tags)?;
+    postpone_check(txn, actor.id.as_str(), &actor.session)?;
     Ok(Beat { ttl: actor.session.ttl })
 }
 
 /// Postpones a process's liveness check if it would come before the next heartbeat. So nothing is ever due while all
 /// processes are healthy, and no machine wakes up for another one's sessions.
-fn postpone_check(step: &mut Step<'_>, key: &str, session: &SessionRecord) -> StepResult<()> {
+fn postpone_check(txn: &mut Transaction<'_>, key: &str, session: &SessionRecord) -> TransactionResult<()> {
     if session.kind == SessionKind::Process
-        && session.due < step.now + session.ttl / 3
-        && let Some(session) = session.clone().check_heartbeat(step.now, &step.state.clock)
+        && session.due < txn.now + session.ttl / 3
+        && let Some(session) = session.clone().check_heartbeat(txn.now, &txn.state.clock)
     {
-        step.put(key, &session)?;
+        txn.put(key, &session)?;
         // The hint may be the old time. This makes the commit look it up again.
-        step.state.next_due = 0;
+        txn.state.next_due = 0;
     }
     Ok(())
 }
 
-fn record_handlers(step: &mut Step<'_>, session: &str, request: &SendHeartbeat) -> StepResult<()> {
-    let Some(mut pulse) = step.get::<FullPulseRecord>(session)? else {
+fn record_handlers(txn: &mut Transaction<'_>, session: &str, request: &SendHeartbeat) -> TransactionResult<()> {
+    let Some(mut pulse) = txn.get::<FullPulseRecord>(session)? else {
         return Ok(());
     };
     let mut earlier = pulse.handlers.take().unwrap_or_default();
@@ -334,8 +334,8 @@ fn record_handlers(step: &mut Step<'_>, session: &str, request: &SendHeartbeat) 
     for report in &request.handlers {
         let mut handler = HandlerPulse {
             token: report.token,
-            progress: step.now.saturating_sub(report.quiet_for),
-            busy_until: report.busy_for.map(|left| step.now + left),
+            progress: txn.now.saturating_sub(report.quiet_for),
+            busy_until: report.busy_for.map(|left| txn.now + left),
             is_waiting: report.is_waiting,
             step: report.step.clone(),
         };
@@ -359,11 +359,11 @@ fn record_handlers(step: &mut Step<'_>, session: &str, request: &SendHeartbeat) 
     handlers.truncate(limits::WORK_PER_STEP);
 
     pulse.handlers = (!handlers.is_empty()).then_some(handlers);
-    step.put(session, &pulse)
+    txn.put(session, &pulse)
 }
 
-pub(super) fn update(step: &mut Step<'_>, request: UpdateAgent) -> StepResult<Beat> {
-    let actor = step.require_actor()?;
+pub(super) fn update(txn: &mut Transaction<'_>, request: UpdateAgent) -> TransactionResult<Beat> {
+    let actor = txn.require_actor()?;
     let mut session = actor.session;
 
     // More notices may have arrived since the caller read them, so only drop the ones that were delivered.
@@ -375,25 +375,25 @@ pub(super) fn update(step: &mut Step<'_>, request: UpdateAgent) -> StepResult<Be
     session.status = request.status.or(session.status);
     session.working_on = request.working_on.or(session.working_on);
     if let Some(busy) = request.busy_for {
-        session.busy_until = (busy > 0).then_some(step.now + busy);
+        session.busy_until = (busy > 0).then_some(txn.now + busy);
     }
 
-    step.put(actor.id.as_str(), &session)?;
+    txn.put(actor.id.as_str(), &session)?;
     Ok(Beat { ttl: session.ttl })
 }
 
-pub(super) fn deregister(step: &mut Step<'_>, request: Deregister) -> StepResult<Deregistered> {
-    let actor = step.require_actor()?;
+pub(super) fn deregister(txn: &mut Transaction<'_>, request: Deregister) -> TransactionResult<Deregistered> {
+    let actor = txn.require_actor()?;
     let reason = request.reason.as_deref().unwrap_or("deregistered");
     if request.reason.is_none() {
-        workers::retire(step, actor.id.as_str(), &actor.session)?;
+        workers::retire(txn, actor.id.as_str(), &actor.session)?;
     }
-    let settled = end_session(step, actor.id.as_str(), actor.session, reason)?;
+    let settled = end_session(txn, actor.id.as_str(), actor.session, reason)?;
     Ok(Deregistered { settled })
 }
 
-pub(super) fn evict(step: &mut Step<'_>, request: EvictAgent) -> StepResult<Evicted> {
-    let (reason, evicted) = match &step.call.actor {
+pub(super) fn evict(txn: &mut Transaction<'_>, request: EvictAgent) -> TransactionResult<Evicted> {
+    let (reason, evicted) = match &txn.call.actor {
         Actor::Session(_) => return Err(Policy::HumansOnly.into()),
         Actor::Human(name) => (
             format!("evicted by {}: {}", Principal::Person(name), request.reason),
@@ -403,23 +403,23 @@ pub(super) fn evict(step: &mut Step<'_>, request: EvictAgent) -> StepResult<Evic
     };
 
     let (agent, sessions) = match &request.session {
-        Some(id) => resolve_session(step, id.as_str())?,
-        None => resolve_agent_sessions(step, request.agent.as_deref().unwrap_or_default())?,
+        Some(id) => resolve_session(txn, id.as_str())?,
+        None => resolve_agent_sessions(txn, request.agent.as_deref().unwrap_or_default())?,
     };
 
     let mut settled = 0;
     for key in &sessions {
-        let Some(session) = step.get::<SessionRecord>(key)? else {
+        let Some(session) = txn.get::<SessionRecord>(key)? else {
             continue;
         };
-        let session = mark_ended(step, key, SessionRecord { evicted, ..session }, &reason)?;
+        let session = mark_ended(txn, key, SessionRecord { evicted, ..session }, &reason)?;
         // Clean up the first sessions now, up to a step's worth of holdings. The rest become due immediately.
         if settled < limits::WORK_PER_STEP as u64 {
-            settled += release_holdings(step, key, session)?;
+            settled += release_holdings(txn, key, session)?;
         }
     }
 
-    audit::append_entry(step, request.audit)?;
+    audit::append_entry(txn, request.audit)?;
     Ok(Evicted {
         agent,
         sessions: sessions.len() as u64,
@@ -428,8 +428,8 @@ pub(super) fn evict(step: &mut Step<'_>, request: EvictAgent) -> StepResult<Evic
 }
 
 /// Returns the key of a live session's agent, and a list with only that session.
-fn resolve_session(step: &mut Step<'_>, id: &str) -> StepResult<(String, Vec<String>)> {
-    let session = step.get::<SessionRecord>(id)?.ok_or_else(|| Refusal::NotFound {
+fn resolve_session(txn: &mut Transaction<'_>, id: &str) -> TransactionResult<(String, Vec<String>)> {
+    let session = txn.get::<SessionRecord>(id)?.ok_or_else(|| Refusal::NotFound {
         noun: Noun::Session,
         id: id.to_owned(),
     })?;
@@ -441,9 +441,9 @@ fn resolve_session(step: &mut Step<'_>, id: &str) -> StepResult<(String, Vec<Str
 }
 
 /// Returns an agent's key and all of its sessions. Refuses if it has none.
-fn resolve_agent_sessions(step: &mut Step<'_>, id: &str) -> StepResult<(String, Vec<String>)> {
-    let (key, _) = step.resolve::<AgentRecord>(Noun::Agent, id, |record| &record.id)?;
-    let sessions = list_session_tree(step, &key)?;
+fn resolve_agent_sessions(txn: &mut Transaction<'_>, id: &str) -> TransactionResult<(String, Vec<String>)> {
+    let (key, _) = txn.resolve::<AgentRecord>(Noun::Agent, id, |record| &record.id)?;
+    let sessions = list_session_tree(txn, &key)?;
 
     if sessions.is_empty() {
         return Err(not_live(Noun::Agent, &key).into());
@@ -461,16 +461,16 @@ fn not_live(noun: Noun, id: &str) -> Refusal {
 }
 
 /// Finds an agent's live sessions and the sessions below them.
-fn list_session_tree(step: &mut Step<'_>, agent: &str) -> StepResult<Vec<String>> {
+fn list_session_tree(txn: &mut Transaction<'_>, agent: &str) -> TransactionResult<Vec<String>> {
     let mut sessions = Vec::new();
-    for entry in step.scan(&Range::under(&["live", agent]), limits::WORK_PER_STEP)? {
+    for entry in txn.scan(&Range::under(&["live", agent]), limits::WORK_PER_STEP)? {
         let id = entry.key().to_owned();
-        let Some(record) = step.get::<SessionRecord>(&id)? else {
+        let Some(record) = txn.get::<SessionRecord>(&id)? else {
             continue;
         };
 
         let limit = limits::WORK_PER_STEP - sessions.len();
-        for descendant in step.scan(&index::owner_and_descendants("tree", &record.owner(&id)), limit)? {
+        for descendant in txn.scan(&index::owner_and_descendants("tree", &record.owner(&id)), limit)? {
             // A session below may act for the same agent, in which case it's found twice.
             if !sessions.iter().any(|session| session == descendant.key()) {
                 sessions.push(descendant.key().to_owned());
@@ -481,42 +481,42 @@ fn list_session_tree(step: &mut Step<'_>, agent: &str) -> StepResult<Vec<String>
     Ok(sessions)
 }
 
-pub(super) fn leave(step: &mut Step<'_>, request: LeaveAgent) -> StepResult<Beat> {
-    if !matches!(step.call.actor, Actor::Human(_)) {
+pub(super) fn leave(txn: &mut Transaction<'_>, request: LeaveAgent) -> TransactionResult<Beat> {
+    if !matches!(txn.call.actor, Actor::Human(_)) {
         return Err(Policy::HumansOnly.into());
     }
 
-    let (key, agent) = step.resolve::<AgentRecord>(Noun::Agent, &request.agent, |record| &record.id)?;
-    let Some(mut session) = step.live_session(&agent.session)? else {
+    let (key, agent) = txn.resolve::<AgentRecord>(Noun::Agent, &request.agent, |record| &record.id)?;
+    let Some(mut session) = txn.live_session(&agent.session)? else {
         return Err(not_live(Noun::Agent, &key).into());
     };
 
     // The snooze gets its own record, because the agent resets `busy_until` and may start another session.
-    step.put_key_record(Some(KeyKind::AgentSnooze.key(&key)), key, String::new(), request.time)?;
+    txn.put_key_record(Some(KeyKind::AgentSnooze.key(&key)), key, String::new(), request.time)?;
 
     // This is the only field that earlier releases read.
-    session.busy_until = Some(step.now + request.time);
-    step.put(agent.session.as_str(), &session)?;
+    session.busy_until = Some(txn.now + request.time);
+    txn.put(agent.session.as_str(), &session)?;
     Ok(Beat { ttl: session.ttl })
 }
 
-pub(super) fn tick(step: &mut Step<'_>, request: Tick) -> StepResult<Ticked> {
+pub(super) fn tick(txn: &mut Transaction<'_>, request: Tick) -> TransactionResult<Ticked> {
     let limit = usize::try_from(request.most).unwrap_or(limits::WORK_PER_STEP);
     // The step's frame already processed the first few items before this rule ran.
-    reap(step, limit.saturating_sub(limits::REAP_PER_STEP))?;
+    reap(txn, limit.saturating_sub(limits::REAP_PER_STEP))?;
 
     // The hints in the state may be too early, which would make the caller tick for nothing.
-    let next_due = step.earliest_time("due")?.min(step.earliest_time("idle")?);
-    let next_in = (next_due != NEVER).then(|| next_due.saturating_sub(step.now));
+    let next_due = txn.earliest_time("due")?.min(txn.earliest_time("idle")?);
+    let next_in = (next_due != NEVER).then(|| next_due.saturating_sub(txn.now));
 
     Ok(Ticked {
-        settled: step.reaped,
+        settled: txn.reaped,
         next_in,
     })
 }
 
-fn announce_session(step: &mut Step<'_>) {
-    step.wake(NEW_SESSION);
+fn announce_session(txn: &mut Transaction<'_>) {
+    txn.wake(NEW_SESSION);
     // The leaders of earlier releases only know this topic.
-    step.wake(LEADER);
+    txn.wake(LEADER);
 }

@@ -8,17 +8,17 @@ use crate::error::{Noun, Policy, Refusal};
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::audit;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::op::Actor;
 use crate::principal::Principal;
 use crate::record::ApprovalRecord;
 use crate::time::NEVER;
 
-pub(super) fn request(step: &mut Step<'_>, request: RequestApproval) -> StepResult<ApprovalRef> {
-    let requested_by = step.require_principal()?;
+pub(super) fn request(txn: &mut Transaction<'_>, request: RequestApproval) -> TransactionResult<ApprovalRef> {
+    let requested_by = txn.require_principal()?;
     let idempotency_key = request.key.as_ref().map(|key| KeyKind::ApprovalKey.key(key));
-    if let Some(existing) = step.check_idempotency_key(idempotency_key.as_deref(), &request.digest)? {
-        let status = step
+    if let Some(existing) = txn.check_idempotency_key(idempotency_key.as_deref(), &request.digest)? {
+        let status = txn
             .get::<ApprovalRecord>(&existing.key)?
             .map_or(ApprovalStatus::Expired, |approval| approval.status);
         return Ok(ApprovalRef {
@@ -31,29 +31,33 @@ pub(super) fn request(step: &mut Step<'_>, request: RequestApproval) -> StepResu
     // While people can still decide, a repeated request must not ask them again.
     let key_ttl = limits::KEY_TTL.max(request.expires_in);
     let digest = request.digest.clone();
-    let reply = insert(step, request, requested_by)?;
-    step.put_key_record(idempotency_key, reply.key.clone(), digest, key_ttl)?;
+    let reply = insert(txn, request, requested_by)?;
+    txn.put_key_record(idempotency_key, reply.key.clone(), digest, key_ttl)?;
     Ok(reply)
 }
 
 /// Stores a new approval, whether or not its key has been used before.
-pub(super) fn insert(step: &mut Step<'_>, request: RequestApproval, requested_by: String) -> StepResult<ApprovalRef> {
-    let key = step.allocate_key::<ApprovalRecord>(&request.id, |record| &record.id)?;
-    let session = match &step.call.actor {
+pub(super) fn insert(
+    txn: &mut Transaction<'_>,
+    request: RequestApproval,
+    requested_by: String,
+) -> TransactionResult<ApprovalRef> {
+    let key = txn.allocate_key::<ApprovalRecord>(&request.id, |record| &record.id)?;
+    let session = match &txn.call.actor {
         Actor::Session(id) => Some(id.clone()),
         Actor::Human(_) | Actor::System => None,
     };
     let approval = ApprovalRecord {
         id: request.id,
-        seq: step.next_seq(),
+        seq: txn.next_seq(),
         action_type: request.action_type,
         description: request.description,
         digest: request.digest,
         status: ApprovalStatus::Pending,
         requested_by,
-        requested_at: step.wall,
-        expires_at: step.wall + request.expires_in,
-        deadline: step.now + request.expires_in,
+        requested_at: txn.wall,
+        expires_at: txn.wall + request.expires_in,
+        deadline: txn.now + request.expires_in,
         quorum: request.quorum,
         rejections: request.rejections,
         eligible: request.eligible,
@@ -67,10 +71,10 @@ pub(super) fn insert(step: &mut Step<'_>, request: RequestApproval, requested_by
         consumed_at: None,
     };
 
-    if step.get_typed::<CalendarStart>("")?.is_none() {
-        step.put_typed("", &CalendarStart { seq: approval.seq }, NEVER)?;
+    if txn.get_typed::<CalendarStart>("")?.is_none() {
+        txn.put_typed("", &CalendarStart { seq: approval.seq }, NEVER)?;
     }
-    step.put(&key, &approval)?;
+    txn.put(&key, &approval)?;
     Ok(status_reply(key, &approval))
 }
 
@@ -82,13 +86,13 @@ fn status_reply(key: String, approval: &ApprovalRecord) -> ApprovalRef {
     }
 }
 
-pub(super) fn vote(step: &mut Step<'_>, request: CastVote) -> StepResult<ApprovalRef> {
-    let Actor::Human(name) = step.call.actor.clone() else {
+pub(super) fn vote(txn: &mut Transaction<'_>, request: CastVote) -> TransactionResult<ApprovalRef> {
+    let Actor::Human(name) = txn.call.actor.clone() else {
         return Err(Policy::HumansOnly.into());
     };
 
     let by = Principal::Person(&name).to_string();
-    let (key, mut approval) = step.resolve::<ApprovalRecord>(Noun::Approval, &request.approval, |record| &record.id)?;
+    let (key, mut approval) = txn.resolve::<ApprovalRecord>(Noun::Approval, &request.approval, |record| &record.id)?;
     if same_name(&approval.requested_by, &by) {
         return Err(Policy::OwnRequest.into());
     }
@@ -97,7 +101,7 @@ pub(super) fn vote(step: &mut Step<'_>, request: CastVote) -> StepResult<Approva
         return Err(Policy::AlreadyVoted.into());
     }
 
-    require_pending(step, &key, &approval)?;
+    require_pending(txn, &key, &approval)?;
     if !approval.eligible.is_empty() && !approval.eligible.iter().any(|voter| same_name(voter, &name)) {
         return Err(Policy::NotEligible.into());
     }
@@ -112,26 +116,26 @@ pub(super) fn vote(step: &mut Step<'_>, request: CastVote) -> StepResult<Approva
         by,
         verdict: request.verdict,
         note: request.note,
-        at: step.wall,
+        at: txn.wall,
         signature: request.signature,
     });
 
     let count_votes = |verdict| approval.votes.iter().filter(|vote| vote.verdict == verdict).count();
     if count_votes(Verdict::Reject) >= approval.rejections as usize {
-        decide(step, &key, &mut approval, ApprovalStatus::Rejected);
+        decide(txn, &key, &mut approval, ApprovalStatus::Rejected);
     } else if count_votes(Verdict::Approve) >= approval.quorum as usize {
-        decide(step, &key, &mut approval, ApprovalStatus::Approved);
+        decide(txn, &key, &mut approval, ApprovalStatus::Approved);
     }
 
-    step.put(&key, &approval)?;
-    audit::append_entry(step, request.audit)?;
+    txn.put(&key, &approval)?;
+    audit::append_entry(txn, request.audit)?;
     Ok(status_reply(key, &approval))
 }
 
 /// Refuses changes once an approval is decided or past its deadline. A step only processes a few due items, so an
 /// expired approval may still be stored as pending.
-fn require_pending(step: &mut Step<'_>, key: &str, approval: &ApprovalRecord) -> StepResult<()> {
-    let status = if is_overdue(step, approval)? {
+fn require_pending(txn: &mut Transaction<'_>, key: &str, approval: &ApprovalRecord) -> TransactionResult<()> {
+    let status = if is_overdue(txn, approval)? {
         ApprovalStatus::Expired
     } else {
         approval.status
@@ -149,31 +153,31 @@ fn require_pending(step: &mut Step<'_>, key: &str, approval: &ApprovalRecord) ->
     .into())
 }
 
-fn is_overdue(step: &mut Step<'_>, approval: &ApprovalRecord) -> StepResult<bool> {
+fn is_overdue(txn: &mut Transaction<'_>, approval: &ApprovalRecord) -> TransactionResult<bool> {
     if approval.status != ApprovalStatus::Pending {
         return Ok(false);
     }
     // The wall clock only counts after a pause, so that setting it doesn't expire anything.
-    Ok(approval.deadline <= step.now
-        || (approval.expires_at <= step.wall && step.is_catching_up()? && follows_calendar(step, approval)?))
+    Ok(approval.deadline <= txn.now
+        || (approval.expires_at <= txn.wall && txn.is_catching_up()? && follows_calendar(txn, approval)?))
 }
 
-pub(super) fn follows_calendar(step: &mut Step<'_>, approval: &ApprovalRecord) -> StepResult<bool> {
-    let start = step.get_typed::<CalendarStart>("")?;
+pub(super) fn follows_calendar(txn: &mut Transaction<'_>, approval: &ApprovalRecord) -> TransactionResult<bool> {
+    let start = txn.get_typed::<CalendarStart>("")?;
     Ok(start.is_some_and(|start| start.seq <= approval.seq))
 }
 
-pub(super) fn decide(step: &mut Step<'_>, key: &str, approval: &mut ApprovalRecord, status: ApprovalStatus) {
+pub(super) fn decide(txn: &mut Transaction<'_>, key: &str, approval: &mut ApprovalRecord, status: ApprovalStatus) {
     approval.status = status;
-    approval.decided_at = Some(step.wall);
-    step.wake(format!("approval/{key}"));
-    step.work.cue_origin(approval.key.as_deref());
+    approval.decided_at = Some(txn.wall);
+    txn.wake(format!("approval/{key}"));
+    txn.work.cue_origin(approval.key.as_deref());
 }
 
-pub(super) fn cancel(step: &mut Step<'_>, request: CancelApproval) -> StepResult<ApprovalRef> {
-    let by = step.require_principal()?;
-    let (key, mut approval) = step.resolve::<ApprovalRecord>(Noun::Approval, &request.approval, |record| &record.id)?;
-    require_pending(step, &key, &approval)?;
+pub(super) fn cancel(txn: &mut Transaction<'_>, request: CancelApproval) -> TransactionResult<ApprovalRef> {
+    let by = txn.require_principal()?;
+    let (key, mut approval) = txn.resolve::<ApprovalRecord>(Noun::Approval, &request.approval, |record| &record.id)?;
+    require_pending(txn, &key, &approval)?;
 
     if approval.requested_by != by {
         return Err(Refusal::Stale {
@@ -185,14 +189,14 @@ pub(super) fn cancel(step: &mut Step<'_>, request: CancelApproval) -> StepResult
         .into());
     }
 
-    decide(step, &key, &mut approval, ApprovalStatus::Cancelled);
-    step.put(&key, &approval)?;
+    decide(txn, &key, &mut approval, ApprovalStatus::Cancelled);
+    txn.put(&key, &approval)?;
     Ok(status_reply(key, &approval))
 }
 
-pub(super) fn consume(step: &mut Step<'_>, request: ConsumeApproval) -> StepResult<Consumed> {
-    let by = step.require_principal()?;
-    let (key, mut approval) = step.resolve::<ApprovalRecord>(Noun::Approval, &request.approval, |record| &record.id)?;
+pub(super) fn consume(txn: &mut Transaction<'_>, request: ConsumeApproval) -> TransactionResult<Consumed> {
+    let by = txn.require_principal()?;
+    let (key, mut approval) = txn.resolve::<ApprovalRecord>(Noun::Approval, &request.approval, |record| &record.id)?;
 
     // A requester that restarted may have a different name, so the key also counts as proof.
     if approval.requested_by != by && (request.key.is_none() || request.key != approval.key) {
@@ -200,15 +204,15 @@ pub(super) fn consume(step: &mut Step<'_>, request: ConsumeApproval) -> StepResu
     }
 
     // A step only processes a few due items, so this one may have expired but still be pending.
-    if is_overdue(step, &approval)? {
-        decide(step, &key, &mut approval, ApprovalStatus::Expired);
-        step.put(&key, &approval)?;
+    if is_overdue(txn, &approval)? {
+        decide(txn, &key, &mut approval, ApprovalStatus::Expired);
+        txn.put(&key, &approval)?;
     }
 
     let consumed = approval.status == ApprovalStatus::Approved && approval.consumed_at.is_none();
     if consumed {
-        approval.consumed_at = Some(step.wall);
-        step.put(&key, &approval)?;
+        approval.consumed_at = Some(txn.wall);
+        txn.put(&key, &approval)?;
     }
 
     Ok(Consumed {
@@ -222,12 +226,12 @@ pub(super) fn consume(step: &mut Step<'_>, request: ConsumeApproval) -> StepResu
     })
 }
 
-pub(super) fn expire(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    let Some(mut approval) = step.get::<ApprovalRecord>(key)? else {
+pub(super) fn expire(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    let Some(mut approval) = txn.get::<ApprovalRecord>(key)? else {
         return Ok(());
     };
 
     // Only pending approvals become due, so this never overwrites a decision.
-    decide(step, key, &mut approval, ApprovalStatus::Expired);
-    step.put(key, &approval)
+    decide(txn, key, &mut approval, ApprovalStatus::Expired);
+    txn.put(key, &approval)
 }

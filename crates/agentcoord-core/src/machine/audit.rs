@@ -3,38 +3,38 @@
 use crate::audit::{AppendAudit, Appended, SealAudit, Sealed};
 use crate::error::Policy;
 use crate::limits::SEAL_RUN;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::op::Actor;
 use crate::record::{AuditRecord, SealRecord};
 
-pub(super) fn append(step: &mut Step<'_>, request: AppendAudit) -> StepResult<Appended> {
-    if matches!(step.call.actor, Actor::Session(_)) {
-        step.require_actor()?;
+pub(super) fn append(txn: &mut Transaction<'_>, request: AppendAudit) -> TransactionResult<Appended> {
+    if matches!(txn.call.actor, Actor::Session(_)) {
+        txn.require_actor()?;
     }
-    let seq = append_entry(step, request.entry)?;
+    let seq = append_entry(txn, request.entry)?;
     Ok(Appended { seq })
 }
 
 /// Appends an entry as part of another verb's step, so that neither happens without the other.
-pub(super) fn append_entry(step: &mut Step<'_>, entry: String) -> StepResult<u64> {
-    step.state.audit += 1;
-    let seq = step.state.audit;
-    step.put(&seq.to_string(), &AuditRecord { entry, at: step.wall })?;
+pub(super) fn append_entry(txn: &mut Transaction<'_>, entry: String) -> TransactionResult<u64> {
+    txn.state.audit += 1;
+    let seq = txn.state.audit;
+    txn.put(&seq.to_string(), &AuditRecord { entry, at: txn.wall })?;
     Ok(seq)
 }
 
 /// Stores seals, provided that they follow on from the last ones and cover existing entries.
-pub(super) fn seal(step: &mut Step<'_>, request: SealAudit) -> StepResult<Sealed> {
-    if matches!(step.call.actor, Actor::Session(_)) {
+pub(super) fn seal(txn: &mut Transaction<'_>, request: SealAudit) -> TransactionResult<Sealed> {
+    if matches!(txn.call.actor, Actor::Session(_)) {
         return Err(Policy::SealedByNoAgent.into());
     }
 
     let last_sealed = request.after + request.count();
     // If two processes seal at the same time, the later one changes nothing and learns where the seals end.
-    if request.after == step.state.sealed && last_sealed <= step.state.audit {
+    if request.after == txn.state.sealed && last_sealed <= txn.state.audit {
         // One record holds a run's seals. The request has already been checked to stay within one run.
         let key = (request.after / SEAL_RUN + 1).to_string();
-        let (hashes, labels) = match step.get::<SealRecord>(&key)? {
+        let (hashes, labels) = match txn.get::<SealRecord>(&key)? {
             Some(seal) => (seal.hashes, seal.labels.unwrap_or_default()),
             None => Default::default(),
         };
@@ -43,11 +43,11 @@ pub(super) fn seal(step: &mut Step<'_>, request: SealAudit) -> StepResult<Sealed
             hashes: hashes + &request.hashes,
             labels: Some(labels + &request.labels),
         };
-        step.put(&key, &seal)?;
-        step.state.sealed = last_sealed;
+        txn.put(&key, &seal)?;
+        txn.state.sealed = last_sealed;
     }
 
     Ok(Sealed {
-        sealed: step.state.sealed,
+        sealed: txn.state.sealed,
     })
 }

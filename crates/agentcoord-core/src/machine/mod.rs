@@ -17,9 +17,9 @@ mod reap;
 mod request;
 mod schedule;
 mod session;
-mod step;
 mod succession;
 mod task;
+mod transaction;
 mod work;
 mod workers;
 mod workflow;
@@ -33,8 +33,8 @@ use crate::verbs::with_all_verbs;
 pub(crate) use lock::{overlapping_holder_ranges, overlapping_ranges};
 use reap::reap;
 use rows::Rows;
-pub use step::StepOutput;
-use step::{EncodeAnswer, Step, StepError, StepResult};
+pub use transaction::StepOutput;
+use transaction::{EncodeAnswer, Transaction, TransactionError, TransactionResult};
 
 /// Runs a call as a single step. The caller owns the transaction, and should commit it if this returns `Ok` and roll it
 /// back otherwise.
@@ -44,7 +44,7 @@ pub fn run(rows: &mut dyn Rows, call: &Call, reading: &Reading) -> Result<StepOu
     macro_rules! dispatch {
         ($($noun:ident/$verb:ident: $request:ident $(($flag:ident))?,)+) => {
             match call.verb {
-                $(<crate::$noun::$request>::NAME => run_step(rows, call, reading, |step| apply::<crate::$noun::$request>(step, $noun::$verb)),)+
+                $(<crate::$noun::$request>::NAME => run_transaction(rows, call, reading, |txn| apply::<crate::$noun::$request>(txn, $noun::$verb)),)+
                 other => Err(Error::unavailable(format!("this version does not support the operation {other}"))),
             }
         };
@@ -53,22 +53,25 @@ pub fn run(rows: &mut dyn Rows, call: &Call, reading: &Reading) -> Result<StepOu
 }
 
 /// Decodes the request and applies its rule. This is the only part of a step that's compiled for each verb.
-fn apply<V: Verb>(step: &mut Step<'_>, rule: fn(&mut Step<'_>, V) -> StepResult<V::Reply>) -> StepResult<EncodeAnswer> {
-    let request = decode(&step.call.body, V::NAME)?;
-    let reply = rule(step, request)?;
+fn apply<V: Verb>(
+    txn: &mut Transaction<'_>,
+    rule: fn(&mut Transaction<'_>, V) -> TransactionResult<V::Reply>,
+) -> TransactionResult<EncodeAnswer> {
+    let request = decode(&txn.call.body, V::NAME)?;
+    let reply = rule(txn, request)?;
     Ok(Box::new(move |csn| encode(&Answer::Done { csn, reply })))
 }
 
-fn run_step(
+fn run_transaction(
     rows: &mut dyn Rows,
     call: &Call,
     reading: &Reading,
-    apply_rule: fn(&mut Step<'_>) -> StepResult<EncodeAnswer>,
+    apply_rule: fn(&mut Transaction<'_>) -> TransactionResult<EncodeAnswer>,
 ) -> Result<StepOutput> {
-    let refusal = match try_step(rows, call, reading, apply_rule) {
+    let refusal = match try_transaction(rows, call, reading, apply_rule) {
         Ok(output) => return Ok(output),
-        Err(StepError::Failed(error)) => return Err(error),
-        Err(StepError::Refused(refusal)) => refusal,
+        Err(TransactionError::Failed(error)) => return Err(error),
+        Err(TransactionError::Refused(refusal)) => refusal,
     };
 
     // These refusals are about the replay slot itself. Storing one would overwrite the reply that's in the slot.
@@ -79,8 +82,8 @@ fn run_step(
     // earlier copy may still arrive, and it must not succeed after the caller has seen a refusal.
     if call.again && !is_replay_error {
         return store_refusal(rows, call, reading, answer).map_err(|error| match error {
-            StepError::Failed(error) => error,
-            StepError::Refused(refusal) => refusal.into(),
+            TransactionError::Failed(error) => error,
+            TransactionError::Refused(refusal) => refusal.into(),
         });
     }
     Ok(StepOutput {
@@ -89,16 +92,16 @@ fn run_step(
     })
 }
 
-fn try_step(
+fn try_transaction(
     rows: &mut dyn Rows,
     call: &Call,
     reading: &Reading,
-    apply_rule: fn(&mut Step<'_>) -> StepResult<EncodeAnswer>,
-) -> StepResult<StepOutput> {
-    let mut step = Step::begin(rows, call, reading)?;
+    apply_rule: fn(&mut Transaction<'_>) -> TransactionResult<EncodeAnswer>,
+) -> TransactionResult<StepOutput> {
+    let mut txn = Transaction::begin(rows, call, reading)?;
 
     // A retry gets the original reply even if its session or lock has since expired, so this check comes first.
-    if let Some(answer) = step.replay()? {
+    if let Some(answer) = txn.replay()? {
         return Ok(StepOutput {
             answer,
             wakes: Vec::new(),
@@ -107,24 +110,29 @@ fn try_step(
 
     // Backends have no timers, so things only expire during a step. Reap first, so that the rule finds an expired
     // lock's paths free.
-    reap(&mut step, limits::REAP_PER_STEP)?;
-    lock::check_fence(&mut step)?;
-    let answer = apply_rule(&mut step)?;
-    workflow::follow_cues(&mut step)?;
+    reap(&mut txn, limits::REAP_PER_STEP)?;
+    lock::check_fence(&mut txn)?;
+    let answer = apply_rule(&mut txn)?;
+    workflow::follow_cues(&mut txn)?;
 
     // Rules only record the paths that they free. Waiters get them in the same step, so a later request can't jump the
     // queue.
-    lock::hand_over_paths(&mut step)?;
-    step.commit(answer)
+    lock::hand_over_paths(&mut txn)?;
+    txn.commit(answer)
 }
 
 /// Makes a refusal permanent, so that an earlier copy of the request that arrives late is refused too.
-fn store_refusal(rows: &mut dyn Rows, call: &Call, reading: &Reading, answer: Vec<u8>) -> StepResult<StepOutput> {
+fn store_refusal(
+    rows: &mut dyn Rows,
+    call: &Call,
+    reading: &Reading,
+    answer: Vec<u8>,
+) -> TransactionResult<StepOutput> {
     // The refused step changed records in memory, so it can't be committed.
-    let mut step = Step::begin(rows, call, reading)?;
+    let mut txn = Transaction::begin(rows, call, reading)?;
 
     // The blobs are named after records that the request didn't change. If they were stored, a lost claim's result
     // would survive when another worker completed the task, because SQLite never overwrites a blob.
-    step.refused_blobs.extend(0..call.blobs.len());
-    step.commit(Box::new(|_| Ok(answer)))
+    txn.refused_blobs.extend(0..call.blobs.len());
+    txn.commit(Box::new(|_| Ok(answer)))
 }

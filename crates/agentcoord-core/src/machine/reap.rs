@@ -2,16 +2,16 @@
 
 use crate::key_table::KeyKind;
 use crate::limits;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::{approval, calendar, lock, session, task, workflow};
 use crate::record::{ClientRecord, KeyRecord, RingRecord};
 use crate::table::Table;
 
 /// Processes up to `limit` due items, and hands over the locks that this frees.
-pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> StepResult<()> {
-    for entry in step.due_entries(limit)? {
+pub(super) fn reap(txn: &mut Transaction<'_>, limit: usize) -> TransactionResult<()> {
+    for entry in txn.due_entries(limit)? {
         // Changed records slow down a step's scans, so leave the rest to later steps.
-        if step.is_full() {
+        if txn.is_full() {
             break;
         }
 
@@ -22,33 +22,33 @@ pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> StepResult<()> {
             continue;
         };
         // Processing an earlier item may have dealt with this one already.
-        if !step.is_indexed(&entry) {
+        if !txn.is_indexed(&entry) {
             continue;
         }
 
-        step.reaped += 1;
+        txn.reaped += 1;
         match table {
-            Table::Session => session::handle_due(step, key)?,
-            Table::Lock => lock::handle_due(step, key)?,
-            Table::LockTicket => lock::time_out_waiter(step, key)?,
-            Table::Handover => lock::resume_handover(step, key)?,
+            Table::Session => session::handle_due(txn, key)?,
+            Table::Lock => lock::handle_due(txn, key)?,
+            Table::LockTicket => lock::time_out_waiter(txn, key)?,
+            Table::Handover => lock::resume_handover(txn, key)?,
             Table::Task => {
-                if !workflow::recheck(step, key)? {
-                    task::handle_due(step, key)?;
+                if !workflow::recheck(txn, key)? {
+                    task::handle_due(txn, key)?;
                 }
             }
-            Table::TaskTicket => task::time_out_waiter(step, key)?,
-            Table::Approval => approval::expire(step, key)?,
-            Table::Client => delete_client(step, key)?,
+            Table::TaskTicket => task::time_out_waiter(txn, key)?,
+            Table::Approval => approval::expire(txn, key)?,
+            Table::Client => delete_client(txn, key)?,
             Table::Key => match KeyKind::from_key(key) {
-                Some(KeyKind::Cancellation) => workflow::continue_cancelling(step, key)?,
-                Some(KeyKind::CatchUp) => calendar::catch_up(step)?,
-                Some(KeyKind::Sweep) => task::sweep_tag(step, &key[KeyKind::Sweep.prefix().len()..]).map(drop)?,
-                Some(KeyKind::TaskKey) => task::expire_key(step, key)?,
-                _ => step.delete::<KeyRecord>(key)?,
+                Some(KeyKind::Cancellation) => workflow::continue_cancelling(txn, key)?,
+                Some(KeyKind::CatchUp) => calendar::catch_up(txn)?,
+                Some(KeyKind::Sweep) => task::sweep_tag(txn, &key[KeyKind::Sweep.prefix().len()..]).map(drop)?,
+                Some(KeyKind::TaskKey) => task::expire_key(txn, key)?,
+                _ => txn.delete::<KeyRecord>(key)?,
             },
             // The key belongs to a task whose state has changed, and whose dependents haven't all been updated yet.
-            Table::Dependency => task::update_dependents(step, key)?,
+            Table::Dependency => task::update_dependents(txn, key)?,
             // These tables have no deadlines. They're listed so that adding a table forces a decision here.
             Table::Agent
             | Table::Pulse
@@ -62,14 +62,14 @@ pub(super) fn reap(step: &mut Step<'_>, limit: usize) -> StepResult<()> {
         }
     }
 
-    workflow::follow_cues(step)?;
-    lock::hand_over_paths(step)
+    workflow::follow_cues(txn)?;
+    lock::hand_over_paths(txn)
 }
 
 /// Deletes an inactive client's replay slots.
-fn delete_client(step: &mut Step<'_>, client: &str) -> StepResult<()> {
+fn delete_client(txn: &mut Transaction<'_>, client: &str) -> TransactionResult<()> {
     for slot in 0..limits::REPLAY_WINDOW {
-        step.delete_if_stored::<RingRecord>(&format!("{client}/{slot}"))?;
+        txn.delete_if_stored::<RingRecord>(&format!("{client}/{slot}"))?;
     }
-    step.delete::<ClientRecord>(client)
+    txn.delete::<ClientRecord>(client)
 }

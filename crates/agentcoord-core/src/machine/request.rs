@@ -2,29 +2,29 @@
 
 use crate::error::Policy;
 use crate::limits;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::op::Actor;
 use crate::record::{ClientRecord, RingRecord};
 use crate::request::{VoidRequest, Voided};
 
-pub(super) fn void(step: &mut Step<'_>, request: VoidRequest) -> StepResult<Voided> {
-    if step.call.actor != Actor::System {
+pub(super) fn void(txn: &mut Transaction<'_>, request: VoidRequest) -> TransactionResult<Voided> {
+    if txn.call.actor != Actor::System {
         return Err(Policy::SystemOnly.into());
     }
 
     let key = RingRecord::key(&request.client, request.request);
     // The slot holds this request's reply or a newer one's, so a late copy will be replayed or refused and do nothing.
-    let slot = step.get::<RingRecord>(&key)?;
+    let slot = txn.get::<RingRecord>(&key)?;
     if slot.is_some_and(|slot| slot.request >= request.request) {
         return Ok(Voided { settled: true });
     }
 
-    step.void_slot(&key, request.request)?;
+    txn.void_slot(&key, request.request)?;
 
     // This record ensures that the slot is deleted like any other once its client has been inactive for long enough.
-    if step.get::<ClientRecord>(request.client.as_str())?.is_none() {
-        let expires = step.now + 2 * limits::REPLAY_TTL;
-        step.put(request.client.as_str(), &ClientRecord { expires })?;
+    if txn.get::<ClientRecord>(request.client.as_str())?.is_none() {
+        let expires = txn.now + 2 * limits::REPLAY_TTL;
+        txn.put(request.client.as_str(), &ClientRecord { expires })?;
     }
     Ok(Voided { settled: false })
 }

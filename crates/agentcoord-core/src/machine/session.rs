@@ -3,7 +3,7 @@
 use crate::agent::{EXPIRY_REASON, FullPulseRecord, SessionKind};
 use crate::engine::session_end_topic;
 use crate::limits;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::workers;
 use crate::machine::{lock, succession, task};
 use crate::principal::Principal;
@@ -12,63 +12,72 @@ use crate::table::{Table, index};
 
 /// Handles a session that's due: extends its deadline if there was a heartbeat, ends it if it has expired, or continues
 /// cleaning it up.
-pub(super) fn handle_due(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    let Some(session) = step.get::<SessionRecord>(key)? else {
+pub(super) fn handle_due(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    let Some(session) = txn.get::<SessionRecord>(key)? else {
         return Ok(());
     };
     if session.ended_at.is_some() {
-        release_holdings(step, key, session)?;
+        release_holdings(txn, key, session)?;
         return Ok(());
     }
 
-    let last_heartbeat = step.last_heartbeat(key)?;
-    if let Some(session) = session.clone().check_heartbeat(last_heartbeat, &step.state.clock) {
-        return step.put(key, &session);
+    let last_heartbeat = txn.last_heartbeat(key)?;
+    if let Some(session) = session.clone().check_heartbeat(last_heartbeat, &txn.state.clock) {
+        return txn.put(key, &session);
     }
 
     let reason = match session.kind {
         SessionKind::Process => EXPIRY_REASON,
         SessionKind::Shell => "no call within its time to live",
     };
-    end_session(step, key, session, reason).map(drop)
+    end_session(txn, key, session, reason).map(drop)
 }
 
 /// Ends a session, which invalidates everything that refers to it. Its holdings are handed over a bounded amount per
 /// step.
-pub(super) fn end_session(step: &mut Step<'_>, key: &str, session: SessionRecord, reason: &str) -> StepResult<u64> {
-    let session = mark_ended(step, key, session, reason)?;
-    release_holdings(step, key, session)
+pub(super) fn end_session(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    session: SessionRecord,
+    reason: &str,
+) -> TransactionResult<u64> {
+    let session = mark_ended(txn, key, session, reason)?;
+    release_holdings(txn, key, session)
 }
 
 pub(super) fn mark_ended(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     key: &str,
     mut session: SessionRecord,
     reason: &str,
-) -> StepResult<SessionRecord> {
-    session.ended_at = Some(step.wall);
+) -> TransactionResult<SessionRecord> {
+    session.ended_at = Some(txn.wall);
     session.reason = Some(reason.to_owned());
     // This makes the session due immediately, so that any later step continues with its holdings.
     session.settling = Some(true);
-    step.put(key, &session)?;
-    workers::open_vacancies(step, key, &session)?;
+    txn.put(key, &session)?;
+    workers::open_vacancies(txn, key, &session)?;
 
     if let Some(client) = &session.client {
         // Someone else may have ended the session. Its process must not carry on as if it still had its locks and
         // tasks.
-        step.wake(session_end_topic(key, client));
+        txn.wake(session_end_topic(key, client));
     }
 
     let address = Principal::Agent(&session.name).to_string();
-    if succession::is_vacant(step, &address)? {
-        succession::wake_candidates(step, &address)?;
+    if succession::is_vacant(txn, &address)? {
+        succession::wake_candidates(txn, &address)?;
     }
     Ok(session)
 }
 
 /// Hands over up to a step's worth of an ended session's holdings.
-pub(super) fn release_holdings(step: &mut Step<'_>, key: &str, mut session: SessionRecord) -> StepResult<u64> {
-    let holdings = step.scan(&index::owned_by(key), limits::WORK_PER_STEP)?;
+pub(super) fn release_holdings(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    mut session: SessionRecord,
+) -> TransactionResult<u64> {
+    let holdings = txn.scan(&index::owned_by(key), limits::WORK_PER_STEP)?;
     let is_last_batch = holdings.len() < limits::WORK_PER_STEP;
     let reason = session.reason.clone().unwrap_or_default();
 
@@ -77,10 +86,10 @@ pub(super) fn release_holdings(step: &mut Step<'_>, key: &str, mut session: Sess
             continue;
         };
         match Table::parse(table) {
-            Some(Table::Lock) => lock::release_lock(step, holding)?,
-            Some(Table::LockTicket) => lock::remove_waiter(step, holding)?,
-            Some(Table::Task) => task::handle_crash(step, holding, &reason, session.evicted == Some(true))?,
-            Some(Table::TaskTicket) => task::remove_waiter(step, holding)?,
+            Some(Table::Lock) => lock::release_lock(txn, holding)?,
+            Some(Table::LockTicket) => lock::remove_waiter(txn, holding)?,
+            Some(Table::Task) => task::handle_crash(txn, holding, &reason, session.evicted == Some(true))?,
+            Some(Table::TaskTicket) => task::remove_waiter(txn, holding)?,
             _ => {}
         }
     }
@@ -89,8 +98,8 @@ pub(super) fn release_holdings(step: &mut Step<'_>, key: &str, mut session: Sess
         // The record hasn't changed since it was read, because an ended session gets no notices and nothing else writes
         // to it.
         session.settling = None;
-        step.put(key, &session)?;
-        step.delete::<FullPulseRecord>(key)?;
+        txn.put(key, &session)?;
+        txn.delete::<FullPulseRecord>(key)?;
     }
     Ok(holdings.len() as u64)
 }

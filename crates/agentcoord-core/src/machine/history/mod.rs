@@ -14,8 +14,8 @@ use crate::history::{EraseRecord, PruneHistory, Pruned};
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::agent::has_mail;
-use crate::machine::step::{Step, StepResult};
 use crate::machine::succession;
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::op::Actor;
 use crate::principal::Principal;
 use crate::record::{
@@ -23,15 +23,15 @@ use crate::record::{
 };
 use crate::table::{Range, Table, index};
 
-pub(super) fn prune(step: &mut Step<'_>, request: PruneHistory) -> StepResult<Pruned> {
-    if matches!(step.call.actor, Actor::Session(_)) {
+pub(super) fn prune(txn: &mut Transaction<'_>, request: PruneHistory) -> TransactionResult<Pruned> {
+    if matches!(txn.call.actor, Actor::Session(_)) {
         return Err(Policy::HumansOnly.into());
     }
 
     let cutoff = Cutoff {
         // This clock advances with the lease clock. With a wall clock, one caller with the wrong time could delete
         // everything.
-        finished_by: step.state.clock.sure.saturating_sub(request.older_than),
+        finished_by: txn.state.clock.sure.saturating_sub(request.older_than),
         older_than: request.older_than,
         keep: request.keep,
     };
@@ -39,14 +39,14 @@ pub(super) fn prune(step: &mut Step<'_>, request: PruneHistory) -> StepResult<Pr
 
     for table in [Table::Thread, Table::Session] {
         // Scan one more than a step can delete, to find out whether anything is left.
-        for entry in step.scan(&index::finals(table), limits::WORK_PER_STEP + 1)? {
+        for entry in txn.scan(&index::finals(table), limits::WORK_PER_STEP + 1)? {
             let [_, _, finished_at, key] = entry.parts()[..] else {
                 continue;
             };
-            if cutoff.keeps(finished_at, step.state.counts.finals(table)) {
+            if cutoff.keeps(finished_at, txn.state.counts.finals(table)) {
                 break;
             }
-            if step.is_full() || !delete_record(step, table, key, &mut pruned)? {
+            if txn.is_full() || !delete_record(txn, table, key, &mut pruned)? {
                 pruned.more = true;
                 return Ok(pruned);
             }
@@ -54,38 +54,38 @@ pub(super) fn prune(step: &mut Step<'_>, request: PruneHistory) -> StepResult<Pr
     }
 
     // These come last, because a pass over them can take many steps without deleting anything.
-    let mut approvals = Pass::load(step, Table::Approval, &cutoff)?;
-    let mut tasks = Pass::load(step, Table::Task, &cutoff)?;
+    let mut approvals = Pass::load(txn, Table::Approval, &cutoff)?;
+    let mut tasks = Pass::load(txn, Table::Task, &cutoff)?;
     let mut has_freed = false;
-    let mut visit_task = |step: &mut Step<'_>, key: &str, reads: &mut usize| {
-        if tasks::is_spared(step, key, &cutoff)? {
+    let mut visit_task = |txn: &mut Transaction<'_>, key: &str, reads: &mut usize| {
+        if tasks::is_spared(txn, key, &cutoff)? {
             return Ok(Visit::Spared);
         }
-        tasks::visit(step, key, reads, &mut has_freed)
+        tasks::visit(txn, key, reads, &mut has_freed)
     };
 
-    let is_complete = approvals.advance(step, &cutoff, &mut pruned.approvals, &mut visit_approval)?
-        && tasks.advance(step, &cutoff, &mut pruned.tasks, &mut visit_task)?;
+    let is_complete = approvals.advance(txn, &cutoff, &mut pruned.approvals, &mut visit_approval)?
+        && tasks.advance(txn, &cutoff, &mut pruned.tasks, &mut visit_task)?;
     for pass in [approvals, tasks] {
-        pruned.more |= pass.close(step, is_complete, has_freed)?;
+        pruned.more |= pass.close(txn, is_complete, has_freed)?;
     }
     Ok(pruned)
 }
 
-pub(super) fn erase(step: &mut Step<'_>, request: EraseRecord) -> StepResult<Pruned> {
-    if matches!(step.call.actor, Actor::Session(_)) {
+pub(super) fn erase(txn: &mut Transaction<'_>, request: EraseRecord) -> TransactionResult<Pruned> {
+    if matches!(txn.call.actor, Actor::Session(_)) {
         return Err(Policy::HumansOnly.into());
     }
 
     let key = &request.key;
     let mut pruned = Pruned::default();
     if request.is_approval {
-        let approval = step.get::<ApprovalRecord>(key)?;
+        let approval = txn.get::<ApprovalRecord>(key)?;
         if approval.is_none_or(|approval| approval.status != ApprovalStatus::Pending) {
-            pruned.approvals = matches!(visit_approval(step, key, &mut 0)?, Visit::Deleted).into();
+            pruned.approvals = matches!(visit_approval(txn, key, &mut 0)?, Visit::Deleted).into();
         }
-    } else if step.get::<TaskRecord>(key)?.is_none_or(|task| task.status.is_final()) {
-        let visit = tasks::visit(step, key, &mut 0, &mut false)?;
+    } else if txn.get::<TaskRecord>(key)?.is_none_or(|task| task.status.is_final()) {
+        let visit = tasks::visit(txn, key, &mut 0, &mut false)?;
         pruned.tasks = matches!(visit, Visit::Deleted).into();
         pruned.more = matches!(visit, Visit::Postponed);
     }
@@ -94,10 +94,10 @@ pub(super) fn erase(step: &mut Step<'_>, request: EraseRecord) -> StepResult<Pru
 
 /// Deletes a record. Returns `false`, and keeps the record, if the step fills up before everything that belongs to it
 /// has been deleted.
-fn delete_record(step: &mut Step<'_>, table: Table, key: &str, pruned: &mut Pruned) -> StepResult<bool> {
+fn delete_record(txn: &mut Transaction<'_>, table: Table, key: &str, pruned: &mut Pruned) -> TransactionResult<bool> {
     let (is_deleted, counter) = match table {
-        Table::Thread => (delete_thread(step, key, &mut pruned.agents)?, &mut pruned.threads),
-        _ => (delete_session(step, key, &mut pruned.agents)?, &mut pruned.sessions),
+        Table::Thread => (delete_thread(txn, key, &mut pruned.agents)?, &mut pruned.threads),
+        _ => (delete_session(txn, key, &mut pruned.agents)?, &mut pruned.sessions),
     };
     if is_deleted {
         *counter += 1;
@@ -106,121 +106,125 @@ fn delete_record(step: &mut Step<'_>, table: Table, key: &str, pruned: &mut Prun
 }
 
 /// Deletes a thread's messages, newest first, and then the thread. The thread's count tracks how many are left.
-fn delete_thread(step: &mut Step<'_>, key: &str, deleted_agents: &mut u64) -> StepResult<bool> {
-    let Some(mut thread) = step.get::<ThreadRecord>(key)? else {
+fn delete_thread(txn: &mut Transaction<'_>, key: &str, deleted_agents: &mut u64) -> TransactionResult<bool> {
+    let Some(mut thread) = txn.get::<ThreadRecord>(key)? else {
         return Ok(true);
     };
 
     // Newest first, so that the messages that are left are numbered from 1 to `count`.
-    while thread.count > 0 && !step.is_full() {
+    while thread.count > 0 && !txn.is_full() {
         let message_key = MessageRecord::key(key, thread.count);
-        if let Some(record) = step.get::<MessageRecord>(&message_key)? {
-            step.delete_blob("message", &record.id, "text");
-            step.delete::<MessageRecord>(&message_key)?;
+        if let Some(record) = txn.get::<MessageRecord>(&message_key)? {
+            txn.delete_blob("message", &record.id, "text");
+            txn.delete::<MessageRecord>(&message_key)?;
         }
         thread.count -= 1;
     }
     if thread.count > 0 {
-        step.put(key, &thread)?;
+        txn.put(key, &thread)?;
         return Ok(false);
     }
 
-    step.delete::<ThreadRecord>(key)?;
+    txn.delete::<ThreadRecord>(key)?;
     for address in thread.audience.iter().flatten() {
-        delete_recipient(step, address, deleted_agents)?;
+        delete_recipient(txn, address, deleted_agents)?;
     }
     Ok(true)
 }
 
 /// Deletes what was only kept because an inbox had messages: an agent without a session, and its read mark.
-fn delete_recipient(step: &mut Step<'_>, address: &str, deleted_agents: &mut u64) -> StepResult<()> {
+fn delete_recipient(txn: &mut Transaction<'_>, address: &str, deleted_agents: &mut u64) -> TransactionResult<()> {
     let Some(name) = Principal::parse_agent(address) else {
         return Ok(());
     };
-    if has_mail(step, name)? {
+    if has_mail(txn, name)? {
         return Ok(());
     }
 
-    if let Some(entry) = step.scan(&Range::under(&["name", name]), 1)?.pop()
-        && let Some(agent) = step.get::<AgentRecord>(entry.key())?
+    if let Some(entry) = txn.scan(&Range::under(&["name", name]), 1)?.pop()
+        && let Some(agent) = txn.get::<AgentRecord>(entry.key())?
     {
-        if has_live_session(step, entry.key())? || step.get::<SessionRecord>(agent.session.as_str())?.is_some() {
+        if has_live_session(txn, entry.key())? || txn.get::<SessionRecord>(agent.session.as_str())?.is_some() {
             return Ok(());
         }
-        step.delete::<AgentRecord>(entry.key())?;
+        txn.delete::<AgentRecord>(entry.key())?;
         *deleted_agents += 1;
     }
-    step.delete::<InboxRecord>(address)
+    txn.delete::<InboxRecord>(address)
 }
 
 /// Deletes an approval, unless its task still needs it.
-fn visit_approval(step: &mut Step<'_>, key: &str, _reads: &mut usize) -> StepResult<Visit> {
-    let Some(approval) = step.get::<ApprovalRecord>(key)? else {
+fn visit_approval(txn: &mut Transaction<'_>, key: &str, _reads: &mut usize) -> TransactionResult<Visit> {
+    let Some(approval) = txn.get::<ApprovalRecord>(key)? else {
         return Ok(Visit::Deleted);
     };
-    if may_be_replayed(step, approval.key.as_deref())? {
+    if may_be_replayed(txn, approval.key.as_deref())? {
         return Ok(Visit::Kept);
     }
 
     if approval.has_payload == Some(true) {
-        step.delete_blob("approval", &approval.id, "payload");
+        txn.delete_blob("approval", &approval.id, "payload");
     }
     if approval.has_diff == Some(true) {
-        step.delete_blob("approval", &approval.id, "diff");
+        txn.delete_blob("approval", &approval.id, "diff");
     }
 
-    delete_idempotency_key(step, approval.key.as_deref(), key)?;
-    step.delete::<ApprovalRecord>(key)?;
+    delete_idempotency_key(txn, approval.key.as_deref(), key)?;
+    txn.delete::<ApprovalRecord>(key)?;
     Ok(Visit::Deleted)
 }
 
 /// Deletes an approval's idempotency key if it still points to that approval. The verdict can no longer be consumed, so
 /// a repeated request asks for a new one.
-fn delete_idempotency_key(step: &mut Step<'_>, idempotency_key: Option<&str>, key: &str) -> StepResult<()> {
+fn delete_idempotency_key(
+    txn: &mut Transaction<'_>,
+    idempotency_key: Option<&str>,
+    key: &str,
+) -> TransactionResult<()> {
     let Some(idempotency_key) = idempotency_key.map(|name| KeyKind::ApprovalKey.key(name)) else {
         return Ok(());
     };
 
-    let existing = step.get::<KeyRecord>(&idempotency_key)?;
+    let existing = txn.get::<KeyRecord>(&idempotency_key)?;
     if existing.is_some_and(|existing| existing.key == key) {
-        step.delete::<KeyRecord>(&idempotency_key)?;
+        txn.delete::<KeyRecord>(&idempotency_key)?;
     }
     Ok(())
 }
 
 /// Deletes a session, along with its agent if this was the agent's last session.
-fn delete_session(step: &mut Step<'_>, key: &str, deleted_agents: &mut u64) -> StepResult<bool> {
-    let Some(session) = step.get::<SessionRecord>(key)? else {
+fn delete_session(txn: &mut Transaction<'_>, key: &str, deleted_agents: &mut u64) -> TransactionResult<bool> {
+    let Some(session) = txn.get::<SessionRecord>(key)? else {
         return Ok(true);
     };
-    step.delete::<SessionRecord>(key)?;
+    txn.delete::<SessionRecord>(key)?;
     // This is left behind if an earlier release has ended the session.
-    step.delete_if_stored::<KeyRecord>(&KeyKind::Worker.key(key))?;
+    txn.delete_if_stored::<KeyRecord>(&KeyKind::Worker.key(key))?;
 
-    let Some(agent) = step.get::<AgentRecord>(&session.agent)? else {
+    let Some(agent) = txn.get::<AgentRecord>(&session.agent)? else {
         return Ok(true);
     };
     // The agent may have started another session since.
     let is_latest = agent.session.as_str() == key;
-    if !is_latest || has_live_session(step, &session.agent)? {
+    if !is_latest || has_live_session(txn, &session.agent)? {
         return Ok(true);
     }
 
-    if !is_kept_for_mail(step, &agent)? {
-        step.delete::<AgentRecord>(&session.agent)?;
+    if !is_kept_for_mail(txn, &agent)? {
+        txn.delete::<AgentRecord>(&session.agent)?;
         *deleted_agents += 1;
-        delete_recipient(step, &Principal::Agent(&session.name).to_string(), deleted_agents)?;
+        delete_recipient(txn, &Principal::Agent(&session.name).to_string(), deleted_agents)?;
     }
     Ok(true)
 }
 
-fn has_live_session(step: &mut Step<'_>, agent_key: &str) -> StepResult<bool> {
-    Ok(!step.scan(&Range::under(&["live", agent_key]), 1)?.is_empty())
+fn has_live_session(txn: &mut Transaction<'_>, agent_key: &str) -> TransactionResult<bool> {
+    Ok(!txn.scan(&Range::under(&["live", agent_key]), 1)?.is_empty())
 }
 
 /// Returns whether an agent has messages that may still be read, by a resumed conversation or a process's successor.
-fn is_kept_for_mail(step: &mut Step<'_>, agent: &AgentRecord) -> StepResult<bool> {
-    if !has_mail(step, &agent.name)? {
+fn is_kept_for_mail(txn: &mut Transaction<'_>, agent: &AgentRecord) -> TransactionResult<bool> {
+    if !has_mail(txn, &agent.name)? {
         return Ok(false);
     }
 
@@ -233,5 +237,5 @@ fn is_kept_for_mail(step: &mut Step<'_>, agent: &AgentRecord) -> StepResult<bool
     }
 
     let address = Principal::Agent(&agent.name).to_string();
-    Ok(!succession::list_candidates(step, &address)?.is_empty())
+    Ok(!succession::list_candidates(txn, &address)?.is_empty())
 }

@@ -2,12 +2,15 @@
 
 use crate::history::{OutcomeRecorded, RecordOutcome, StoredOutcome};
 use crate::limits;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 
-pub(in crate::machine) fn record(step: &mut Step<'_>, request: RecordOutcome) -> StepResult<OutcomeRecorded> {
+pub(in crate::machine) fn record(
+    txn: &mut Transaction<'_>,
+    request: RecordOutcome,
+) -> TransactionResult<OutcomeRecorded> {
     let key = StoredOutcome::record_key(&request.subject);
-    let latest = step.get(&key)?.map(StoredOutcome::from_record);
-    let is_repeated = |latest: &StoredOutcome| latest.text == request.text && !latest.is_expired(step.now);
+    let latest = txn.get(&key)?.map(StoredOutcome::from_record);
+    let is_repeated = |latest: &StoredOutcome| latest.text == request.text && !latest.is_expired(txn.now);
     let repeats = match latest {
         Some(latest) if request.fold && is_repeated(&latest) => latest.count,
         _ => 0,
@@ -22,8 +25,8 @@ pub(in crate::machine) fn record(step: &mut Step<'_>, request: RecordOutcome) ->
     let outcome = StoredOutcome {
         text: request.text,
         count,
-        logged_at: step.now,
+        logged_at: txn.now,
     };
-    step.put(&key, &outcome.into_record())?;
+    txn.put(&key, &outcome.into_record())?;
     Ok(OutcomeRecorded { count })
 }

@@ -6,7 +6,7 @@
 use super::cutoff::Cutoff;
 use crate::key_table::KeyKind;
 use crate::limits;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::table::{Entry, Range, Table, index};
 use crate::task::TaskStatus;
@@ -40,11 +40,11 @@ pub(super) enum Visit {
 }
 
 /// Tries to delete the record with a key, and adds the number of other records that it read to a counter.
-type Visitor<'a> = &'a mut dyn FnMut(&mut Step<'_>, &str, &mut usize) -> StepResult<Visit>;
+type Visitor<'a> = &'a mut dyn FnMut(&mut Transaction<'_>, &str, &mut usize) -> TransactionResult<Visit>;
 
 impl Pass {
     /// Continues the current pass over the tasks or the approvals, or starts one.
-    pub(super) fn load(step: &mut Step<'_>, table: Table, cutoff: &Cutoff) -> StepResult<Self> {
+    pub(super) fn load(txn: &mut Transaction<'_>, table: Table, cutoff: &Cutoff) -> TransactionResult<Self> {
         let mut pass = Self {
             table,
             key: KeyKind::PrunePass.key(format_args!("{}/{}/{}", table.name(), cutoff.older_than, cutoff.keep)),
@@ -53,7 +53,7 @@ impl Pass {
             must_repeat: false,
         };
 
-        if let Some(saved) = step.get::<KeyRecord>(&pass.key)? {
+        if let Some(saved) = txn.get::<KeyRecord>(&pass.key)? {
             let (kept, must_repeat) = saved.digest.split_once('/').unwrap_or_default();
             pass.kept = kept.parse().unwrap_or(0);
             pass.must_repeat = must_repeat == "1";
@@ -65,29 +65,29 @@ impl Pass {
     /// Visits the old records, and counts the ones that are deleted. Returns whether it got to the end.
     pub(super) fn advance(
         &mut self,
-        step: &mut Step<'_>,
+        txn: &mut Transaction<'_>,
         cutoff: &Cutoff,
         deleted: &mut u64,
         visit: Visitor<'_>,
-    ) -> StepResult<bool> {
+    ) -> TransactionResult<bool> {
         let mut reads = 0;
 
         // Scan one more than a step can read, to find out whether anything is left.
-        for entry in step.scan(&self.remaining(), limits::PRUNE_READS + 1)? {
+        for entry in txn.scan(&self.remaining(), limits::PRUNE_READS + 1)? {
             let [_, _, finished_at, key] = entry.parts()[..] else {
                 continue;
             };
 
-            let finished_count = step.state.counts.finals(self.table).saturating_sub(self.kept);
+            let finished_count = txn.state.counts.finals(self.table).saturating_sub(self.kept);
             if cutoff.keeps(finished_at, finished_count) {
                 break;
             }
-            if step.is_full() || reads >= limits::PRUNE_READS {
+            if txn.is_full() || reads >= limits::PRUNE_READS {
                 return Ok(false);
             }
 
             reads += 1;
-            match visit(step, key, &mut reads)? {
+            match visit(txn, key, &mut reads)? {
                 Visit::Deleted => *deleted += 1,
                 Visit::Kept => {
                     self.last_kept = Some(format!("{finished_at}/{key}"));
@@ -113,33 +113,38 @@ impl Pass {
     /// whether there's more to do.
     ///
     /// `has_freed` says whether this step deleted a task that needed other records.
-    pub(super) fn close(self, step: &mut Step<'_>, is_complete: bool, has_freed: bool) -> StepResult<bool> {
+    pub(super) fn close(
+        self,
+        txn: &mut Transaction<'_>,
+        is_complete: bool,
+        has_freed: bool,
+    ) -> TransactionResult<bool> {
         let key = self.key;
         let must_repeat = self.must_repeat || (has_freed && self.kept > 0);
         if is_complete {
-            step.delete_if_stored::<KeyRecord>(&key)?;
+            txn.delete_if_stored::<KeyRecord>(&key)?;
             return Ok(must_repeat);
         }
 
         // If it hasn't kept anything, the next step can simply start over.
         if let Some(last_kept) = self.last_kept {
             let digest = format!("{}/{}", self.kept, u8::from(must_repeat));
-            step.put_key_record(Some(key), last_kept, digest, limits::KEY_TTL)?;
+            txn.put_key_record(Some(key), last_kept, digest, limits::KEY_TTL)?;
         }
         Ok(true)
     }
 }
 
 /// Returns whether a task may still run. That includes a failed or cancelled one, which can be retried.
-pub(super) fn may_run_again(step: &mut Step<'_>, key: &str) -> StepResult<bool> {
-    let task = step.get::<TaskRecord>(key)?;
+pub(super) fn may_run_again(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<bool> {
+    let task = txn.get::<TaskRecord>(key)?;
     Ok(task.is_some_and(|task| task.status != TaskStatus::Completed))
 }
 
 /// Returns whether the subtask or approval with this `key` field belongs to a task that may still replay it.
-pub(super) fn may_be_replayed(step: &mut Step<'_>, key: Option<&str>) -> StepResult<bool> {
+pub(super) fn may_be_replayed(txn: &mut Transaction<'_>, key: Option<&str>) -> TransactionResult<bool> {
     match Origin::from_key(key) {
-        Some(origin) => may_run_again(step, origin.task),
+        Some(origin) => may_run_again(txn, origin.task),
         None => Ok(false),
     }
 }

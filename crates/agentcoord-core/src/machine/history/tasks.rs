@@ -4,7 +4,7 @@ use super::cutoff::Cutoff;
 use super::pass::{Visit, may_be_replayed, may_run_again};
 use crate::key_table::KeyKind;
 use crate::limits;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::{task, workflow};
 use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
 use crate::table::{Entry, Range, index};
@@ -12,29 +12,34 @@ use crate::task::TaskStatus;
 use crate::workflow::steps_of;
 
 /// Returns whether a task has failed, and other tasks should go first. Its saved steps may have been paid for.
-pub(super) fn is_spared(step: &mut Step<'_>, key: &str, cutoff: &Cutoff) -> StepResult<bool> {
-    Ok(step.get::<TaskRecord>(key)?.is_some_and(|task| {
+pub(super) fn is_spared(txn: &mut Transaction<'_>, key: &str, cutoff: &Cutoff) -> TransactionResult<bool> {
+    Ok(txn.get::<TaskRecord>(key)?.is_some_and(|task| {
         matches!(task.status, TaskStatus::Failed | TaskStatus::Dead)
-            && cutoff.spares_failure(task.completed_at.unwrap_or(0), &step.state.counts)
+            && cutoff.spares_failure(task.completed_at.unwrap_or(0), &txn.state.counts)
     }))
 }
 
 /// Deletes a task unless it's still needed. Sets `has_freed` if other records may have been kept for its sake.
-pub(super) fn visit(step: &mut Step<'_>, key: &str, reads: &mut usize, has_freed: &mut bool) -> StepResult<Visit> {
-    let Some(task) = step.get::<TaskRecord>(key)? else {
+pub(super) fn visit(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    reads: &mut usize,
+    has_freed: &mut bool,
+) -> TransactionResult<Visit> {
+    let Some(task) = txn.get::<TaskRecord>(key)? else {
         return Ok(Visit::Deleted);
     };
 
-    let dependents = step.scan(&Range::under(&["dep", key]), limits::DEPENDENCIES + 1)?;
+    let dependents = txn.scan(&Range::under(&["dep", key]), limits::DEPENDENCIES + 1)?;
     *reads += dependents.len();
-    if is_needed(step, &dependents)? || may_be_replayed(step, task.key.as_deref())? {
+    if is_needed(txn, &dependents)? || may_be_replayed(txn, task.key.as_deref())? {
         return Ok(Visit::Kept);
     }
-    delete_task(step, key, task, has_freed)
+    delete_task(txn, key, task, has_freed)
 }
 
 /// Whether any of a task's dependents may still run.
-fn is_needed(step: &mut Step<'_>, dependents: &[Entry]) -> StepResult<bool> {
+fn is_needed(txn: &mut Transaction<'_>, dependents: &[Entry]) -> TransactionResult<bool> {
     // There are too many to check in one step, so the task has to wait until some of them have been deleted.
     if dependents.len() > limits::DEPENDENCIES {
         return Ok(true);
@@ -42,7 +47,7 @@ fn is_needed(step: &mut Step<'_>, dependents: &[Entry]) -> StepResult<bool> {
 
     // A dependency record's key is `<dependency>/<dependent>`.
     for (_, key) in dependents.iter().filter_map(|entry| entry.key().split_once('/')) {
-        if may_run_again(step, key)? {
+        if may_run_again(txn, key)? {
             return Ok(true);
         }
     }
@@ -52,41 +57,46 @@ fn is_needed(step: &mut Step<'_>, dependents: &[Entry]) -> StepResult<bool> {
 /// Deletes a task, along with its dependency records, failed attempts and saved steps.
 ///
 /// Its idempotency key stays until it expires, so that a repeated request doesn't recreate a task that's been done.
-fn delete_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, has_freed: &mut bool) -> StepResult<Visit> {
+fn delete_task(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    mut task: TaskRecord,
+    has_freed: &mut bool,
+) -> TransactionResult<Visit> {
     if task.dependents_due.is_some() {
         // Some dependents don't know yet how it ended.
         return Ok(Visit::Postponed);
     }
 
-    for entry in step.scan(&index::needs(key), limits::WORK_PER_STEP)? {
-        step.delete::<DependencyRecord>(entry.key())?;
+    for entry in txn.scan(&index::needs(key), limits::WORK_PER_STEP)? {
+        txn.delete::<DependencyRecord>(entry.key())?;
         *has_freed = true;
     }
 
     // Delete the newest failed attempt first, so that the ones that are left are still numbered from 1.
-    while !step.is_full()
+    while !txn.is_full()
         && let Some(number) = task.failed_attempts
     {
-        step.delete::<FailedAttemptRecord>(&FailedAttemptRecord::key(key, number))?;
+        txn.delete::<FailedAttemptRecord>(&FailedAttemptRecord::key(key, number))?;
         let remaining = number.saturating_sub(1);
         task.failed_attempts = (remaining > 0).then_some(remaining);
     }
     // The number of failed attempts tells a later step where to continue.
-    if step.is_full() {
-        step.put(key, &task)?;
+    if txn.is_full() {
+        txn.put(key, &task)?;
         return Ok(Visit::Postponed);
     }
 
     // These go at the same time as the task, or a retry could continue from half of them.
-    for entry in step.scan(&steps_of(&task.id), limits::SAVED_STEPS + 1)? {
-        workflow::delete_step(step, &task.id, entry.key())?;
+    for entry in txn.scan(&steps_of(&task.id), limits::SAVED_STEPS + 1)? {
+        workflow::delete_step(txn, &task.id, entry.key())?;
         *has_freed = true;
     }
-    workflow::delete_call_log(step, &task.id)?;
-    workflow::delete_messages(step, &task.id)?;
-    task::release_key(step, key, &task)?;
+    workflow::delete_call_log(txn, &task.id)?;
+    workflow::delete_messages(txn, &task.id)?;
+    task::release_key(txn, key, &task)?;
     if task.facts().group().is_some() {
-        step.delete::<KeyRecord>(&KeyKind::Membership.key(&task.id))?;
+        txn.delete::<KeyRecord>(&KeyKind::Membership.key(&task.id))?;
     }
 
     let blobs = [
@@ -95,8 +105,8 @@ fn delete_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, has_freed: 
         (task.has_result, "result"),
     ];
     for (_, field) in blobs.into_iter().filter(|(has, _)| *has == Some(true)) {
-        step.delete_blob("task", &task.id, field);
+        txn.delete_blob("task", &task.id, field);
     }
-    step.delete::<TaskRecord>(key)?;
+    txn.delete::<TaskRecord>(key)?;
     Ok(Visit::Deleted)
 }

@@ -10,7 +10,7 @@ use crate::ids::Token;
 use crate::limits;
 use crate::lock::{LockMode, LockPath};
 use crate::machine::lock::overlap::{Overlap, OverlapScan, PAGE_SIZE, holder_kinds};
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::owner::ancestors_and_self;
 use crate::record::{LockRecord, LockTicketRecord};
 use crate::table::{Entry, Range};
@@ -33,19 +33,19 @@ pub(super) struct Blockers {
 
 /// Finds up to `limit` holders and older waiters of these kinds that block a request.
 pub(super) fn find_blockers(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     request: &LockTicketRecord,
     kinds: &'static [&'static str],
     limit: usize,
-) -> StepResult<Blockers> {
+) -> TransactionResult<Blockers> {
     let mut first = Vec::new();
     let mut owners = Lineage::new(&request.owner);
-    let mut scan = OverlapScan::new(step, &["path"], &request.paths, kinds, request.seq);
+    let mut scan = OverlapScan::new(txn, &["path"], &request.paths, kinds, request.seq);
 
     while first.len() < limit
-        && let Some(overlap) = scan.next(step)?
+        && let Some(overlap) = scan.next(txn)?
     {
-        first.extend(resolve_blocker(step, request, &overlap, &mut owners)?);
+        first.extend(resolve_blocker(txn, request, &overlap, &mut owners)?);
     }
 
     // A truncated search proves nothing, because a lock that it didn't reach may conflict.
@@ -57,15 +57,15 @@ pub(super) fn find_blockers(
 
 /// Returns the holder or waiter behind an index entry if it blocks the request, whose lineage is `owners`.
 pub(super) fn resolve_blocker(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     request: &LockTicketRecord,
     overlap: &Overlap,
     owners: &mut Lineage<'_>,
-) -> StepResult<Option<Blocker>> {
+) -> TransactionResult<Option<Blocker>> {
     let path = LockPath::parse(&overlap.path)?;
 
     if overlap.is_holder {
-        let Some(lock) = step.get::<LockRecord>(&overlap.key)? else {
+        let Some(lock) = txn.get::<LockRecord>(&overlap.key)? else {
             return Ok(None);
         };
         // An owner above is waiting for this one to finish. If its lock were in the way, both would wait forever.
@@ -80,10 +80,10 @@ pub(super) fn resolve_blocker(
         return Ok(Some(Blocker::Holder(path, lock)));
     }
 
-    let Some(waiter) = step.get::<LockTicketRecord>(&overlap.key)? else {
+    let Some(waiter) = txn.get::<LockTicketRecord>(&overlap.key)? else {
         return Ok(None);
     };
-    if request.owner.starts_with(&waiter.owner) || owners.blocks_waiter(step, &waiter)? {
+    if request.owner.starts_with(&waiter.owner) || owners.blocks_waiter(txn, &waiter)? {
         return Ok(None);
     }
     Ok(Some(Blocker::Waiter(path, waiter)))
@@ -109,11 +109,11 @@ impl<'a> Lineage<'a> {
         Self { owner, holders: None }
     }
 
-    fn load_holders(&mut self, step: &mut Step<'_>) -> StepResult<&[HoldingOwner<'a>]> {
+    fn load_holders(&mut self, txn: &mut Transaction<'_>) -> TransactionResult<&[HoldingOwner<'a>]> {
         if self.holders.is_none() {
             let mut holders = Vec::new();
             for owner in ancestors_and_self(self.owner) {
-                let held = step.scan(&Range::under(&["held", owner]), PAGE_SIZE)?;
+                let held = txn.scan(&Range::under(&["held", owner]), PAGE_SIZE)?;
                 // There may be a shared lock beyond a full page, so let `is_upgrade` search for it.
                 let may_have_shared = held.len() == PAGE_SIZE || held.iter().any(is_shared_lock);
                 if !held.is_empty() {
@@ -126,11 +126,11 @@ impl<'a> Lineage<'a> {
     }
 
     /// Returns whether a waiter is waiting for a lock that one of these owners holds.
-    fn blocks_waiter(&mut self, step: &mut Step<'_>, waiter: &LockTicketRecord) -> StepResult<bool> {
-        for HoldingOwner { owner, .. } in self.load_holders(step)?.to_vec() {
+    fn blocks_waiter(&mut self, txn: &mut Transaction<'_>, waiter: &LockTicketRecord) -> TransactionResult<bool> {
+        for HoldingOwner { owner, .. } in self.load_holders(txn)?.to_vec() {
             // A waiter below this owner isn't blocked by its locks, so it isn't waiting for them.
             if !waiter.owner.starts_with(owner)
-                && holds_overlapping(step, owner, &waiter.paths, holder_kinds(waiter.mode))?
+                && holds_overlapping(txn, owner, &waiter.paths, holder_kinds(waiter.mode))?
             {
                 return Ok(true);
             }
@@ -139,10 +139,14 @@ impl<'a> Lineage<'a> {
     }
 
     /// Returns whether a request would upgrade one of these owners' shared locks to an exclusive one.
-    pub(super) fn is_upgrade(&mut self, step: &mut Step<'_>, request: &LockTicketRecord) -> StepResult<bool> {
-        for HoldingOwner { owner, may_have_shared } in self.load_holders(step)?.to_vec() {
+    pub(super) fn is_upgrade(
+        &mut self,
+        txn: &mut Transaction<'_>,
+        request: &LockTicketRecord,
+    ) -> TransactionResult<bool> {
+        for HoldingOwner { owner, may_have_shared } in self.load_holders(txn)?.to_vec() {
             let could_upgrade = may_have_shared && request.mode == LockMode::Exclusive;
-            if could_upgrade && holds_overlapping(step, owner, &request.paths, &["hs"])? {
+            if could_upgrade && holds_overlapping(txn, owner, &request.paths, &["hs"])? {
                 return Ok(true);
             }
         }
@@ -152,21 +156,21 @@ impl<'a> Lineage<'a> {
     /// Finds the owner's own newest confirmed lock with exactly the same paths, mode and checkout.
     pub(super) fn find_same_lock(
         &mut self,
-        step: &mut Step<'_>,
+        txn: &mut Transaction<'_>,
         request: &LockTicketRecord,
-    ) -> StepResult<Option<LockRecord>> {
+    ) -> TransactionResult<Option<LockRecord>> {
         let Some(first) = request.paths.first() else {
             return Ok(None);
         };
         let owner = self.owner;
         // The owner itself comes last, if it holds anything.
-        if self.load_holders(step)?.last().is_none_or(|last| last.owner != owner) {
+        if self.load_holders(txn)?.last().is_none_or(|last| last.owner != owner) {
             return Ok(None);
         }
 
         let range = Range::under(&["held", owner, first.as_str(), request.mode.holder_kind()]);
-        for entry in step.scan(&range, limits::WORK_PER_STEP)?.iter().rev() {
-            let lock = step.get::<LockRecord>(entry.key())?;
+        for entry in txn.scan(&range, limits::WORK_PER_STEP)?.iter().rev() {
+            let lock = txn.get::<LockRecord>(entry.key())?;
             let is_same = |lock: &LockRecord| lock.paths == request.paths && lock.checkout == request.checkout;
             if let Some(lock) = lock.filter(|lock| lock.offer.is_none() && is_same(lock)) {
                 return Ok(Some(lock));
@@ -179,7 +183,11 @@ impl<'a> Lineage<'a> {
     /// all of the paths.
     ///
     /// That way, a resource that checks tokens sees a single holder and accepts each owner in turn.
-    pub(super) fn inherited_token(&mut self, step: &mut Step<'_>, paths: &[LockPath]) -> StepResult<Option<Token>> {
+    pub(super) fn inherited_token(
+        &mut self,
+        txn: &mut Transaction<'_>,
+        paths: &[LockPath],
+    ) -> TransactionResult<Option<Token>> {
         let covers = |lock: &LockRecord| {
             paths
                 .iter()
@@ -187,11 +195,11 @@ impl<'a> Lineage<'a> {
         };
 
         let mut token = None;
-        for HoldingOwner { owner, .. } in self.load_holders(step)?.to_vec() {
+        for HoldingOwner { owner, .. } in self.load_holders(txn)?.to_vec() {
             // A lock that covers every path also covers the first, so there's no need to search the others.
-            let mut scan = OverlapScan::new(step, &["held", owner], &paths[..1], &["h", "hs"], 0);
-            while let Some(overlap) = scan.next(step)? {
-                let lock = step.get::<LockRecord>(&overlap.key)?.filter(covers);
+            let mut scan = OverlapScan::new(txn, &["held", owner], &paths[..1], &["h", "hs"], 0);
+            while let Some(overlap) = scan.next(txn)? {
+                let lock = txn.get::<LockRecord>(&overlap.key)?.filter(covers);
                 token = token.max(lock.map(|lock| lock.token));
             }
         }
@@ -207,23 +215,27 @@ fn is_shared_lock(entry: &Entry) -> bool {
 /// Returns whether an owner holds a lock of these kinds that overlaps these paths. Locks held by the owners below it
 /// don't count.
 fn holds_overlapping(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     owner: &str,
     paths: &[LockPath],
     kinds: &'static [&'static str],
-) -> StepResult<bool> {
-    let mut scan = OverlapScan::new(step, &["held", owner], paths, kinds, 0);
-    Ok(scan.next(step)?.is_some())
+) -> TransactionResult<bool> {
+    let mut scan = OverlapScan::new(txn, &["held", owner], paths, kinds, 0);
+    Ok(scan.next(txn)?.is_some())
 }
 
 /// Returns whether locking any of these paths would mean waiting for another owner. If there are very many locks, it
 /// only checks some of them, which is good enough for a heuristic.
-pub(in crate::machine) fn is_held_by_others(step: &mut Step<'_>, owner: &str, paths: &[LockPath]) -> StepResult<bool> {
-    let mut scan = OverlapScan::new(step, &["path"], paths, holder_kinds(LockMode::Exclusive), 0)
+pub(in crate::machine) fn is_held_by_others(
+    txn: &mut Transaction<'_>,
+    owner: &str,
+    paths: &[LockPath],
+) -> TransactionResult<bool> {
+    let mut scan = OverlapScan::new(txn, &["path"], paths, holder_kinds(LockMode::Exclusive), 0)
         .with_limit(limits::LOCKS_COMPARED);
 
-    while let Some(overlap) = scan.next(step)? {
-        let lock = step.get::<LockRecord>(&overlap.key)?;
+    while let Some(overlap) = scan.next(txn)? {
+        let lock = txn.get::<LockRecord>(&overlap.key)?;
         if lock.is_some_and(|lock| !owner.starts_with(&lock.owner)) {
             return Ok(true);
         }

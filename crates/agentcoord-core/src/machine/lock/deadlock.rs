@@ -19,7 +19,7 @@ use crate::limits;
 use crate::lock::{LockMode, LockPath, WATCHER_KIND};
 use crate::machine::lock::blockers::{Blocker, Lineage, resolve_blocker};
 use crate::machine::lock::overlap::{OverlapScan, holder_kinds, waiter_kinds};
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::owner::{ancestors_and_self, strip_guards};
 use crate::record::LockTicketRecord;
 use crate::table::{Keyed, index};
@@ -89,12 +89,12 @@ enum EdgeKind {
 /// # Errors
 /// `too_complex` if there's more to examine than one step allows.
 pub(super) fn find_cycle(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     ticket: &Ticket,
     request: &LockTicketRecord,
-) -> StepResult<Option<Cycle>> {
+) -> TransactionResult<Option<Cycle>> {
     // A cycle has to lead back to the requester. Most requesters hold nothing that others want, so skip the search.
-    if !is_waited_for(step, ticket, request)? {
+    if !is_waited_for(txn, ticket, request)? {
         return Ok(None);
     }
 
@@ -122,9 +122,9 @@ pub(super) fn find_cycle(
         let first_new_node = search.nodes.len();
         let cycle = if let Some(node_index) = to_holders.pop_front() {
             to_waiters.push(node_index);
-            search.follow_edges(step, node_index, EdgeKind::ToHolders)?
+            search.follow_edges(txn, node_index, EdgeKind::ToHolders)?
         } else if let Some(node_index) = to_waiters.pop() {
-            search.follow_edges(step, node_index, EdgeKind::ToWaiters)?
+            search.follow_edges(txn, node_index, EdgeKind::ToWaiters)?
         } else {
             return Ok(None);
         };
@@ -138,12 +138,12 @@ pub(super) fn find_cycle(
 
 /// Returns whether anyone is waiting for something that the requester, or an owner above it, holds or is waiting for.
 /// Returns `true` if they hold too much to tell.
-fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecord) -> StepResult<bool> {
+fn is_waited_for(txn: &mut Transaction<'_>, ticket: &Ticket, request: &LockTicketRecord) -> TransactionResult<bool> {
     let mut paths = BTreeSet::new();
     // The owners above only finish after the requester, so anything that waits for them also waits for it. Their other
     // lanes don't count, or every task of a busy session would search the whole queue.
     for owner in ancestors_and_self(strip_guards(&request.owner)) {
-        let held = step.scan(&index::owner_and_guards("held", owner), MAX_LOCKS_CHECKED)?;
+        let held = txn.scan(&index::owner_and_guards("held", owner), MAX_LOCKS_CHECKED)?;
         if held.len() == MAX_LOCKS_CHECKED {
             return Ok(true);
         }
@@ -154,11 +154,11 @@ fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecor
         }
 
         // Scan two extra: one for the ticket itself, and one to detect that there are too many.
-        let mut waits = step.scan(&index::owner_and_guards("waits", owner), MAX_WAITS_CHECKED + 2)?;
+        let mut waits = txn.scan(&index::owner_and_guards("waits", owner), MAX_WAITS_CHECKED + 2)?;
         waits.retain(|entry| entry.key() != ticket.as_str());
         if waits.len() <= MAX_WAITS_CHECKED {
             for entry in &waits {
-                if let Some(waiter) = step.get::<LockTicketRecord>(entry.key())? {
+                if let Some(waiter) = txn.get::<LockTicketRecord>(entry.key())? {
                     paths.extend(waiter.paths);
                 }
             }
@@ -166,7 +166,7 @@ fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecor
     }
 
     for path in paths {
-        if has_waiter_in_other_lane(step, path, &request.owner)? {
+        if has_waiter_in_other_lane(txn, path, &request.owner)? {
             return Ok(true);
         }
     }
@@ -174,10 +174,10 @@ fn is_waited_for(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecor
 }
 
 /// Returns whether anyone outside an owner's lane, and the lanes above it, is waiting for an overlapping path.
-fn has_waiter_in_other_lane(step: &mut Step<'_>, path: LockPath, owner: &str) -> StepResult<bool> {
-    let mut scan = OverlapScan::new(step, &["path"], &[path], &[WATCHER_KIND, "w", "ws"], NEVER);
-    while let Some(overlap) = scan.next(step)? {
-        let waiter = step.get::<LockTicketRecord>(&overlap.key)?;
+fn has_waiter_in_other_lane(txn: &mut Transaction<'_>, path: LockPath, owner: &str) -> TransactionResult<bool> {
+    let mut scan = OverlapScan::new(txn, &["path"], &[path], &[WATCHER_KIND, "w", "ws"], NEVER);
+    while let Some(overlap) = scan.next(txn)? {
+        let waiter = txn.get::<LockTicketRecord>(&overlap.key)?;
         if waiter.is_some_and(|waiter| !owner.starts_with(strip_guards(&waiter.owner))) {
             return Ok(true);
         }
@@ -187,14 +187,19 @@ fn has_waiter_in_other_lane(step: &mut Step<'_>, path: LockPath, owner: &str) ->
 
 impl Search<'_> {
     /// Follows a lane's edges to holders or to older waiters. Returns the cycle if an edge closes one.
-    fn follow_edges(&mut self, step: &mut Step<'_>, node_index: usize, kind: EdgeKind) -> StepResult<Option<Cycle>> {
-        for waiter in self.list_waits(step, node_index)? {
+    fn follow_edges(
+        &mut self,
+        txn: &mut Transaction<'_>,
+        node_index: usize,
+        kind: EdgeKind,
+    ) -> TransactionResult<Option<Cycle>> {
+        for waiter in self.list_waits(txn, node_index)? {
             let mut owners = Lineage::new(&waiter.owner);
             let is_unexplored = |path: &&LockPath| !self.is_explored(&waiter, path, kind);
             let paths: Vec<&LockPath> = waiter.paths.iter().filter(is_unexplored).collect();
 
             for path in paths {
-                if let Some(closing_edge) = self.follow_path(step, node_index, &waiter, path, kind, &mut owners)? {
+                if let Some(closing_edge) = self.follow_path(txn, node_index, &waiter, path, kind, &mut owners)? {
                     return Ok(Some(self.build_cycle(closing_edge)));
                 }
             }
@@ -205,13 +210,13 @@ impl Search<'_> {
     /// Follows the edges from one of a waiter's paths. Returns the edge that closes a cycle, if there is one.
     fn follow_path(
         &mut self,
-        step: &mut Step<'_>,
+        txn: &mut Transaction<'_>,
         node_index: usize,
         waiter: &Keyed<LockTicketRecord>,
         path: &LockPath,
         kind: EdgeKind,
         owners: &mut Lineage<'_>,
-    ) -> StepResult<Option<Edge>> {
+    ) -> TransactionResult<Option<Edge>> {
         let edge = || Edge {
             from: node_index,
             path: path.clone(),
@@ -223,11 +228,11 @@ impl Search<'_> {
             EdgeKind::ToWaiters => waiter_kinds(waiter.mode),
         };
 
-        let mut scan = OverlapScan::new(step, &["path"], std::slice::from_ref(path), entry_kinds, waiter.seq);
+        let mut scan = OverlapScan::new(txn, &["path"], std::slice::from_ref(path), entry_kinds, waiter.seq);
         let mut skipped_any = false;
-        while let Some(overlap) = scan.next(step)? {
+        while let Some(overlap) = scan.next(txn)? {
             self.spend_budget()?;
-            let (owner, agent, name) = match resolve_blocker(step, waiter, &overlap, owners)? {
+            let (owner, agent, name) = match resolve_blocker(txn, waiter, &overlap, owners)? {
                 Some(Blocker::Holder(_, lock)) => (lock.owner, lock.agent, lock.name),
                 Some(Blocker::Waiter(_, other)) => (other.owner, other.agent, other.name),
                 // This entry doesn't block this waiter, but it may block another, so the path can't count as explored.
@@ -281,7 +286,11 @@ impl Search<'_> {
     }
 
     /// Lists what a lane and the owners below it are waiting for. An ended session isn't waiting for anything.
-    fn list_waits(&mut self, step: &mut Step<'_>, node_index: usize) -> StepResult<Vec<Keyed<LockTicketRecord>>> {
+    fn list_waits(
+        &mut self,
+        txn: &mut Transaction<'_>,
+        node_index: usize,
+    ) -> TransactionResult<Vec<Keyed<LockTicketRecord>>> {
         if node_index == REQUESTER {
             let key = self.ticket.as_str().to_owned();
             let record = self.request.clone();
@@ -289,23 +298,23 @@ impl Search<'_> {
         }
 
         let mut waits = Vec::new();
-        for entry in step.scan(
+        for entry in txn.scan(
             &index::owner_and_descendants("waits", &self.nodes[node_index].lane),
             self.edges_left,
         )? {
             self.spend_budget()?;
             let key = entry.key().to_owned();
-            let Some(record) = step.get::<LockTicketRecord>(&key)? else {
+            let Some(record) = txn.get::<LockTicketRecord>(&key)? else {
                 continue;
             };
-            if step.live_session(&record.session)?.is_some() {
+            if txn.live_session(&record.session)?.is_some() {
                 waits.push(Keyed { key, record });
             }
         }
         Ok(waits)
     }
 
-    fn spend_budget(&mut self) -> StepResult<()> {
+    fn spend_budget(&mut self) -> TransactionResult<()> {
         self.edges_left = self.edges_left.checked_sub(1).ok_or(Policy::TooComplex)?;
         Ok(())
     }

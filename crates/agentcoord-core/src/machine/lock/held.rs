@@ -6,20 +6,20 @@ use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{RequestNo, Ticket, Token};
 use crate::lock::{Acquire, Grant, LockPath, ReleaseLock, Released, RenewLock, RevokeLock, Revoked, WithdrawLock};
 use crate::machine::audit;
-use crate::machine::step::{SessionActor, Step, StepResult};
+use crate::machine::transaction::{SessionActor, Transaction, TransactionResult};
 use crate::op::{Actor, Answer, decode};
 use crate::principal::Principal;
 use crate::record::{LockRecord, LockTicketRecord};
 
 /// Refuses a call that's fenced by a lock that's no longer held.
-pub(in crate::machine) fn check_fence(step: &mut Step<'_>) -> StepResult<()> {
-    let Some(id) = step.call.fence else { return Ok(()) };
+pub(in crate::machine) fn check_fence(txn: &mut Transaction<'_>) -> TransactionResult<()> {
+    let Some(id) = txn.call.fence else { return Ok(()) };
 
     // A step only processes a few due items, so an expired lock may still be stored.
-    if let Some(lock) = step.get::<LockRecord>(&id.to_string())?
+    if let Some(lock) = txn.get::<LockRecord>(&id.to_string())?
         && lock.offer.is_none()
-        && lock.deadline.is_none_or(|at| at > step.now)
-        && step.live_session(&lock.session)?.is_some()
+        && lock.deadline.is_none_or(|at| at > txn.now)
+        && txn.live_session(&lock.session)?.is_some()
     {
         return Ok(());
     }
@@ -37,8 +37,8 @@ fn stale_lock(id: Token, owner: Option<String>) -> Refusal {
 }
 
 /// Finds a lock by its ID. If another session holds it, the request is refused as stale.
-fn require_own_lock(step: &mut Step<'_>, actor: &SessionActor, id: Token) -> StepResult<LockRecord> {
-    let lock = step
+fn require_own_lock(txn: &mut Transaction<'_>, actor: &SessionActor, id: Token) -> TransactionResult<LockRecord> {
+    let lock = txn
         .get::<LockRecord>(&id.to_string())?
         .ok_or_else(|| stale_lock(id, None))?;
 
@@ -49,8 +49,8 @@ fn require_own_lock(step: &mut Step<'_>, actor: &SessionActor, id: Token) -> Ste
 }
 
 /// Finds an automatic lock by its ID, whoever holds it. Only the holding session may act on an explicit lock.
-fn require_automatic_lock(step: &mut Step<'_>, id: Token) -> StepResult<LockRecord> {
-    let lock = step
+fn require_automatic_lock(txn: &mut Transaction<'_>, id: Token) -> TransactionResult<LockRecord> {
+    let lock = txn
         .get::<LockRecord>(&id.to_string())?
         .ok_or_else(|| stale_lock(id, None))?;
 
@@ -60,59 +60,59 @@ fn require_automatic_lock(step: &mut Step<'_>, id: Token) -> StepResult<LockReco
     Ok(lock)
 }
 
-pub(in crate::machine) fn renew(step: &mut Step<'_>, request: RenewLock) -> StepResult<Grant> {
-    let actor = step.require_actor()?;
-    let mut lock = require_own_lock(step, &actor, request.number)?;
-    lock.deadline = deadline_after(step, request.ttl);
-    step.put(&request.number.to_string(), &lock)?;
-    Ok(describe_grant(step, &lock, false))
+pub(in crate::machine) fn renew(txn: &mut Transaction<'_>, request: RenewLock) -> TransactionResult<Grant> {
+    let actor = txn.require_actor()?;
+    let mut lock = require_own_lock(txn, &actor, request.number)?;
+    lock.deadline = deadline_after(txn, request.ttl);
+    txn.put(&request.number.to_string(), &lock)?;
+    Ok(describe_grant(txn, &lock, false))
 }
 
-pub(in crate::machine) fn release(step: &mut Step<'_>, request: ReleaseLock) -> StepResult<Released> {
-    let lock = if step.call.actor == Actor::System {
-        require_automatic_lock(step, request.number)?
+pub(in crate::machine) fn release(txn: &mut Transaction<'_>, request: ReleaseLock) -> TransactionResult<Released> {
+    let lock = if txn.call.actor == Actor::System {
+        require_automatic_lock(txn, request.number)?
     } else {
-        let actor = step.require_actor()?;
-        require_own_lock(step, &actor, request.number)?
+        let actor = txn.require_actor()?;
+        require_own_lock(txn, &actor, request.number)?
     };
 
     let is_released = |path: &LockPath| request.paths.is_empty() || request.paths.contains(path);
-    let paths = remove_paths(step, lock, is_released)?;
+    let paths = remove_paths(txn, lock, is_released)?;
     Ok(Released { paths })
 }
 
-pub(in crate::machine) fn withdraw(step: &mut Step<'_>, request: WithdrawLock) -> StepResult<Released> {
-    let ticket = Ticket::of(&step.call.client, request.request);
+pub(in crate::machine) fn withdraw(txn: &mut Transaction<'_>, request: WithdrawLock) -> TransactionResult<Released> {
+    let ticket = Ticket::of(&txn.call.client, request.request);
 
     let mut paths = Vec::new();
     // Either request may have been granted a lock, or may still be in flight. One that's in flight is voided, so it
     // acquires nothing when it arrives.
     for number in request.confirm.into_iter().chain([request.request]) {
-        if let Some(id) = find_granted_lock(step, number)?
-            && let Some(lock) = step.get::<LockRecord>(&id.to_string())?
+        if let Some(id) = find_granted_lock(txn, number)?
+            && let Some(lock) = txn.get::<LockRecord>(&id.to_string())?
             && lock.ticket == ticket
         {
-            release_lock(step, &id.to_string())?;
+            release_lock(txn, &id.to_string())?;
             paths = lock.paths;
         }
     }
 
-    if let Some(waiter) = step.get::<LockTicketRecord>(ticket.as_str())? {
-        step.delete::<LockTicketRecord>(ticket.as_str())?;
+    if let Some(waiter) = txn.get::<LockTicketRecord>(ticket.as_str())? {
+        txn.delete::<LockTicketRecord>(ticket.as_str())?;
         match waiter.offered {
             Some(id) => {
-                release_lock(step, &id.to_string())?;
+                release_lock(txn, &id.to_string())?;
                 paths = waiter.paths;
             }
-            None => leave_queue(step, &waiter),
+            None => leave_queue(txn, &waiter),
         }
     }
     Ok(Released { paths })
 }
 
 /// Finds the lock that was granted in reply to an acquire or confirm request.
-fn find_granted_lock(step: &mut Step<'_>, request: RequestNo) -> StepResult<Option<Token>> {
-    let Some(answer) = step.find_reply_or_void(request)? else {
+fn find_granted_lock(txn: &mut Transaction<'_>, request: RequestNo) -> TransactionResult<Option<Token>> {
+    let Some(answer) = txn.find_reply_or_void(request)? else {
         return Ok(None);
     };
 
@@ -127,8 +127,8 @@ fn find_granted_lock(step: &mut Step<'_>, request: RequestNo) -> StepResult<Opti
     }
 }
 
-pub(in crate::machine) fn revoke(step: &mut Step<'_>, request: RevokeLock) -> StepResult<Revoked> {
-    let Actor::Human(person) = &step.call.actor else {
+pub(in crate::machine) fn revoke(txn: &mut Transaction<'_>, request: RevokeLock) -> TransactionResult<Revoked> {
+    let Actor::Human(person) = &txn.call.actor else {
         return Err(Policy::RevokeHumansOnly.into());
     };
 
@@ -138,7 +138,7 @@ pub(in crate::machine) fn revoke(step: &mut Step<'_>, request: RevokeLock) -> St
         request.path,
         request.reason
     );
-    let grants = revoke_path(step, &request.path, step.state.token, &notice)?;
+    let grants = revoke_path(txn, &request.path, txn.state.token, &notice)?;
     if grants.is_empty() {
         return Err(Refusal::NotFound {
             noun: Noun::Lock,
@@ -147,23 +147,23 @@ pub(in crate::machine) fn revoke(step: &mut Step<'_>, request: RevokeLock) -> St
         .into());
     }
 
-    audit::append_entry(step, request.audit)?;
+    audit::append_entry(txn, request.audit)?;
     Ok(Revoked { grants })
 }
 
 /// Expires a lock that's past its deadline, or an offer that wasn't confirmed in time.
-pub(in crate::machine) fn handle_due(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    let Some(mut lock) = step.get::<LockRecord>(key)? else {
+pub(in crate::machine) fn handle_due(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    let Some(mut lock) = txn.get::<LockRecord>(key)? else {
         return Ok(());
     };
 
     // After a backend switch, the waiter may still be reconnecting.
-    if let Some(until) = step.extend_offer(lock.offer) {
+    if let Some(until) = txn.extend_offer(lock.offer) {
         lock.offer = Some(until);
-        return step.put(key, &lock);
+        return txn.put(key, &lock);
     }
 
-    release_lock(step, key)?;
+    release_lock(txn, key)?;
     if lock.offer.is_none() {
         let more = if lock.paths.len() > 1 {
             format!(" and {} more", lock.paths.len() - 1)
@@ -171,12 +171,12 @@ pub(in crate::machine) fn handle_due(step: &mut Step<'_>, key: &str) -> StepResu
             String::new()
         };
         let first = lock.paths.first().map(LockPath::as_str).unwrap_or_default();
-        notify_session(step, &lock.session, format!("the lock on {first}{more} has expired"))?;
-    } else if let Some(mut waiter) = step.get::<LockTicketRecord>(lock.ticket.as_str())? {
+        notify_session(txn, &lock.session, format!("the lock on {first}{more} has expired"))?;
+    } else if let Some(mut waiter) = txn.get::<LockTicketRecord>(lock.ticket.as_str())? {
         // The waiter didn't confirm in time, so it goes to the back of the queue.
         waiter.offered = None;
-        waiter.seq = step.next_seq();
-        step.put(lock.ticket.as_str(), &waiter)?;
+        waiter.seq = txn.next_seq();
+        txn.put(lock.ticket.as_str(), &waiter)?;
     }
     Ok(())
 }

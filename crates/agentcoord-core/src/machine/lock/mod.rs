@@ -28,7 +28,7 @@ use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, Ticket};
 use crate::limits;
 use crate::lock::{Acquire, AcquireLock, ConfirmLock, Conflict, Look, WaitLock};
-use crate::machine::step::{Step, StepError, StepResult};
+use crate::machine::transaction::{Transaction, TransactionError, TransactionResult};
 use crate::owner::{Lane, ancestors_and_self};
 use crate::record::{LockRecord, LockTicketRecord, SessionRecord, TaskRecord};
 use crate::time::NEVER;
@@ -38,37 +38,37 @@ const FRONT_OF_QUEUE: u64 = 0;
 /// How many requests one step moves there. Any cycles that remain are found when their waiters ask again.
 const MAX_MOVES: usize = 8;
 
-pub(super) fn acquire(step: &mut Step<'_>, request: AcquireLock) -> StepResult<Acquire> {
-    acquire_or_enqueue(step, request, None)
+pub(super) fn acquire(txn: &mut Transaction<'_>, request: AcquireLock) -> TransactionResult<Acquire> {
+    acquire_or_enqueue(txn, request, None)
 }
 
-pub(super) fn wait(step: &mut Step<'_>, request: WaitLock) -> StepResult<Acquire> {
-    acquire_or_enqueue(step, request.into(), Some(Look::Waiting))
+pub(super) fn wait(txn: &mut Transaction<'_>, request: WaitLock) -> TransactionResult<Acquire> {
+    acquire_or_enqueue(txn, request.into(), Some(Look::Waiting))
 }
 
 /// Grants or queues a new request, or returns its blockers if it doesn't want to wait.
-fn acquire_or_enqueue(step: &mut Step<'_>, body: AcquireLock, look: Option<Look>) -> StepResult<Acquire> {
-    let actor = step.require_actor()?;
+fn acquire_or_enqueue(txn: &mut Transaction<'_>, body: AcquireLock, look: Option<Look>) -> TransactionResult<Acquire> {
+    let actor = txn.require_actor()?;
     let mut request = LockTicketRecord {
         // Behind all waiters, until the request gets its own place in the queue.
         seq: NEVER,
-        owner: resolve_owner(step, &actor.id, &actor.session, &body.lane)?,
+        owner: resolve_owner(txn, &actor.id, &actor.session, &body.lane)?,
         session: actor.id,
         agent: actor.session.agent,
         name: actor.session.name,
         mode: body.mode,
         paths: body.paths,
-        since: step.wall,
+        since: txn.wall,
         intent: body.intent,
         ttl: body.ttl,
-        deadline: deadline_after(step, body.wait),
+        deadline: deadline_after(txn, body.wait),
         offered: None,
         look,
         checkout: body.checkout,
     };
 
-    let ticket = Ticket::of(&step.call.client, step.call.request);
-    let blockers = match try_acquire(step, &ticket, &request)? {
+    let ticket = Ticket::of(&txn.call.client, txn.call.request);
+    let blockers = match try_acquire(txn, &ticket, &request)? {
         Attempt::Succeeded(reply) => return Ok(reply),
         // No blocker was found, but the search was incomplete.
         Attempt::Blocked(blockers) if blockers.is_empty() => return Err(Policy::TooComplex.into()),
@@ -76,21 +76,21 @@ fn acquire_or_enqueue(step: &mut Step<'_>, body: AcquireLock, look: Option<Look>
     };
 
     if body.wait == Some(0) {
-        return refuse_or_pass(step, &ticket, request, blockers);
+        return refuse_or_pass(txn, &ticket, request, blockers);
     }
 
-    request.seq = step.next_seq();
+    request.seq = txn.next_seq();
     // Check before storing the request. This reply isn't a refusal, so the step will commit its changes.
-    let cycle = find_cycle(step, &ticket, &request)?;
+    let cycle = find_cycle(txn, &ticket, &request)?;
     if let Some(Cycle::Deadlock(cycle)) = cycle {
         return Ok(Acquire::Deadlock { cycle });
     }
 
-    step.put(ticket.as_str(), &request)?;
+    txn.put(ticket.as_str(), &request)?;
     match cycle {
         // This cycle is only due to the order of the queue, which the recheck fixes by moving a waiter to the front.
-        Some(_) => recheck_waiter(step, ticket, request, MAX_MOVES),
-        None => queued_reply(step, ticket, &request, &blockers),
+        Some(_) => recheck_waiter(txn, ticket, request, MAX_MOVES),
+        None => queued_reply(txn, ticket, &request, &blockers),
     }
 }
 
@@ -99,48 +99,48 @@ fn acquire_or_enqueue(step: &mut Step<'_>, body: AcquireLock, look: Option<Look>
 /// If only waiters block it, and they're themselves waiting for the requester, it goes ahead of them and is granted.
 /// They couldn't get their locks before the requester is done anyway.
 fn refuse_or_pass(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     ticket: &Ticket,
     mut request: LockTicketRecord,
     blockers: Vec<Blocker>,
-) -> StepResult<Acquire> {
+) -> TransactionResult<Acquire> {
     let has_no_holders = blockers.iter().all(|blocker| matches!(blocker, Blocker::Waiter(..)));
-    if has_no_holders && find_cycle_within_limit(step, ticket, &request)?.is_some() {
+    if has_no_holders && find_cycle_within_limit(txn, ticket, &request)?.is_some() {
         request.seq = FRONT_OF_QUEUE;
-        if let Attempt::Succeeded(reply) = try_acquire(step, ticket, &request)? {
+        if let Attempt::Succeeded(reply) = try_acquire(txn, ticket, &request)? {
             return Ok(reply);
         }
     }
 
     let conflicts = blockers
         .into_iter()
-        .map(|blocker| describe_conflict(step, blocker))
+        .map(|blocker| describe_conflict(txn, blocker))
         .collect();
     Ok(Acquire::Contended { conflicts })
 }
 
 /// Searches for a cycle, and finds none if the search is too complex.
 fn find_cycle_within_limit(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     ticket: &Ticket,
     request: &LockTicketRecord,
-) -> StepResult<Option<Cycle>> {
-    match find_cycle(step, ticket, request) {
-        Err(StepError::Refused(_)) => Ok(None),
+) -> TransactionResult<Option<Cycle>> {
+    match find_cycle(txn, ticket, request) {
+        Err(TransactionError::Refused(_)) => Ok(None),
         found => found,
     }
 }
 
 /// Builds the owner path for a session's lane. A claim's lane is refused once the claim has ended.
 pub(super) fn resolve_owner(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     session: &Id,
     record: &SessionRecord,
     lane: &Lane,
-) -> StepResult<String> {
+) -> TransactionResult<String> {
     // Ending the claim released its locks. One acquired afterwards would last until the session ends.
     if let Some((key, token)) = lane.parse_claim() {
-        let task = step
+        let task = txn
             .get::<TaskRecord>(key)?
             .filter(|task| task.session.as_ref() == Some(session));
         let current = task.and_then(|task| task.token);
@@ -169,19 +169,19 @@ enum Attempt {
 }
 
 /// Grants a request if nothing blocks it.
-fn try_acquire(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecord) -> StepResult<Attempt> {
+fn try_acquire(txn: &mut Transaction<'_>, ticket: &Ticket, request: &LockTicketRecord) -> TransactionResult<Attempt> {
     let mut owners = Lineage::new(&request.owner);
     // The lock that the owner already has on exactly these paths, if any.
     let mut held = None;
     if request.acquires() {
-        held = owners.find_same_lock(step, request)?;
-        if held.is_none() && owners.is_upgrade(step, request)? {
+        held = owners.find_same_lock(txn, request)?;
+        if held.is_none() && owners.is_upgrade(txn, request)? {
             return Err(Policy::LockUpgrade.into());
         }
     }
 
     // Check even if the owner already has this lock, because an owner below it may now hold one of the paths.
-    let found = find_blockers(step, request, conflicting_kinds(request.mode), MAX_CONFLICTS)?;
+    let found = find_blockers(txn, request, conflicting_kinds(request.mode), MAX_CONFLICTS)?;
     if !found.is_clear {
         return Ok(Attempt::Blocked(found.first));
     }
@@ -190,28 +190,28 @@ fn try_acquire(step: &mut Step<'_>, ticket: &Ticket, request: &LockTicketRecord)
     }
 
     let Some(mut lock) = held else {
-        let lock = grant_lock(step, ticket, request, &mut owners, None)?;
-        return Ok(Attempt::Succeeded(Acquire::Granted(describe_grant(step, &lock, false))));
+        let lock = grant_lock(txn, ticket, request, &mut owners, None)?;
+        return Ok(Attempt::Succeeded(Acquire::Granted(describe_grant(txn, &lock, false))));
     };
     if request.ttl.is_some() {
-        lock.deadline = deadline_after(step, request.ttl);
-        step.put(&lock.number.to_string(), &lock)?;
+        lock.deadline = deadline_after(txn, request.ttl);
+        txn.put(&lock.number.to_string(), &lock)?;
     }
-    Ok(Attempt::Succeeded(Acquire::Granted(describe_grant(step, &lock, true))))
+    Ok(Attempt::Succeeded(Acquire::Granted(describe_grant(txn, &lock, true))))
 }
 
 /// Builds the reply to a queued request, with the earliest deadline among the request and its blockers.
 fn queued_reply(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     ticket: Ticket,
     request: &LockTicketRecord,
     blockers: &[Blocker],
-) -> StepResult<Acquire> {
+) -> TransactionResult<Acquire> {
     // Backends have no timers. When one of these deadlines passes, the waiter itself triggers a step to process it.
     let mut tick_at = request.deadline;
     for blocker in blockers {
         let Blocker::Holder(_, lock) = blocker else { continue };
-        let session = step.get::<SessionRecord>(lock.session.as_str())?;
+        let session = txn.get::<SessionRecord>(lock.session.as_str())?;
         let deadlines = [
             tick_at,
             lock.offer.or(lock.deadline),
@@ -222,11 +222,11 @@ fn queued_reply(
 
     Ok(Acquire::Queued {
         ticket,
-        tick_in: tick_at.map(|at| at.saturating_sub(step.now)),
+        tick_in: tick_at.map(|at| at.saturating_sub(txn.now)),
     })
 }
 
-fn describe_conflict(step: &Step<'_>, blocker: Blocker) -> Conflict {
+fn describe_conflict(txn: &Transaction<'_>, blocker: Blocker) -> Conflict {
     match blocker {
         Blocker::Holder(path, lock) => Conflict {
             path,
@@ -235,7 +235,7 @@ fn describe_conflict(step: &Step<'_>, blocker: Blocker) -> Conflict {
             waiting: false,
             intent: lock.intent,
             since: lock.since,
-            deadline_at: lock.deadline.map(|at| step.state.clock.wall_at(at)),
+            deadline_at: lock.deadline.map(|at| txn.state.clock.wall_at(at)),
         },
         Blocker::Waiter(path, waiter) => Conflict {
             path,
@@ -250,72 +250,72 @@ fn describe_conflict(step: &Step<'_>, blocker: Blocker) -> Conflict {
 }
 
 /// Confirms the lock that a waiter was offered, or checks the waiter again.
-pub(super) fn confirm(step: &mut Step<'_>, request: ConfirmLock) -> StepResult<Acquire> {
-    let actor = step.require_actor()?;
+pub(super) fn confirm(txn: &mut Transaction<'_>, request: ConfirmLock) -> TransactionResult<Acquire> {
+    let actor = txn.require_actor()?;
     let ticket = request.ticket;
-    let waiter = step.get::<LockTicketRecord>(ticket.as_str())?;
+    let waiter = txn.get::<LockTicketRecord>(ticket.as_str())?;
     let Some(waiter) = waiter.filter(|waiter| waiter.session == actor.id) else {
         return Ok(Acquire::Lapsed { ticket });
     };
 
     if waiter.look == Some(Look::Free) {
-        step.delete::<LockTicketRecord>(ticket.as_str())?;
+        txn.delete::<LockTicketRecord>(ticket.as_str())?;
         return Ok(Acquire::Free);
     }
 
     // Without an offer, check the waiter again, because a wake-up may have been lost or a cycle may have formed.
     let Some(id) = waiter.offered else {
-        return recheck_waiter(step, ticket, waiter, MAX_MOVES);
+        return recheck_waiter(txn, ticket, waiter, MAX_MOVES);
     };
 
-    step.delete::<LockTicketRecord>(ticket.as_str())?;
-    let Some(mut lock) = step.get::<LockRecord>(&id.to_string())? else {
+    txn.delete::<LockTicketRecord>(ticket.as_str())?;
+    let Some(mut lock) = txn.get::<LockRecord>(&id.to_string())? else {
         return Ok(Acquire::Lapsed { ticket });
     };
 
     lock.offer = None;
-    lock.deadline = deadline_after(step, waiter.ttl);
-    lock.since = step.wall;
-    step.put(&id.to_string(), &lock)?;
-    Ok(Acquire::Granted(describe_grant(step, &lock, false)))
+    lock.deadline = deadline_after(txn, waiter.ttl);
+    lock.since = txn.wall;
+    txn.put(&id.to_string(), &lock)?;
+    Ok(Acquire::Granted(describe_grant(txn, &lock, false)))
 }
 
 /// Rechecks a waiter that has no offer. Its blockers may be gone, or may now be waiting for it.
 fn recheck_waiter(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     ticket: Ticket,
     waiter: LockTicketRecord,
     moves_left: usize,
-) -> StepResult<Acquire> {
-    let blockers = match try_acquire(step, &ticket, &waiter)? {
+) -> TransactionResult<Acquire> {
+    let blockers = match try_acquire(txn, &ticket, &waiter)? {
         Attempt::Succeeded(reply) => {
-            step.delete::<LockTicketRecord>(ticket.as_str())?;
+            txn.delete::<LockTicketRecord>(ticket.as_str())?;
             return Ok(reply);
         }
         Attempt::Blocked(blockers) => blockers,
     };
 
     // A request that has become too complex to search keeps waiting, since it was already accepted.
-    match find_cycle_within_limit(step, &ticket, &waiter)? {
+    match find_cycle_within_limit(txn, &ticket, &waiter)? {
         Some(Cycle::Deadlock(cycle)) => {
-            remove_waiter(step, ticket.as_str())?;
+            remove_waiter(txn, ticket.as_str())?;
             Ok(Acquire::Deadlock { cycle })
         }
         Some(Cycle::QueueOrder(key)) if moves_left > 0 => {
-            move_to_front(step, &key)?;
-            let waiter = step.get(ticket.as_str())?.unwrap_or(waiter);
-            recheck_waiter(step, ticket, waiter, moves_left - 1)
+            move_to_front(txn, &key)?;
+            let waiter = txn.get(ticket.as_str())?.unwrap_or(waiter);
+            recheck_waiter(txn, ticket, waiter, moves_left - 1)
         }
-        _ => queued_reply(step, ticket, &waiter, &blockers),
+        _ => queued_reply(txn, ticket, &waiter, &blockers),
     }
 }
 
 /// Moves a waiter ahead of all others. If no holder blocks it, it's offered its lock by the end of the step.
-fn move_to_front(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    let Some(mut waiter) = step.get::<LockTicketRecord>(key)? else {
+fn move_to_front(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    let Some(mut waiter) = txn.get::<LockTicketRecord>(key)? else {
         return Ok(());
     };
     waiter.seq = FRONT_OF_QUEUE;
-    free_paths(step, &waiter.paths);
-    step.put(key, &waiter)
+    free_paths(txn, &waiter.paths);
+    txn.put(key, &waiter)
 }

@@ -11,7 +11,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use crate::limits;
 use crate::lock::{LockMode, LockPath};
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::table::{Entry, Range, index, pad};
 
 /// The number of entries read at a time.
@@ -122,13 +122,13 @@ impl OverlapScan {
     /// Starts a scan of the index that `prefix` selects: `["path"]` for all holders and waiters, or `["held", owner]`
     /// for one owner's locks. It only returns waiters that are ahead of `seq` in the queue. Holders ignore `seq`.
     pub(super) fn new(
-        step: &Step<'_>,
+        txn: &Transaction<'_>,
         prefix: &[&str],
         paths: &[LockPath],
         kinds: &'static [&'static str],
         seq: u64,
     ) -> Self {
-        let has_subtrees = step.state.counts.subtrees > 0;
+        let has_subtrees = txn.state.counts.subtrees > 0;
         let regions = paths.iter().flat_map(|path| Region::overlapping(path, has_subtrees));
 
         // A request's paths may share subtrees, which only need to be searched once.
@@ -154,8 +154,8 @@ impl OverlapScan {
     }
 
     /// Returns the next entry of a relevant kind.
-    pub(super) fn next(&mut self, step: &mut Step<'_>) -> StepResult<Option<Overlap>> {
-        while let Some(entry) = self.next_entry(step)? {
+    pub(super) fn next(&mut self, txn: &mut Transaction<'_>) -> TransactionResult<Option<Overlap>> {
+        while let Some(entry) = self.next_entry(txn)? {
             let parts = entry.parts();
             let path = parts[self.prefix_len];
             let kind = parts[self.prefix_len + 1];
@@ -179,7 +179,7 @@ impl OverlapScan {
     }
 
     /// Returns the next entry of any kind, reading more pages as needed.
-    fn next_entry(&mut self, step: &mut Step<'_>) -> StepResult<Option<Entry>> {
+    fn next_entry(&mut self, txn: &mut Transaction<'_>) -> TransactionResult<Option<Entry>> {
         while self.page.is_empty() {
             let Some(range) = self.ranges.front_mut() else {
                 return Ok(None);
@@ -189,7 +189,7 @@ impl OverlapScan {
                 return Ok(None);
             }
 
-            let page = step.scan(range, PAGE_SIZE)?;
+            let page = txn.scan(range, PAGE_SIZE)?;
             // An empty range costs a scan, so it counts as an entry.
             self.entries_left = self.entries_left.saturating_sub(page.len().max(1));
             match page.last() {

@@ -4,7 +4,7 @@ use crate::agent::SessionKind;
 use crate::ids::{Id, Token};
 use crate::limits;
 use crate::lock::{LockMode, LockPath, RevokedGrant};
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::FreedPath;
 use crate::owner::Lane;
 use crate::record::{HandoverRecord, LockRecord, LockTicketRecord, SessionRecord};
@@ -14,151 +14,155 @@ use crate::table::{Range, index};
 const MAX_NOTICES: usize = 8;
 
 /// Records the paths that a holder or waiter has given up.
-pub(super) fn free_paths(step: &mut Step<'_>, paths: &[LockPath]) {
-    step.work.freed_paths.extend(paths.iter().map(|path| FreedPath {
+pub(super) fn free_paths(txn: &mut Transaction<'_>, paths: &[LockPath]) {
+    txn.work.freed_paths.extend(paths.iter().map(|path| FreedPath {
         path: path.clone(),
         from: Vec::new(),
     }));
 }
 
 /// Cancels a wait that has reached its deadline.
-pub(in crate::machine) fn time_out_waiter(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    step.wake(key);
-    remove_waiter(step, key)
+pub(in crate::machine) fn time_out_waiter(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    txn.wake(key);
+    remove_waiter(txn, key)
 }
 
 /// Releases a lock. The step hands its paths over before it commits.
-pub(in crate::machine) fn release_lock(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    let Some(lock) = step.get::<LockRecord>(key)? else {
+pub(in crate::machine) fn release_lock(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    let Some(lock) = txn.get::<LockRecord>(key)? else {
         return Ok(());
     };
-    step.delete::<LockRecord>(key)?;
-    free_paths(step, &lock.paths);
+    txn.delete::<LockRecord>(key)?;
+    free_paths(txn, &lock.paths);
     Ok(())
 }
 
 /// Removes a waiter. The waiters behind it are let through by the end of the step.
-pub(in crate::machine) fn remove_waiter(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    let Some(waiter) = step.get::<LockTicketRecord>(key)? else {
+pub(in crate::machine) fn remove_waiter(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    let Some(waiter) = txn.get::<LockTicketRecord>(key)? else {
         return Ok(());
     };
-    step.delete::<LockTicketRecord>(key)?;
-    leave_queue(step, &waiter);
+    txn.delete::<LockTicketRecord>(key)?;
+    leave_queue(txn, &waiter);
     Ok(())
 }
 
 /// Releases a claim's locks and cancels its waits. The sessions below it keep their locks.
 pub(in crate::machine) fn release_claim_locks(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     session: &Id,
     task: &str,
     token: Token,
-) -> StepResult<()> {
+) -> TransactionResult<()> {
     // This runs whenever a claim ends, so skip the search if no files are locked.
-    if step.state.counts.locks + step.state.counts.lock_waiters == 0 {
+    if txn.state.counts.locks + txn.state.counts.lock_waiters == 0 {
         return Ok(());
     }
 
-    let Some(record) = step.get::<SessionRecord>(session.as_str())? else {
+    let Some(record) = txn.get::<SessionRecord>(session.as_str())? else {
         return Ok(());
     };
     let owner = record.owner(session.as_str()) + Lane::of_claim(task, token).as_str();
-    release_owner_locks(step, owner)
+    release_owner_locks(txn, owner)
 }
 
 /// Releases up to a step's worth of an owner's locks and waits, leaving the rest to later steps.
-pub(super) fn release_owner_locks(step: &mut Step<'_>, owner: String) -> StepResult<()> {
-    let waits = step.scan(&index::owner_and_lanes("waits", &owner), limits::WORK_PER_STEP)?;
+pub(super) fn release_owner_locks(txn: &mut Transaction<'_>, owner: String) -> TransactionResult<()> {
+    let waits = txn.scan(&index::owner_and_lanes("waits", &owner), limits::WORK_PER_STEP)?;
     for entry in &waits {
-        time_out_waiter(step, entry.key())?;
+        time_out_waiter(txn, entry.key())?;
     }
 
-    let held = step.scan(&index::owner_and_lanes("held", &owner), limits::WORK_PER_STEP)?;
+    let held = txn.scan(&index::owner_and_lanes("held", &owner), limits::WORK_PER_STEP)?;
     for entry in &held {
-        release_lock(step, entry.key())?;
+        release_lock(txn, entry.key())?;
     }
 
     if waits.len().max(held.len()) == limits::WORK_PER_STEP {
-        let key = step.next_seq().to_string();
+        let key = txn.next_seq().to_string();
         let record = HandoverRecord {
             owner: Some(owner),
             ..HandoverRecord::default()
         };
-        step.put(&key, &record)?;
+        txn.put(&key, &record)?;
     }
     Ok(())
 }
 
 /// Removes some paths from a lock and returns them. Removing the last path releases the lock.
 pub(super) fn remove_paths(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     mut lock: LockRecord,
     is_removed: impl Fn(&LockPath) -> bool,
-) -> StepResult<Vec<LockPath>> {
+) -> TransactionResult<Vec<LockPath>> {
     let key = lock.number.to_string();
     let (removed, kept): (Vec<_>, Vec<_>) = lock.paths.into_iter().partition(is_removed);
 
     if kept.is_empty() {
-        step.delete::<LockRecord>(&key)?;
+        txn.delete::<LockRecord>(&key)?;
     } else {
         lock.paths = kept;
-        step.put(&key, &lock)?;
+        txn.put(&key, &lock)?;
     }
 
-    free_paths(step, &removed);
+    free_paths(txn, &removed);
     Ok(removed)
 }
 
 /// Removes a path from up to a step's worth of the locks on it, numbered up to `last`, leaving the rest to later steps.
 /// An offer is withdrawn entirely, because its waiter can't handle a partial grant.
 pub(super) fn revoke_path(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     path: &LockPath,
     last: Token,
     notice: &str,
-) -> StepResult<Vec<RevokedGrant>> {
+) -> TransactionResult<Vec<RevokedGrant>> {
     let mut revoked = Vec::new();
     for mode in [LockMode::Exclusive, LockMode::Shared] {
         let limit = limits::WORK_PER_STEP - revoked.len();
-        for entry in step.scan(&Range::under(&["path", path.as_str(), mode.holder_kind()]), limit)? {
-            let Some(lock) = step.get::<LockRecord>(entry.key())?.filter(|lock| lock.number <= last) else {
+        for entry in txn.scan(&Range::under(&["path", path.as_str(), mode.holder_kind()]), limit)? {
+            let Some(lock) = txn.get::<LockRecord>(entry.key())?.filter(|lock| lock.number <= last) else {
                 continue;
             };
 
             let is_offer = lock.offer.is_some();
             if is_offer {
-                step.delete::<LockTicketRecord>(lock.ticket.as_str())?;
+                txn.delete::<LockTicketRecord>(lock.ticket.as_str())?;
             } else {
-                notify_session(step, &lock.session, notice.to_owned())?;
+                notify_session(txn, &lock.session, notice.to_owned())?;
             }
             // The holder is notified through its lock's ticket.
-            step.wake(lock.ticket.as_str());
+            txn.wake(lock.ticket.as_str());
 
             revoked.push(RevokedGrant {
                 token: lock.token,
                 agent: lock.agent.clone(),
                 name: lock.name.clone(),
-                paths: remove_paths(step, lock, |held| is_offer || held == path)?,
+                paths: remove_paths(txn, lock, |held| is_offer || held == path)?,
             });
         }
     }
 
     if revoked.len() == limits::WORK_PER_STEP {
-        let key = step.next_seq().to_string();
+        let key = txn.next_seq().to_string();
         let record = HandoverRecord {
             paths: vec![path.clone()],
             news: Some(notice.to_owned()),
             last: Some(last),
             ..HandoverRecord::default()
         };
-        step.put(&key, &record)?;
+        txn.put(&key, &record)?;
     }
     Ok(revoked)
 }
 
 /// Saves a notice for a shell agent's next call. A process gets wake-ups instead.
-pub(in crate::machine) fn notify_session(step: &mut Step<'_>, session: &Id, notice: String) -> StepResult<()> {
-    let Some(mut record) = step.get::<SessionRecord>(session.as_str())? else {
+pub(in crate::machine) fn notify_session(
+    txn: &mut Transaction<'_>,
+    session: &Id,
+    notice: String,
+) -> TransactionResult<()> {
+    let Some(mut record) = txn.get::<SessionRecord>(session.as_str())? else {
         return Ok(());
     };
     if record.kind == SessionKind::Process || record.ended_at.is_some() {
@@ -168,14 +172,14 @@ pub(in crate::machine) fn notify_session(step: &mut Step<'_>, session: &Id, noti
     let mut notices = record.news.take().unwrap_or_default();
     notices.push(notice);
     record.news = Some(notices.split_off(notices.len().saturating_sub(MAX_NOTICES)));
-    step.put(session.as_str(), &record)
+    txn.put(session.as_str(), &record)
 }
 
 /// Frees a removed waiter's paths for the waiters behind it.
-pub(super) fn leave_queue(step: &mut Step<'_>, waiter: &LockTicketRecord) {
+pub(super) fn leave_queue(txn: &mut Transaction<'_>, waiter: &LockTicketRecord) {
     // A waiter with an offer has already left the queue, and releasing the offered lock frees the paths. A wait that
     // doesn't take a lock never held up any request.
     if waiter.offered.is_none() && waiter.look.is_none() {
-        free_paths(step, &waiter.paths);
+        free_paths(txn, &waiter.paths);
     }
 }

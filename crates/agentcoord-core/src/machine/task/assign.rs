@@ -5,22 +5,22 @@ use super::dispatch::{begin_claim, make_ready, notify_claim};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::Ticket;
 use crate::machine::lock::notify_session;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::op::Actor;
 use crate::principal::Principal;
 use crate::record::TaskRecord;
 use crate::task::{AssignTask, TaskChanged, TaskStatus};
 
-pub(in crate::machine) fn assign(step: &mut Step<'_>, request: AssignTask) -> StepResult<TaskChanged> {
-    let Actor::Human(person) = &step.call.actor else {
+pub(in crate::machine) fn assign(txn: &mut Transaction<'_>, request: AssignTask) -> TransactionResult<TaskChanged> {
+    let Actor::Human(person) = &txn.call.actor else {
         return Err(Policy::HumansOnly.into());
     };
     let person = Principal::Person(person).to_string();
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
+    let (key, mut task) = txn.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
     require_assignable(&key, task.status, &request)?;
 
     let recipient = match &request.to {
-        Some(id) => Some((id, step.require_session(id)?)),
+        Some(id) => Some((id, txn.require_session(id)?)),
         None => None,
     };
     // A session that has only been offered the task doesn't hold it yet, so it can still be given the task.
@@ -35,26 +35,26 @@ pub(in crate::machine) fn assign(step: &mut Step<'_>, request: AssignTask) -> St
         .into());
     }
 
-    take_from_holder(step, &key, &mut task, &person)?;
+    take_from_holder(txn, &key, &mut task, &person)?;
 
     let Some((id, session)) = recipient else {
-        let status = make_ready(step, &key, task)?;
+        let status = make_ready(txn, &key, task)?;
         return Ok(changed_reply(key, status));
     };
 
-    let ticket = Ticket::of(&step.call.client, step.call.request);
-    begin_claim(step, &mut task, id, &session.agent, &session.name, ticket)?;
+    let ticket = Ticket::of(&txn.call.client, txn.call.request);
+    begin_claim(txn, &mut task, id, &session.agent, &session.name, ticket)?;
     // The request's lease is only a fallback for tasks that don't have their own.
-    task.deadline = task.lease.or(request.fallback).map(|lease| step.now + lease);
-    step.put(&key, &task)?;
+    task.deadline = task.lease.or(request.fallback).map(|lease| txn.now + lease);
+    txn.put(&key, &task)?;
 
     let notice = format!("{person} has given you the task {key}: {}", task.title);
-    notify_session(step, id, notice)?;
+    notify_session(txn, id, notice)?;
     Ok(changed_reply(key, TaskStatus::Claimed))
 }
 
 /// Refuses the request unless the task's status allows it.
-fn require_assignable(key: &str, status: TaskStatus, request: &AssignTask) -> StepResult<()> {
+fn require_assignable(key: &str, status: TaskStatus, request: &AssignTask) -> TransactionResult<()> {
     match (status, &request.to) {
         (TaskStatus::Claimed | TaskStatus::InProgress, _) => Ok(()),
         // A pending task can be given to an agent, but it can't be put back in the queue, because it's already there.
@@ -65,19 +65,24 @@ fn require_assignable(key: &str, status: TaskStatus, request: &AssignTask) -> St
 }
 
 /// Ends the task's claim or offer, if it has one, and notifies the session that loses it.
-fn take_from_holder(step: &mut Step<'_>, key: &str, task: &mut TaskRecord, person: &str) -> StepResult<()> {
+fn take_from_holder(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    task: &mut TaskRecord,
+    person: &str,
+) -> TransactionResult<()> {
     let Some(session) = task.session.clone() else {
         return Ok(());
     };
 
     let is_offer = task.offer.is_some();
-    notify_claim(step, task.ticket.clone(), is_offer)?;
+    notify_claim(txn, task.ticket.clone(), is_offer)?;
     if !is_offer {
         let notice = format!("{person} has taken the task {key} from you: {}", task.title);
-        notify_session(step, &session, notice)?;
+        notify_session(txn, &session, notice)?;
     }
 
-    end_claim(step, key, task)?;
+    end_claim(txn, key, task)?;
     // The agent didn't fail, so the attempt doesn't count.
     task.attempt = task.attempt.saturating_sub(1);
     Ok(())

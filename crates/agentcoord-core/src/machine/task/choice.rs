@@ -16,7 +16,7 @@ use crate::error::Policy;
 use crate::limits;
 use crate::lock::LockPath;
 use crate::machine::lock;
-use crate::machine::step::{SessionActor, Step, StepResult};
+use crate::machine::transaction::{SessionActor, Transaction, TransactionResult};
 use crate::record::TaskRecord;
 use crate::table::{Entry, Range, split_words};
 use crate::task::TaskStatus;
@@ -32,23 +32,23 @@ pub(super) struct Choice {
 /// Chooses up to `limit` ready tasks for a claim. Each has at least one of the tags and requires only these
 /// capabilities.
 pub(super) fn choose_tasks(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     actor: &SessionActor,
     tags: &[String],
     capabilities: &[String],
     limit: usize,
-) -> StepResult<Choice> {
+) -> TransactionResult<Choice> {
     let Candidates {
         keys,
         uncontended,
         skipped,
-    } = compare_candidates(step, actor, tags, capabilities, limit)?;
+    } = compare_candidates(txn, actor, tags, capabilities, limit)?;
 
     // Only count a skip if the task is really left behind. With too few free tasks, the claim takes it after all.
     if uncontended.len() == limit
         && let Some(&first) = skipped.first()
     {
-        record_skip(step, &keys[first])?;
+        record_skip(txn, &keys[first])?;
     }
 
     let not_compared = (uncontended.len() + skipped.len())..keys.len();
@@ -56,13 +56,13 @@ pub(super) fn choose_tasks(
     let mut choice = Choice::default();
     for position in by_preference.take(limit) {
         let key = &keys[position];
-        let Some(task) = step.get::<TaskRecord>(key)? else {
+        let Some(task) = txn.get::<TaskRecord>(key)? else {
             continue;
         };
 
-        if let Some(tag) = find_pause(step, &task)? {
-            set_aside(step, &tag, key, task)?;
-            sweep_later(step, &tag)?;
+        if let Some(tag) = find_pause(txn, &task)? {
+            set_aside(txn, &tag, key, task)?;
+            sweep_later(txn, &tag)?;
             choice.is_partial = true;
         } else {
             choice.tasks.push((key.clone(), task));
@@ -83,13 +83,13 @@ struct Candidates {
 
 /// Checks the files of the best ready tasks in order, until it has found `limit` tasks whose files are free.
 fn compare_candidates(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     actor: &SessionActor,
     tags: &[String],
     capabilities: &[String],
     limit: usize,
-) -> StepResult<Candidates> {
-    let mut keys = find_best_tasks(step, tags, capabilities, limit)?;
+) -> TransactionResult<Candidates> {
+    let mut keys = find_best_tasks(txn, tags, capabilities, limit)?;
     let mut uncontended = Vec::new();
     let mut skipped = Vec::new();
     let mut reserved = None;
@@ -100,7 +100,7 @@ fn compare_candidates(
             break;
         }
         let Some(key) = keys.get(position) else { break };
-        let Some(task) = step.get::<TaskRecord>(key)? else {
+        let Some(task) = txn.get::<TaskRecord>(key)? else {
             break;
         };
 
@@ -110,7 +110,7 @@ fn compare_candidates(
             break;
         }
 
-        if reserve_files(step, actor, &task, &mut reserved)? {
+        if reserve_files(txn, actor, &task, &mut reserved)? {
             uncontended.push(position);
             continue;
         }
@@ -118,7 +118,7 @@ fn compare_candidates(
         // Most claims take the first task, so only read more after the first skip. The longer list starts with the same
         // tasks, so existing positions stay valid.
         if skipped.is_empty() {
-            match find_best_tasks(step, tags, capabilities, limit.max(limits::TASKS_COMPARED)) {
+            match find_best_tasks(txn, tags, capabilities, limit.max(limits::TASKS_COMPARED)) {
                 Ok(longer) => keys = longer,
                 // Having more to choose from is optional, so make do with the shorter list.
                 Err(error) if error.is_too_complex() => {}
@@ -136,32 +136,32 @@ fn compare_candidates(
 }
 
 /// Records that a claim skipped this task in favor of a newer one.
-fn record_skip(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    let Some(mut task) = step.get::<TaskRecord>(key)? else {
+fn record_skip(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    let Some(mut task) = txn.get::<TaskRecord>(key)? else {
         return Ok(());
     };
     task.passed_over = Some(task.passed_over.unwrap_or(0) + 1);
-    step.put(key, &task)
+    txn.put(key, &task)
 }
 
 /// Reserves a task's files for this claim, unless others have locked them or claimed tasks that touch them. Returns
 /// whether it did. `reserved` caches those tasks' paths, and is loaded on first use.
 fn reserve_files(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     actor: &SessionActor,
     task: &TaskRecord,
     reserved: &mut Option<PathSet>,
-) -> StepResult<bool> {
+) -> TransactionResult<bool> {
     let Some(paths) = &task.touches else { return Ok(true) };
     let reserved = match reserved {
         Some(reserved) => reserved,
-        None => reserved.insert(paths_claimed_by_others(step, actor)?),
+        None => reserved.insert(paths_claimed_by_others(txn, actor)?),
     };
 
     // A task that has been skipped too often is taken even if its files are in use.
     if task.passed_over.unwrap_or(0) < limits::PASSES {
         let owner = actor.session.owner(actor.id.as_str());
-        if paths.iter().any(|path| reserved.overlaps(path)) || lock::is_held_by_others(step, &owner, paths)? {
+        if paths.iter().any(|path| reserved.overlaps(path)) || lock::is_held_by_others(txn, &owner, paths)? {
             return Ok(false);
         }
     }
@@ -171,15 +171,15 @@ fn reserve_files(
 
 /// Collects the paths that claimed tasks touch. A shell agent does one thing at a time, so its own tasks don't count,
 /// whereas a process may work on all of its tasks at once.
-fn paths_claimed_by_others(step: &mut Step<'_>, actor: &SessionActor) -> StepResult<PathSet> {
+fn paths_claimed_by_others(txn: &mut Transaction<'_>, actor: &SessionActor) -> TransactionResult<PathSet> {
     let mut others = PathSet::default();
     let mut remaining = limits::CLAIMS_COMPARED;
     for status in [TaskStatus::Claimed, TaskStatus::InProgress] {
-        let claimed = step.scan(&Range::under(&["status", status.word()]), remaining)?;
+        let claimed = txn.scan(&Range::under(&["status", status.word()]), remaining)?;
         remaining -= claimed.len();
 
         for entry in claimed {
-            let Some(task) = step.get::<TaskRecord>(entry.key())? else {
+            let Some(task) = txn.get::<TaskRecord>(entry.key())? else {
                 continue;
             };
             let is_own = task.session.as_ref() == Some(&actor.id) && actor.session.kind == SessionKind::Shell;
@@ -228,11 +228,11 @@ pub(super) fn has_capability(sorted: &[String], word: &str) -> bool {
 /// nothing. When more than one task is wanted, the rest of each combination is read in one scan, and each entry counts
 /// as a seek.
 fn find_best_tasks(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     tags: &[String],
     capabilities: &[String],
     limit: usize,
-) -> StepResult<Vec<String>> {
+) -> TransactionResult<Vec<String>> {
     // The index lists every ready task under the empty tag.
     let any_tag = [String::new()];
     let tags = if tags.is_empty() { &any_tag } else { tags };
@@ -243,7 +243,7 @@ fn find_best_tasks(
 
     for tag in tags {
         let mut range = Range::under(&["ready", tag]);
-        while let Some(entry) = step.scan(&range, 1)?.pop() {
+        while let Some(entry) = txn.scan(&range, 1)?.pop() {
             let [_, _, required, _, _] = entry.parts()[..] else {
                 break;
             };
@@ -256,12 +256,12 @@ fn find_best_tasks(
                 };
                 next
             } else {
-                let rest = scan_rest_of_combination(step, tag, required, &entry, limit)?;
+                let rest = scan_rest_of_combination(txn, tag, required, &entry, limit)?;
                 seeks_left = seeks_left.checked_sub(rest.len()).ok_or(Policy::TooComplex)?;
                 found.extend(rest.iter().chain([&entry]).filter_map(sort_key));
 
                 // No other combination can match if the agent has no capabilities, or if no task requires any.
-                if capabilities.is_empty() || step.state.counts.demanding == 0 {
+                if capabilities.is_empty() || txn.state.counts.demanding == 0 {
                     break;
                 }
                 // U+0001 sorts after the tasks that require just this, and before those that require more.
@@ -278,16 +278,16 @@ fn find_best_tasks(
 
 /// Reads the entries that follow `first` and require the same capabilities, until there are `limit` including `first`.
 fn scan_rest_of_combination(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     tag: &str,
     required: &str,
     first: &Entry,
     limit: usize,
-) -> StepResult<Vec<Entry>> {
+) -> TransactionResult<Vec<Entry>> {
     if limit <= 1 {
         return Ok(Vec::new());
     }
-    step.scan(&Range::under(&["ready", tag, required]).after(first), limit - 1)
+    txn.scan(&Range::under(&["ready", tag, required]).after(first), limit - 1)
 }
 
 /// Returns a `ready` entry's place in the claim order, and its task's key.

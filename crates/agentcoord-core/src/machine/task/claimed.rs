@@ -3,14 +3,18 @@
 use crate::error::{Noun, Refusal};
 use crate::ids::Token;
 use crate::machine::lock;
-use crate::machine::step::{SessionActor, Step, StepError, StepResult};
+use crate::machine::transaction::{SessionActor, Transaction, TransactionError, TransactionResult};
 use crate::record::TaskRecord;
 use crate::task::{TaskChanged, TaskStatus};
 
 /// Ends a claim and releases its locks. The task keeps its place in the order.
-pub(in crate::machine) fn end_claim(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -> StepResult<()> {
+pub(in crate::machine) fn end_claim(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    task: &mut TaskRecord,
+) -> TransactionResult<()> {
     if let (Some(session), Some(token)) = (task.session.take(), task.token.take()) {
-        lock::release_claim_locks(step, &session, key, token)?;
+        lock::release_claim_locks(txn, &session, key, token)?;
     }
 
     task.agent = None;
@@ -24,22 +28,22 @@ pub(in crate::machine) fn end_claim(step: &mut Step<'_>, key: &str, task: &mut T
 
 /// Finds the task, provided that the acting session still holds it under this exact claim.
 pub(in crate::machine) fn require_claim(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     id: &str,
     token: Token,
-) -> StepResult<(String, TaskRecord)> {
-    let actor = step.require_actor()?;
-    require_claim_by(step, &actor, id, token)
+) -> TransactionResult<(String, TaskRecord)> {
+    let actor = txn.require_actor()?;
+    require_claim_by(txn, &actor, id, token)
 }
 
 /// Like [`require_claim`], but for an acting session that's known to be live. It doesn't change anything.
 pub(super) fn require_claim_by(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     actor: &SessionActor,
     id: &str,
     token: Token,
-) -> StepResult<(String, TaskRecord)> {
-    let (key, task) = step.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
+) -> TransactionResult<(String, TaskRecord)> {
+    let (key, task) = txn.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
 
     // The session alone proves nothing, because it may have lost the task and claimed it again.
     if task.token != Some(token) || task.session.as_ref() != Some(&actor.id) {
@@ -59,14 +63,14 @@ pub(super) fn holder_name(task: &TaskRecord) -> Option<String> {
     task.session.as_ref().and(task.name.clone())
 }
 
-pub(super) fn require_status(key: &str, actual: TaskStatus, expected: TaskStatus) -> StepResult<()> {
+pub(super) fn require_status(key: &str, actual: TaskStatus, expected: TaskStatus) -> TransactionResult<()> {
     if actual == expected {
         return Ok(());
     }
     Err(wrong_state(key, actual, expected.word()))
 }
 
-pub(in crate::machine) fn wrong_state(key: &str, actual: TaskStatus, expected: &str) -> StepError {
+pub(in crate::machine) fn wrong_state(key: &str, actual: TaskStatus, expected: &str) -> TransactionError {
     Refusal::WrongState {
         noun: Noun::Task,
         id: key.to_owned(),

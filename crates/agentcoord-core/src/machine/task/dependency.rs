@@ -9,7 +9,7 @@ use super::placement::enqueue;
 use crate::engine::LEADER;
 use crate::error::Noun;
 use crate::limits;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::record::{DependencyRecord, TaskRecord};
 use crate::table::index;
@@ -17,23 +17,23 @@ use crate::task::{DependencyState, TaskStatus};
 
 /// Links a new task to the tasks that it depends on.
 pub(super) fn link_dependencies(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     key: &str,
     task: &mut TaskRecord,
     depends_on: &[String],
-) -> StepResult<()> {
+) -> TransactionResult<()> {
     for id in depends_on {
-        let (dependency, found) = step.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
+        let (dependency, found) = txn.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
         let edge = DependencyRecord::key(&dependency, key);
         // The list may name the same task by IDs of different lengths.
-        if step.get::<DependencyRecord>(&edge)?.is_none() {
+        if txn.get::<DependencyRecord>(&edge)?.is_none() {
             let state = DependencyState::of(found.status);
             let record = DependencyRecord {
                 dependency,
                 dependent: key.to_owned(),
                 state,
             };
-            step.put(&edge, &record)?;
+            txn.put(&edge, &record)?;
             count_dependency(task, state, 1);
         }
     }
@@ -44,12 +44,12 @@ pub(super) fn link_dependencies(
 /// wait for.
 ///
 /// A task can have any number of dependents. If one step can't update them all, the task becomes due again immediately.
-pub(in crate::machine) fn update_dependents(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    let Some(mut task) = step.get::<TaskRecord>(key)? else {
+pub(in crate::machine) fn update_dependents(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    let Some(mut task) = txn.get::<TaskRecord>(key)? else {
         return Ok(());
     };
     // This runs whenever a task finishes, so skip the search if no task is waiting for another.
-    if step.state.counts.dependencies == 0 && task.dependents_due.is_none() {
+    if txn.state.counts.dependencies == 0 && task.dependents_due.is_none() {
         return Ok(());
     }
 
@@ -62,66 +62,70 @@ pub(in crate::machine) fn update_dependents(step: &mut Step<'_>, key: &str) -> S
         }
 
         // Scan one more than a step can update, to find out whether anything is left.
-        for entry in step.scan(&index::dependents(key, from.word()), limits::WORK_PER_STEP + 1)? {
-            if step.is_full() {
+        for entry in txn.scan(&index::dependents(key, from.word()), limits::WORK_PER_STEP + 1)? {
+            if txn.is_full() {
                 // Due now and no earlier, so that a large import's dependents don't get ahead of expired locks and
                 // claims.
-                due = Some(step.now);
+                due = Some(txn.now);
                 break;
             }
-            change_dependency(step, entry.key(), to)?;
+            change_dependency(txn, entry.key(), to)?;
         }
     }
 
     if due.is_some() {
         // The leader is asleep until the next deadline that it knew about.
-        step.wake(LEADER);
+        txn.wake(LEADER);
     }
     if task.dependents_due != due {
         task.dependents_due = due;
-        step.put(key, &task)?;
+        txn.put(key, &task)?;
     }
     Ok(())
 }
 
 /// Changes a dependency's state and updates its dependent.
-fn change_dependency(step: &mut Step<'_>, edge: &str, to: DependencyState) -> StepResult<()> {
-    let Some(mut dependency) = step.get::<DependencyRecord>(edge)? else {
+fn change_dependency(txn: &mut Transaction<'_>, edge: &str, to: DependencyState) -> TransactionResult<()> {
+    let Some(mut dependency) = txn.get::<DependencyRecord>(edge)? else {
         return Ok(());
     };
     let from = std::mem::replace(&mut dependency.state, to);
-    step.put(edge, &dependency)?;
+    txn.put(edge, &dependency)?;
 
     let key = dependency.dependent;
-    let Some(mut task) = step.get::<TaskRecord>(&key)? else {
+    let Some(mut task) = txn.get::<TaskRecord>(&key)? else {
         return Ok(());
     };
     count_dependency(&mut task, from, -1);
     count_dependency(&mut task, to, 1);
     if to == DependencyState::Lost {
-        step.work.cue_origin(task.key.as_deref());
+        txn.work.cue_origin(task.key.as_deref());
     } else if from == DependencyState::Lost
         && let Some(origin) = task.facts().origin()
     {
-        step.work.cue(Cue::TargetRevived, origin.task);
+        txn.work.cue(Cue::TargetRevived, origin.task);
     }
 
     // A dependent that was cancelled in the meantime stays cancelled.
     if task.status == TaskStatus::Blocked && task.waits_for.is_none() {
-        return enqueue(step, &key, task).map(drop);
+        return enqueue(txn, &key, task).map(drop);
     }
-    step.put(&key, &task)
+    txn.put(&key, &task)
 }
 
 /// Stops a task from waiting for lost dependencies that have been deleted. Returns whether it had any.
-pub(super) fn drop_deleted_dependencies(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -> StepResult<bool> {
+pub(super) fn drop_deleted_dependencies(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    task: &mut TaskRecord,
+) -> TransactionResult<bool> {
     let mut dropped = false;
-    for entry in step.scan(&index::needs(key), limits::DEPENDENCIES)? {
-        if let Some(edge) = step.get::<DependencyRecord>(entry.key())?
+    for entry in txn.scan(&index::needs(key), limits::DEPENDENCIES)? {
+        if let Some(edge) = txn.get::<DependencyRecord>(entry.key())?
             && edge.state == DependencyState::Lost
-            && step.get::<TaskRecord>(&edge.dependency)?.is_none()
+            && txn.get::<TaskRecord>(&edge.dependency)?.is_none()
         {
-            step.delete::<DependencyRecord>(entry.key())?;
+            txn.delete::<DependencyRecord>(entry.key())?;
             count_dependency(task, edge.state, -1);
             dropped = true;
         }
@@ -146,31 +150,36 @@ fn count_dependency(task: &mut TaskRecord, state: DependencyState, delta: i64) {
 }
 
 /// Moves a task to a terminal state. Its last holder's name is kept, but the claim ends and nothing more is due.
-pub(super) fn finish_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, status: TaskStatus) -> StepResult<()> {
+pub(super) fn finish_task(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    mut task: TaskRecord,
+    status: TaskStatus,
+) -> TransactionResult<()> {
     let name = task.name.take();
     let agent = task.agent.take();
-    end_claim(step, key, &mut task)?;
+    end_claim(txn, key, &mut task)?;
     task.name = name;
     task.agent = agent;
 
     task.search = None;
     task.retry_at = None;
     task.status = status;
-    task.completed_at = Some(step.wall);
-    step.work.cue_origin(task.key.as_deref());
+    task.completed_at = Some(txn.wall);
+    txn.work.cue_origin(task.key.as_deref());
 
-    let member = group::find_membership(step, &task)?;
+    let member = group::find_membership(txn, &task)?;
     if let Some(member) = &member {
         // Finished tasks are listed in the order in which they were created.
         task.seq = member.seq;
     }
 
-    step.put(key, &task)?;
+    txn.put(key, &task)?;
     // This reads the stored task, so it has to come after the write. It also comes before the group moves on, because a
     // dependent may be next in that group.
-    update_dependents(step, key)?;
+    update_dependents(txn, key)?;
     match &member {
-        Some(member) => group::free_place(step, key, member),
+        Some(member) => group::free_place(txn, key, member),
         None => Ok(()),
     }
 }

@@ -14,7 +14,7 @@ use super::claimed::{end_claim, holder_name, require_status};
 use super::paused::{find_pause, set_aside};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, RequestNo, Ticket};
-use crate::machine::step::{SessionActor, Step, StepResult};
+use crate::machine::transaction::{SessionActor, Transaction, TransactionResult};
 use crate::op::{Answer, decode};
 use crate::record::{TaskRecord, TaskTicketRecord};
 use crate::table::{Range, split_words};
@@ -25,16 +25,21 @@ use crate::time::NEVER;
 /// less often each one checks.
 const CHECK_INTERVAL_MS: u64 = 10;
 
-pub(in crate::machine) fn claim(step: &mut Step<'_>, request: ClaimTask) -> StepResult<Claim> {
-    let actor = step.require_actor()?;
+pub(in crate::machine) fn claim(txn: &mut Transaction<'_>, request: ClaimTask) -> TransactionResult<Claim> {
+    let actor = txn.require_actor()?;
     match &request.id {
-        Some(id) => claim_by_id(step, &actor, id, &request),
-        None => claim_next(step, actor, request),
+        Some(id) => claim_by_id(txn, &actor, id, &request),
+        None => claim_next(txn, actor, request),
     }
 }
 
-fn claim_by_id(step: &mut Step<'_>, actor: &SessionActor, id: &str, request: &ClaimTask) -> StepResult<Claim> {
-    let (key, task) = step.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
+fn claim_by_id(
+    txn: &mut Transaction<'_>,
+    actor: &SessionActor,
+    id: &str,
+    request: &ClaimTask,
+) -> TransactionResult<Claim> {
+    let (key, task) = txn.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
 
     // Check this before the state, so that the caller learns which agent has the task.
     if let Some(holder) = holder_name(&task) {
@@ -45,7 +50,7 @@ fn claim_by_id(step: &mut Step<'_>, actor: &SessionActor, id: &str, request: &Cl
         }
         .into());
     }
-    require_not_held(step, &key, &task)?;
+    require_not_held(txn, &key, &task)?;
     require_status(&key, task.status, TaskStatus::Pending)?;
 
     let capabilities = actor.capabilities();
@@ -56,12 +61,12 @@ fn claim_by_id(step: &mut Step<'_>, actor: &SessionActor, id: &str, request: &Cl
     {
         return Err(Policy::NotCapable.refuse_value(missing).into());
     }
-    assign_to_actor(step, actor, key, task, request.lease, request.fallback).map(Claim::Claimed)
+    assign_to_actor(txn, actor, key, task, request.lease, request.fallback).map(Claim::Claimed)
 }
 
-fn require_not_held(step: &mut Step<'_>, key: &str, task: &TaskRecord) -> StepResult<()> {
+fn require_not_held(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord) -> TransactionResult<()> {
     let hold = match task.status {
-        TaskStatus::Pending => find_pause(step, task)?.map(|_| Hold::Pause),
+        TaskStatus::Pending => find_pause(txn, task)?.map(|_| Hold::Pause),
         _ => task.facts().hold(),
     };
     let Some(hold) = hold else { return Ok(()) };
@@ -76,101 +81,105 @@ fn require_not_held(step: &mut Step<'_>, key: &str, task: &TaskRecord) -> StepRe
 }
 
 /// Claims the best matching task, or else waits for one.
-fn claim_next(step: &mut Step<'_>, actor: SessionActor, request: ClaimTask) -> StepResult<Claim> {
+fn claim_next(txn: &mut Transaction<'_>, actor: SessionActor, request: ClaimTask) -> TransactionResult<Claim> {
     let capabilities = actor.capabilities();
-    let Choice { mut tasks, is_partial } = choose_tasks(step, &actor, &request.tags, &capabilities, 1)?;
+    let Choice { mut tasks, is_partial } = choose_tasks(txn, &actor, &request.tags, &capabilities, 1)?;
     if let Some((key, task)) = tasks.pop() {
-        return assign_to_actor(step, &actor, key, task, request.lease, request.fallback).map(Claim::Claimed);
+        return assign_to_actor(txn, &actor, key, task, request.lease, request.fallback).map(Claim::Claimed);
     }
 
     if request.wait == Some(0) {
         return Ok(Claim::Nothing {
-            pending: u64::try_from(step.state.counts.pending).unwrap_or(0),
+            pending: u64::try_from(txn.state.counts.pending).unwrap_or(0),
         });
     }
 
-    let ticket = Ticket::of(&step.call.client, step.call.request);
+    let ticket = Ticket::of(&txn.call.client, txn.call.request);
     // It mustn't wait while a matching task may be ready. A client asks again if its ticket lapses early.
     if is_partial {
         return Ok(Claim::Lapsed { ticket });
     }
 
     let waiter = TaskTicketRecord {
-        seq: step.next_seq(),
+        seq: txn.next_seq(),
         session: actor.id,
         agent: actor.session.agent,
         name: actor.session.name,
         tags: request.tags,
         capabilities,
-        since: step.wall,
+        since: txn.wall,
         lease: request.lease,
-        deadline: request.wait.map(|wait| step.now + wait),
+        deadline: request.wait.map(|wait| txn.now + wait),
         offered: None,
         away: None,
         fallback: request.fallback,
     };
 
-    step.put(ticket.as_str(), &waiter)?;
-    Ok(queued_reply(step, ticket, &waiter))
+    txn.put(ticket.as_str(), &waiter)?;
+    Ok(queued_reply(txn, ticket, &waiter))
 }
 
 /// Claims the best matching tasks for a `turn` request. A search that's too complex claims nothing, because a refusal
 /// would undo the same request's completions and failures.
-pub(super) fn claim_best(step: &mut Step<'_>, actor: &SessionActor, filter: &NextTasks) -> StepResult<Vec<ClaimRef>> {
-    let tasks = match choose_tasks(step, actor, &filter.tags, &actor.capabilities(), filter.most) {
+pub(super) fn claim_best(
+    txn: &mut Transaction<'_>,
+    actor: &SessionActor,
+    filter: &NextTasks,
+) -> TransactionResult<Vec<ClaimRef>> {
+    let tasks = match choose_tasks(txn, actor, &filter.tags, &actor.capabilities(), filter.most) {
         Err(error) if error.is_too_complex() => Vec::new(),
         result => result?.tasks,
     };
 
     tasks
         .into_iter()
-        .map(|(key, task)| assign_to_actor(step, actor, key, task, filter.lease, None))
+        .map(|(key, task)| assign_to_actor(txn, actor, key, task, filter.lease, None))
         .collect()
 }
 
 /// Builds the reply to a waiting claim, including when to check again, since an expired claim may free a matching task.
-fn queued_reply(step: &Step<'_>, ticket: Ticket, waiter: &TaskTicketRecord) -> Claim {
-    let delay = u64::try_from(step.state.counts.task_waiters).unwrap_or(0) * CHECK_INTERVAL_MS;
-    let next_check = step.state.next_due.max(step.now + delay);
+fn queued_reply(txn: &Transaction<'_>, ticket: Ticket, waiter: &TaskTicketRecord) -> Claim {
+    let delay = u64::try_from(txn.state.counts.task_waiters).unwrap_or(0) * CHECK_INTERVAL_MS;
+    let next_check = txn.state.next_due.max(txn.now + delay);
     let tick_at = next_check.min(waiter.deadline.unwrap_or(NEVER));
 
     Claim::Queued {
         ticket,
-        tick_in: (tick_at < NEVER).then(|| tick_at.saturating_sub(step.now)),
+        tick_in: (tick_at < NEVER).then(|| tick_at.saturating_sub(txn.now)),
     }
 }
 
 fn assign_to_actor(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     actor: &SessionActor,
     key: String,
     mut task: TaskRecord,
     lease: Option<u64>,
     fallback: Option<u64>,
-) -> StepResult<ClaimRef> {
-    let ticket = Ticket::of(&step.call.client, step.call.request);
+) -> TransactionResult<ClaimRef> {
+    let ticket = Ticket::of(&txn.call.client, txn.call.request);
     let SessionActor { id, session } = actor;
-    begin_claim(step, &mut task, id, &session.agent, &session.name, ticket)?;
-    store_claim(step, key, task, lease, fallback)
+    begin_claim(txn, &mut task, id, &session.agent, &session.name, ticket)?;
+    store_claim(txn, key, task, lease, fallback)
 }
 
 /// Assigns a task to a session. The caller then stores it.
 pub(super) fn begin_claim(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     task: &mut TaskRecord,
     session: &Id,
     agent: &str,
     name: &str,
     ticket: Ticket,
-) -> StepResult<()> {
+) -> TransactionResult<()> {
     task.status = TaskStatus::Claimed;
     task.attempt += 1;
-    task.token = Some(step.next_token()?);
+    task.token = Some(txn.next_token()?);
     task.session = Some(session.clone());
     task.agent = Some(agent.to_owned());
     task.name = Some(name.to_owned());
     task.ticket = Some(ticket);
-    task.claimed_at = Some(step.wall);
+    task.claimed_at = Some(txn.wall);
 
     // The note and progress belong to the previous attempt.
     task.note = None;
@@ -182,16 +191,16 @@ pub(super) fn begin_claim(
 
 /// Stores a claimed task and returns its claim. The task is sent along with the reply.
 fn store_claim(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     key: String,
     mut task: TaskRecord,
     lease: Option<u64>,
     fallback: Option<u64>,
-) -> StepResult<ClaimRef> {
+) -> TransactionResult<ClaimRef> {
     // The claim's lease overrides the task's own. With no lease at all, the claim lasts as long as its session.
-    task.deadline = lease.or(task.lease).or(fallback).map(|lease| step.now + lease);
-    step.put(&key, &task)?;
-    step.claimed_tasks.push(key.clone());
+    task.deadline = lease.or(task.lease).or(fallback).map(|lease| txn.now + lease);
+    txn.put(&key, &task)?;
+    txn.claimed_tasks.push(key.clone());
 
     Ok(ClaimRef {
         key,
@@ -203,10 +212,10 @@ fn store_claim(
 
 /// Makes a task ready. It goes straight to the longest-waiting matching claim, or else waits in its queues.
 /// Returns `Pending` either way, or `Blocked` if it's paused.
-pub(super) fn make_ready(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<TaskStatus> {
+pub(super) fn make_ready(txn: &mut Transaction<'_>, key: &str, mut task: TaskRecord) -> TransactionResult<TaskStatus> {
     task.status = TaskStatus::Pending;
     task.search = None;
-    hand_over_task(step, key, task)
+    hand_over_task(txn, key, task)
 }
 
 /// A partition of a wait queue, with the claims of agents that have the same capabilities. Its first claim represents
@@ -221,8 +230,8 @@ struct Partition {
 }
 
 impl Partition {
-    fn read(step: &mut Step<'_>, range: Range) -> StepResult<Option<Self>> {
-        let Some(first) = step.scan(&range, 1)?.pop() else {
+    fn read(txn: &mut Transaction<'_>, range: Range) -> TransactionResult<Option<Self>> {
+        let Some(first) = txn.scan(&range, 1)?.pop() else {
             return Ok(None);
         };
         let [_, _, _, seq, ticket] = first.parts()[..] else {
@@ -237,45 +246,49 @@ impl Partition {
 }
 
 /// Hands over a pending task, resuming where an earlier step stopped.
-pub(super) fn hand_over_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<TaskStatus> {
-    if let Some(tag) = find_pause(step, &task)? {
-        set_aside(step, &tag, key, task)?;
+pub(super) fn hand_over_task(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    mut task: TaskRecord,
+) -> TransactionResult<TaskStatus> {
+    if let Some(tag) = find_pause(txn, &task)? {
+        set_aside(txn, &tag, key, task)?;
         return Ok(TaskStatus::Blocked);
     }
 
     let from = task.search.take().unwrap_or_default();
-    if step.state.counts.task_waiters > 0 {
-        task.search = offer_to_oldest_waiter(step, key, &mut task, from)?;
+    if txn.state.counts.task_waiters > 0 {
+        task.search = offer_to_oldest_waiter(txn, key, &mut task, from)?;
     }
-    step.put(key, &task)?;
+    txn.put(key, &task)?;
     Ok(TaskStatus::Pending)
 }
 
 /// Offers a task to the longest-waiting matching claim. Returns where to resume if the step can't check them all.
 fn offer_to_oldest_waiter(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     key: &str,
     task: &mut TaskRecord,
     from: String,
-) -> StepResult<Option<String>> {
-    let (mut partitions, resume_at) = find_matching_partitions(step, task, &from)?;
+) -> TransactionResult<Option<String>> {
+    let (mut partitions, resume_at) = find_matching_partitions(txn, task, &from)?;
 
     while let Some(partition) = pop_oldest(&mut partitions) {
-        if let Some(waiter) = step.get::<TaskTicketRecord>(&partition.ticket)?
-            && step.live_session(&waiter.session)?.is_some()
+        if let Some(waiter) = txn.get::<TaskTicketRecord>(&partition.ticket)?
+            && txn.live_session(&waiter.session)?.is_some()
         {
-            offer_task(step, key, task, partition.ticket, waiter)?;
+            offer_task(txn, key, task, partition.ticket, waiter)?;
             return Ok(None);
         }
 
         // A later step can restart at the same position, because the ended sessions' claims seen so far have been
         // deleted.
-        if step.work.checks_left == 0 {
+        if txn.work.checks_left == 0 {
             return Ok(Some(from));
         }
-        step.work.checks_left -= 1;
-        remove_waiter(step, &partition.ticket)?;
-        partitions.extend(Partition::read(step, partition.range)?);
+        txn.work.checks_left -= 1;
+        remove_waiter(txn, &partition.ticket)?;
+        partitions.extend(Partition::read(txn, partition.range)?);
     }
     Ok(resume_at)
 }
@@ -288,14 +301,14 @@ fn pop_oldest(partitions: &mut Vec<Partition>) -> Option<Partition> {
 
 /// Finds the wait queue partitions whose claims match a task, and where to resume if the step can't check them all.
 fn find_matching_partitions(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     task: &TaskRecord,
     from: &str,
-) -> StepResult<(Vec<Partition>, Option<String>)> {
+) -> TransactionResult<(Vec<Partition>, Option<String>)> {
     let mut partitions = Vec::new();
     // The empty tag stands for the queue of claims that accept any task.
     for tag in std::iter::once("").chain(task.tags.iter().map(String::as_str)) {
-        if let Some(resume_at) = scan_queue(step, task, tag, from, &mut partitions)? {
+        if let Some(resume_at) = scan_queue(txn, task, tag, from, &mut partitions)? {
             return Ok((partitions, Some(resume_at)));
         }
     }
@@ -305,15 +318,15 @@ fn find_matching_partitions(
 /// Adds the matching partitions of one tag's wait queue to `partitions`, skipping those before `from`. Returns where to
 /// resume if the step runs out of seeks.
 fn scan_queue(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     task: &TaskRecord,
     tag: &str,
     from: &str,
     partitions: &mut Vec<Partition>,
-) -> StepResult<Option<String>> {
+) -> TransactionResult<Option<String>> {
     // One request can create a hundred tasks with the same tags. Checking every empty queue for every task would use up
     // the step's seeks.
-    if step.work.empty_queues.contains(tag) {
+    if txn.work.empty_queues.contains(tag) {
         return Ok(None);
     }
 
@@ -331,14 +344,14 @@ fn scan_queue(
     unread.from = unread.from.max(from.as_bytes().to_vec());
 
     while unread.from < unread.to {
-        if step.work.seeks_left == 0 {
+        if txn.work.seeks_left == 0 {
             return Ok(Some(String::from_utf8_lossy(&unread.from).into_owned()));
         }
-        step.work.seeks_left -= 1;
+        txn.work.seeks_left -= 1;
 
-        let Some(first) = step.scan(&unread, 1)?.pop() else {
+        let Some(first) = txn.scan(&unread, 1)?.pop() else {
             if unread == all_claims {
-                step.work.empty_queues.insert(tag.to_owned());
+                txn.work.empty_queues.insert(tag.to_owned());
             }
             break;
         };
@@ -367,68 +380,68 @@ fn scan_queue(
 }
 
 fn offer_task(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     key: &str,
     task: &mut TaskRecord,
     ticket: String,
     mut waiter: TaskTicketRecord,
-) -> StepResult<()> {
+) -> TransactionResult<()> {
     // An offered task leaves its queues, so that no other claim takes it before the waiter confirms.
     let claim_ticket = Ticket::from(ticket.clone());
-    begin_claim(step, task, &waiter.session, &waiter.agent, &waiter.name, claim_ticket)?;
+    begin_claim(txn, task, &waiter.session, &waiter.agent, &waiter.name, claim_ticket)?;
 
-    task.offer = Some(step.state.clock.offer_until());
+    task.offer = Some(txn.state.clock.offer_until());
     waiter.offered = Some(key.to_owned());
-    step.put(&ticket, &waiter)?;
-    step.wake(ticket);
+    txn.put(&ticket, &waiter)?;
+    txn.wake(ticket);
     Ok(())
 }
 
 /// Removes a claim from its wait queues when it fails to confirm its task in time. It rejoins at the back when it asks
 /// again, so that a sleeping waiter can't keep tasks from others.
-pub(super) fn suspend_waiter(step: &mut Step<'_>, ticket: &str) -> StepResult<()> {
-    let Some(mut waiter) = step.get::<TaskTicketRecord>(ticket)? else {
+pub(super) fn suspend_waiter(txn: &mut Transaction<'_>, ticket: &str) -> TransactionResult<()> {
+    let Some(mut waiter) = txn.get::<TaskTicketRecord>(ticket)? else {
         return Ok(());
     };
     waiter.offered = None;
     waiter.away = Some(true);
-    waiter.seq = step.next_seq();
-    step.put(ticket, &waiter)
+    waiter.seq = txn.next_seq();
+    txn.put(ticket, &waiter)
 }
 
-pub(in crate::machine) fn confirm(step: &mut Step<'_>, request: ConfirmTask) -> StepResult<Claim> {
+pub(in crate::machine) fn confirm(txn: &mut Transaction<'_>, request: ConfirmTask) -> TransactionResult<Claim> {
     // Asking again isn't progress, but getting a task is.
-    let actor = step.require_actor_without_heartbeat()?;
-    step.record_actor_heartbeat(&actor, false)?;
+    let actor = txn.require_actor_without_heartbeat()?;
+    txn.record_actor_heartbeat(&actor, false)?;
     let ticket = request.ticket;
-    let waiter = step.get::<TaskTicketRecord>(ticket.as_str())?;
+    let waiter = txn.get::<TaskTicketRecord>(ticket.as_str())?;
     let Some(mut waiter) = waiter.filter(|waiter| waiter.session == actor.id) else {
         return Ok(Claim::Lapsed { ticket });
     };
     if waiter.is_queued() {
-        return Ok(queued_reply(step, ticket, &waiter));
+        return Ok(queued_reply(txn, ticket, &waiter));
     }
 
     let (key, mut task) = if let Some(key) = &waiter.offered
-        && let Some(task) = step.get::<TaskRecord>(key)?
+        && let Some(task) = txn.get::<TaskRecord>(key)?
         && task.ticket.as_ref() == Some(&ticket)
     {
         (key.clone(), task)
     } else {
         // The offered task went elsewhere, and tasks that became ready in the meantime weren't offered to this claim.
-        let Choice { mut tasks, is_partial } = choose_tasks(step, &actor, &waiter.tags, &waiter.capabilities, 1)?;
+        let Choice { mut tasks, is_partial } = choose_tasks(txn, &actor, &waiter.tags, &waiter.capabilities, 1)?;
         if is_partial {
-            remove_waiter(step, ticket.as_str())?;
+            remove_waiter(txn, ticket.as_str())?;
             return Ok(Claim::Lapsed { ticket });
         }
         let Some((key, mut task)) = tasks.pop() else {
             waiter.offered = None;
             waiter.away = None;
-            step.put(ticket.as_str(), &waiter)?;
-            return Ok(queued_reply(step, ticket, &waiter));
+            txn.put(ticket.as_str(), &waiter)?;
+            return Ok(queued_reply(txn, ticket, &waiter));
         };
         begin_claim(
-            step,
+            txn,
             &mut task,
             &waiter.session,
             &waiter.agent,
@@ -438,51 +451,51 @@ pub(in crate::machine) fn confirm(step: &mut Step<'_>, request: ConfirmTask) -> 
         (key, task)
     };
 
-    step.record_heartbeat(&actor.id, true)?;
-    step.delete::<TaskTicketRecord>(ticket.as_str())?;
+    txn.record_heartbeat(&actor.id, true)?;
+    txn.delete::<TaskTicketRecord>(ticket.as_str())?;
     task.offer = None;
-    task.claimed_at = Some(step.wall);
-    store_claim(step, key, task, waiter.lease, waiter.fallback).map(Claim::Claimed)
+    task.claimed_at = Some(txn.wall);
+    store_claim(txn, key, task, waiter.lease, waiter.fallback).map(Claim::Claimed)
 }
 
-pub(in crate::machine) fn withdraw(step: &mut Step<'_>, request: WithdrawTask) -> StepResult<Withdrawn> {
-    let ticket = Ticket::of(&step.call.client, request.request);
+pub(in crate::machine) fn withdraw(txn: &mut Transaction<'_>, request: WithdrawTask) -> TransactionResult<Withdrawn> {
+    let ticket = Ticket::of(&txn.call.client, request.request);
 
     let mut returned_key = None;
     // Either request may have been given the task, or may still be in flight. One that's in flight is voided, so it
     // claims nothing when it arrives.
     for number in request.confirm.into_iter().chain([request.request]) {
-        if let Some(key) = find_claimed_key(step, number)? {
-            returned_key = return_to_queue(step, &key, &ticket)?.or(returned_key);
+        if let Some(key) = find_claimed_key(txn, number)? {
+            returned_key = return_to_queue(txn, &key, &ticket)?.or(returned_key);
         }
     }
 
-    if let Some(waiter) = step.get::<TaskTicketRecord>(ticket.as_str())? {
-        step.delete::<TaskTicketRecord>(ticket.as_str())?;
+    if let Some(waiter) = txn.get::<TaskTicketRecord>(ticket.as_str())? {
+        txn.delete::<TaskTicketRecord>(ticket.as_str())?;
         if let Some(key) = waiter.offered {
-            returned_key = return_to_queue(step, &key, &ticket)?.or(returned_key);
+            returned_key = return_to_queue(txn, &key, &ticket)?.or(returned_key);
         }
     }
     Ok(Withdrawn { key: returned_key })
 }
 
 /// Puts a task that was claimed under this ticket back in its queue, as if it had never been claimed.
-fn return_to_queue(step: &mut Step<'_>, key: &str, ticket: &Ticket) -> StepResult<Option<String>> {
+fn return_to_queue(txn: &mut Transaction<'_>, key: &str, ticket: &Ticket) -> TransactionResult<Option<String>> {
     // The task may have gone to another claim since.
-    let task = step.get::<TaskRecord>(key)?;
+    let task = txn.get::<TaskRecord>(key)?;
     let Some(mut task) = task.filter(|task| task.ticket.as_ref() == Some(ticket)) else {
         return Ok(None);
     };
 
-    end_claim(step, key, &mut task)?;
+    end_claim(txn, key, &mut task)?;
     task.attempt = task.attempt.saturating_sub(1);
-    make_ready(step, key, task)?;
+    make_ready(txn, key, task)?;
     Ok(Some(key.to_owned()))
 }
 
 /// Finds the task that was claimed in reply to a request. Other verbs' replies won't decode as claims.
-fn find_claimed_key(step: &mut Step<'_>, request: RequestNo) -> StepResult<Option<String>> {
-    let Some(answer) = step.find_reply_or_void(request)? else {
+fn find_claimed_key(txn: &mut Transaction<'_>, request: RequestNo) -> TransactionResult<Option<String>> {
+    let Some(answer) = txn.find_reply_or_void(request)? else {
         return Ok(None);
     };
 
@@ -496,24 +509,24 @@ fn find_claimed_key(step: &mut Step<'_>, request: RequestNo) -> StepResult<Optio
 }
 
 /// Cancels a waiting claim that has reached its deadline.
-pub(in crate::machine) fn time_out_waiter(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    step.wake(key);
-    remove_waiter(step, key)
+pub(in crate::machine) fn time_out_waiter(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    txn.wake(key);
+    remove_waiter(txn, key)
 }
 
-pub(in crate::machine) fn remove_waiter(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    step.delete::<TaskTicketRecord>(key)
+pub(in crate::machine) fn remove_waiter(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    txn.delete::<TaskTicketRecord>(key)
 }
 
 /// Notifies a claim that a person or another agent has taken its task. A claim that had only been offered the task asks
 /// again and keeps its place in the queue.
-pub(super) fn notify_claim(step: &mut Step<'_>, ticket: Option<Ticket>, is_offer: bool) -> StepResult<()> {
+pub(super) fn notify_claim(txn: &mut Transaction<'_>, ticket: Option<Ticket>, is_offer: bool) -> TransactionResult<()> {
     let Some(ticket) = ticket else { return Ok(()) };
-    if is_offer && let Some(mut waiter) = step.get::<TaskTicketRecord>(ticket.as_str())? {
+    if is_offer && let Some(mut waiter) = txn.get::<TaskTicketRecord>(ticket.as_str())? {
         waiter.offered = None;
         waiter.away = Some(true);
-        step.put(ticket.as_str(), &waiter)?;
+        txn.put(ticket.as_str(), &waiter)?;
     }
-    step.wake(ticket.as_str());
+    txn.wake(ticket.as_str());
     Ok(())
 }

@@ -5,29 +5,29 @@ use super::dispatch::make_ready;
 use super::group::find_membership;
 use super::placement::{enqueue, leave_line};
 use crate::error::{Noun, Refusal};
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
 use crate::task::facts::flow::set_group_tag;
 use crate::task::{EditTask, TaskChanged, TaskStatus, UpdateTask};
 
-pub(in crate::machine) fn edit(step: &mut Step<'_>, request: EditTask) -> StepResult<TaskChanged> {
-    step.require_principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, request.id.as_str(), |record| &record.id)?;
+pub(in crate::machine) fn edit(txn: &mut Transaction<'_>, request: EditTask) -> TransactionResult<TaskChanged> {
+    txn.require_principal()?;
+    let (key, mut task) = txn.resolve::<TaskRecord>(Noun::Task, request.id.as_str(), |record| &record.id)?;
 
     task.title = request.title.unwrap_or(task.title);
     task.priority = request.priority.unwrap_or(task.priority);
     task.tags = request.tags.unwrap_or(task.tags);
     task.issue = request.issue.or(task.issue);
     if request.text.is_some() || request.remove_description {
-        replace_description(step, &mut task, request.text);
+        replace_description(txn, &mut task, request.text);
     }
 
-    put_edited(step, key, task)
+    put_edited(txn, key, task)
 }
 
-pub(in crate::machine) fn update(step: &mut Step<'_>, request: UpdateTask) -> StepResult<TaskChanged> {
-    step.require_principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
+pub(in crate::machine) fn update(txn: &mut Transaction<'_>, request: UpdateTask) -> TransactionResult<TaskChanged> {
+    txn.require_principal()?;
+    let (key, mut task) = txn.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
     // The description is stored under the ID.
     if task.id != request.id {
         return Err(Refusal::NotFound {
@@ -40,37 +40,37 @@ pub(in crate::machine) fn update(step: &mut Step<'_>, request: UpdateTask) -> St
     task.title = request.title;
     task.tags = request.tags;
     task.issue = request.issue;
-    replace_description(step, &mut task, request.text);
+    replace_description(txn, &mut task, request.text);
 
-    put_edited(step, key, task)
+    put_edited(txn, key, task)
 }
 
 /// Points a task at the description that's stored under `name`, or at none, and deletes its old one.
-fn replace_description(step: &mut Step<'_>, task: &mut TaskRecord, name: Option<String>) {
+fn replace_description(txn: &mut Transaction<'_>, task: &mut TaskRecord, name: Option<String>) {
     // A step deletes blobs after storing the new ones, so an unchanged description must not be deleted.
     if task.has_description == Some(true) && task.text != name {
-        step.delete_blob("task", &task.id, task.description_name());
+        txn.delete_blob("task", &task.id, task.description_name());
     }
 
     task.has_description = name.is_some().then_some(true);
     task.text = name;
 }
 
-fn put_edited(step: &mut Step<'_>, key: String, mut task: TaskRecord) -> StepResult<TaskChanged> {
+fn put_edited(txn: &mut Transaction<'_>, key: String, mut task: TaskRecord) -> TransactionResult<TaskChanged> {
     // The stored task still has the tags and the priority that lead to its group and its position in a line.
-    let mut stored = step.get::<TaskRecord>(&key)?.unwrap_or_default();
-    if let Some(member) = find_membership(step, &stored)? {
+    let mut stored = txn.get::<TaskRecord>(&key)?.unwrap_or_default();
+    if let Some(member) = find_membership(txn, &stored)? {
         set_group_tag(&mut task.tags, &member.group);
     }
 
-    let status = if leave_line(step, &key, &mut stored)? {
+    let status = if leave_line(txn, &key, &mut stored)? {
         task.note = None;
-        enqueue(step, &key, task)?
+        enqueue(txn, &key, task)?
     } else if task.status == TaskStatus::Pending {
         // With new tags, it may match a waiting claim.
-        make_ready(step, &key, task)?
+        make_ready(txn, &key, task)?
     } else {
-        step.put(&key, &task)?;
+        txn.put(&key, &task)?;
         task.status
     };
     Ok(changed_reply(key, status))

@@ -7,7 +7,7 @@ use super::dispatch::make_ready;
 use super::line::{Line, sweep_later};
 use crate::key_table::KeyKind;
 use crate::limits;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::table::pad;
 use crate::task::facts::flow::group_tag;
@@ -15,7 +15,7 @@ use crate::task::{Group, Hold, Membership, TaskOptions, TaskStatus};
 use crate::time::NEVER;
 
 /// Records the group of a new task, if it has one.
-pub(super) fn enroll(step: &mut Step<'_>, task: &TaskRecord, options: &TaskOptions) -> StepResult<()> {
+pub(super) fn enroll(txn: &mut Transaction<'_>, task: &TaskRecord, options: &TaskOptions) -> TransactionResult<()> {
     let Some(group) = options.group.clone() else {
         return Ok(());
     };
@@ -24,26 +24,26 @@ pub(super) fn enroll(step: &mut Step<'_>, task: &TaskRecord, options: &TaskOptio
         limit: options.group_limit.unwrap_or(1),
         seq: task.seq,
     };
-    step.put_typed(task.id.as_str(), &member, NEVER)
+    txn.put_typed(task.id.as_str(), &member, NEVER)
 }
 
-pub(super) fn find_membership(step: &mut Step<'_>, task: &TaskRecord) -> StepResult<Option<Membership>> {
+pub(super) fn find_membership(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<Option<Membership>> {
     match task.facts().group() {
-        Some(_) => step.get_typed(task.id.as_str()),
+        Some(_) => txn.get_typed(task.id.as_str()),
         None => Ok(None),
     }
 }
 
 /// Makes a task ready if it has a place or can get one, and otherwise leaves it in line.
 pub(super) fn join(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     key: &str,
     mut task: TaskRecord,
     member: &Membership,
-) -> StepResult<TaskStatus> {
-    let mut group = step.get_typed::<Group>(&member.group)?.unwrap_or_default();
+) -> TransactionResult<TaskStatus> {
+    let mut group = txn.get_typed::<Group>(&member.group)?.unwrap_or_default();
     if group.admitted.iter().any(|admitted| admitted == key) {
-        return make_ready(step, key, task);
+        return make_ready(txn, key, task);
     }
 
     if member.seq > group.limit_seq {
@@ -52,16 +52,16 @@ pub(super) fn join(
     }
     // A place that was never freed soon becomes the oldest, so one read is enough to notice it.
     if let Some(oldest) = group.admitted.first()
-        && has_finished(step, oldest)?
+        && has_finished(txn, oldest)?
     {
-        free_finished_places(step, &mut group)?;
+        free_finished_places(txn, &mut group)?;
     }
 
     task.seq = member.seq;
-    Line::new(Hold::Group, &member.group).add(step, &rank(&task, member), key, task)?;
-    admit(step, &member.group, group)?;
+    Line::new(Hold::Group, &member.group).add(txn, &rank(&task, member), key, task)?;
+    admit(txn, &member.group, group)?;
 
-    match step.get::<TaskRecord>(key)?.map(|task| task.status) {
+    match txn.get::<TaskRecord>(key)?.map(|task| task.status) {
         Some(TaskStatus::Blocked) => Ok(TaskStatus::Blocked),
         _ => Ok(TaskStatus::Pending),
     }
@@ -77,72 +77,72 @@ fn rank(task: &TaskRecord, member: &Membership) -> String {
     format!("{}{}", 5u8.saturating_sub(priority), pad(member.seq))
 }
 
-pub(super) fn leave_line(step: &mut Step<'_>, key: &str, task: &TaskRecord) -> StepResult<()> {
-    match find_membership(step, task)? {
-        Some(member) => Line::new(Hold::Group, &member.group).remove(step, &rank(task, &member), key),
+pub(super) fn leave_line(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord) -> TransactionResult<()> {
+    match find_membership(txn, task)? {
+        Some(member) => Line::new(Hold::Group, &member.group).remove(txn, &rank(task, &member), key),
         None => Ok(()),
     }
 }
 
 /// Passes a task's place on, if it has one.
-pub(super) fn free_place(step: &mut Step<'_>, key: &str, member: &Membership) -> StepResult<()> {
-    let mut group = step.get_typed::<Group>(&member.group)?.unwrap_or_default();
+pub(super) fn free_place(txn: &mut Transaction<'_>, key: &str, member: &Membership) -> TransactionResult<()> {
+    let mut group = txn.get_typed::<Group>(&member.group)?.unwrap_or_default();
     let Some(place) = group.admitted.iter().position(|admitted| admitted == key) else {
         return Ok(());
     };
 
     group.admitted.remove(place);
-    admit(step, &member.group, group)
+    admit(txn, &member.group, group)
 }
 
 /// Fills every place that isn't really in use.
-pub(super) fn refill(step: &mut Step<'_>, name: &str) -> StepResult<()> {
-    let Some(mut group) = step.get_typed::<Group>(name)? else {
+pub(super) fn refill(txn: &mut Transaction<'_>, name: &str) -> TransactionResult<()> {
+    let Some(mut group) = txn.get_typed::<Group>(name)? else {
         return Ok(());
     };
-    free_finished_places(step, &mut group)?;
-    admit(step, name, group)
+    free_finished_places(txn, &mut group)?;
+    admit(txn, name, group)
 }
 
 /// An earlier release doesn't free a task's place when it finishes the task.
-fn free_finished_places(step: &mut Step<'_>, group: &mut Group) -> StepResult<()> {
+fn free_finished_places(txn: &mut Transaction<'_>, group: &mut Group) -> TransactionResult<()> {
     for key in std::mem::take(&mut group.admitted) {
-        if !has_finished(step, &key)? {
+        if !has_finished(txn, &key)? {
             group.admitted.push(key);
         }
     }
     Ok(())
 }
 
-fn has_finished(step: &mut Step<'_>, key: &str) -> StepResult<bool> {
-    Ok(step.get::<TaskRecord>(key)?.is_none_or(|task| task.status.is_final()))
+fn has_finished(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<bool> {
+    Ok(txn.get::<TaskRecord>(key)?.is_none_or(|task| task.status.is_final()))
 }
 
 /// Gives the free places to the first tasks in line, and stores the group.
-fn admit(step: &mut Step<'_>, name: &str, mut group: Group) -> StepResult<()> {
+fn admit(txn: &mut Transaction<'_>, name: &str, mut group: Group) -> TransactionResult<()> {
     let line = Line::new(Hold::Group, name);
     let mut is_first = true;
 
     while group.has_room()
-        && let Some(position) = line.front(step, 1)?.pop()
+        && let Some(position) = line.front(txn, 1)?.pop()
     {
         // Even a full step admits one task, which is all that it takes unless the limit has been raised.
-        if !is_first && step.is_full() {
-            sweep_later(step, &group_tag(name))?;
-            return step.put_typed(name, &group, NEVER);
+        if !is_first && txn.is_full() {
+            sweep_later(txn, &group_tag(name))?;
+            return txn.put_typed(name, &group, NEVER);
         }
         is_first = false;
 
-        if let Some((key, mut task)) = line.take(step, &position)? {
+        if let Some((key, mut task)) = line.take(txn, &position)? {
             // With its old number, a backlog would stay ahead of every group that came later.
-            task.seq = step.next_seq();
-            make_ready(step, &key, task)?;
+            task.seq = txn.next_seq();
+            make_ready(txn, &key, task)?;
             group.admitted.push(key);
         }
     }
 
     if group.admitted.is_empty() {
-        return step.delete::<KeyRecord>(&KeyKind::Group.key(name));
+        return txn.delete::<KeyRecord>(&KeyKind::Group.key(name));
     }
-    step.put_typed(name, &group, NEVER)
+    txn.put_typed(name, &group, NEVER)
 }

@@ -5,7 +5,7 @@
 
 use crate::engine::LEADER;
 use crate::key_table::KeyKind;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::table::Entry;
 use crate::task::{Hold, TaskStatus};
@@ -33,42 +33,52 @@ impl Line {
     }
 
     /// Stores a task as waiting in this line. The lowest rank comes first.
-    pub(super) fn add(&self, step: &mut Step<'_>, rank: &str, key: &str, mut task: TaskRecord) -> StepResult<()> {
+    pub(super) fn add(
+        &self,
+        txn: &mut Transaction<'_>,
+        rank: &str,
+        key: &str,
+        mut task: TaskRecord,
+    ) -> TransactionResult<()> {
         task.status = TaskStatus::Blocked;
         task.note = Some(self.hold.note().to_owned());
         task.search = None;
 
-        step.put(&self.position(rank, key), &marker(NEVER))?;
-        step.put(key, &task)
+        txn.put(&self.position(rank, key), &marker(NEVER))?;
+        txn.put(key, &task)
     }
 
     /// Deletes a task's position, if it has one.
-    pub(super) fn remove(&self, step: &mut Step<'_>, rank: &str, key: &str) -> StepResult<()> {
-        step.delete_if_stored::<KeyRecord>(&self.position(rank, key)).map(drop)
+    pub(super) fn remove(&self, txn: &mut Transaction<'_>, rank: &str, key: &str) -> TransactionResult<()> {
+        txn.delete_if_stored::<KeyRecord>(&self.position(rank, key)).map(drop)
     }
 
     /// Lists the first positions.
-    pub(super) fn front(&self, step: &mut Step<'_>, limit: usize) -> StepResult<Vec<Entry>> {
-        step.scan(&KeyKind::Position.entries_under(&self.folder), limit)
+    pub(super) fn front(&self, txn: &mut Transaction<'_>, limit: usize) -> TransactionResult<Vec<Entry>> {
+        txn.scan(&KeyKind::Position.entries_under(&self.folder), limit)
     }
 
     /// Deletes a position, and returns its task for the caller to store. There's none if an earlier release has
     /// cancelled the task, which leaves its position behind.
-    pub(super) fn take(&self, step: &mut Step<'_>, position: &Entry) -> StepResult<Option<(String, TaskRecord)>> {
-        step.delete::<KeyRecord>(position.key())?;
+    pub(super) fn take(
+        &self,
+        txn: &mut Transaction<'_>,
+        position: &Entry,
+    ) -> TransactionResult<Option<(String, TaskRecord)>> {
+        txn.delete::<KeyRecord>(position.key())?;
 
         let (_, key) = position.key().rsplit_once('/').unwrap_or_default();
-        let task = step.get::<TaskRecord>(key)?;
+        let task = txn.get::<TaskRecord>(key)?;
         let held = task.filter(|task| task.facts().hold() == Some(self.hold));
         Ok(held.map(|task| (key.to_owned(), TaskRecord { note: None, ..task })))
     }
 }
 
 /// Has the next step continue moving the tasks with this tag into or out of their line.
-pub(super) fn sweep_later(step: &mut Step<'_>, tag: &str) -> StepResult<()> {
+pub(super) fn sweep_later(txn: &mut Transaction<'_>, tag: &str) -> TransactionResult<()> {
     // The leader is asleep until the next deadline that it knew about.
-    step.wake(LEADER);
-    step.put(&KeyKind::Sweep.key(tag), &marker(0))
+    txn.wake(LEADER);
+    txn.put(&KeyKind::Sweep.key(tag), &marker(0))
 }
 
 fn marker(expires: LeaseMs) -> KeyRecord {

@@ -37,7 +37,7 @@ use crate::error::Noun;
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::lock;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::record::TaskRecord;
 use crate::task::{
@@ -45,23 +45,23 @@ use crate::task::{
     SettleTask, SnoozeTask, StartTask, TaskChanged, TaskOptions, TaskStatus, WakeTask,
 };
 
-pub(super) fn create(step: &mut Step<'_>, request: CreateTaskBatch) -> StepResult<Created> {
-    let created_by = step.require_principal()?;
+pub(super) fn create(txn: &mut Transaction<'_>, request: CreateTaskBatch) -> TransactionResult<Created> {
+    let created_by = txn.require_principal()?;
     let mut items = Vec::with_capacity(request.tasks.len());
     for (index, task) in request.tasks.into_iter().enumerate() {
-        items.push(create_task(step, task, request.options.get(index), &created_by)?);
+        items.push(create_task(txn, task, request.options.get(index), &created_by)?);
     }
     Ok(Created { items })
 }
 
 fn create_task(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     new: NewTask,
     options: Option<&TaskOptions>,
     created_by: &str,
-) -> StepResult<CreatedTask> {
+) -> TransactionResult<CreatedTask> {
     let idempotency_key = new.key.as_deref().map(|key| KeyKind::TaskKey.key(key));
-    if let Some(existing) = keys::find_by_key(step, &new)? {
+    if let Some(existing) = keys::find_by_key(txn, &new)? {
         return Ok(CreatedTask {
             key: existing.key,
             duplicate: true,
@@ -69,79 +69,79 @@ fn create_task(
     }
 
     let digest = new.digest.clone();
-    let key = insert(step, new, options, created_by)?;
-    step.put_key_record(idempotency_key, key.clone(), digest, limits::KEY_TTL)?;
+    let key = insert(txn, new, options, created_by)?;
+    txn.put_key_record(idempotency_key, key.clone(), digest, limits::KEY_TTL)?;
     Ok(CreatedTask { key, duplicate: false })
 }
 
 /// Stores a new task, whether or not its idempotency key has been used before. Returns its short ID.
 pub(super) fn insert(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     new: NewTask,
     options: Option<&TaskOptions>,
     created_by: &str,
-) -> StepResult<String> {
-    let key = step.allocate_key::<TaskRecord>(&new.id, |record| &record.id)?;
+) -> TransactionResult<String> {
+    let key = txn.allocate_key::<TaskRecord>(&new.id, |record| &record.id)?;
     let depends_on = new.depends_on.clone();
     let mut task = TaskRecord {
-        seq: step.next_seq(),
+        seq: txn.next_seq(),
         created_by: created_by.to_owned(),
-        created_at: step.wall,
+        created_at: txn.wall,
         ..new.into()
     };
 
     if let Some(options) = options {
-        group::enroll(step, &task, options)?;
+        group::enroll(txn, &task, options)?;
     }
 
     // Link before storing the task, so that it can't depend on itself and dependencies never form a cycle.
-    dependency::link_dependencies(step, &key, &mut task, &depends_on)?;
-    enqueue(step, &key, task)?;
+    dependency::link_dependencies(txn, &key, &mut task, &depends_on)?;
+    enqueue(txn, &key, task)?;
     Ok(key)
 }
 
-pub(super) fn start(step: &mut Step<'_>, request: StartTask) -> StepResult<TaskChanged> {
-    let (key, mut task) = require_claim(step, &request.key, request.token)?;
+pub(super) fn start(txn: &mut Transaction<'_>, request: StartTask) -> TransactionResult<TaskChanged> {
+    let (key, mut task) = require_claim(txn, &request.key, request.token)?;
     task.status = TaskStatus::InProgress;
-    step.put(&key, &task)?;
+    txn.put(&key, &task)?;
     Ok(changed_reply(key, task.status))
 }
 
-pub(super) fn progress(step: &mut Step<'_>, request: ProgressTask) -> StepResult<TaskChanged> {
-    let (key, mut task) = require_claim(step, &request.key, request.token)?;
+pub(super) fn progress(txn: &mut Transaction<'_>, request: ProgressTask) -> TransactionResult<TaskChanged> {
+    let (key, mut task) = require_claim(txn, &request.key, request.token)?;
 
     task.status = TaskStatus::InProgress;
     task.note = request.note.or(task.note);
     task.percent = request.percent.or(task.percent);
 
-    step.put(&key, &task)?;
+    txn.put(&key, &task)?;
     Ok(changed_reply(key, task.status))
 }
 
-pub(super) fn extend(step: &mut Step<'_>, request: ExtendTask) -> StepResult<TaskChanged> {
-    let (key, mut task) = require_claim(step, &request.key, request.token)?;
-    task.deadline = Some(step.now + request.lease);
-    step.put(&key, &task)?;
+pub(super) fn extend(txn: &mut Transaction<'_>, request: ExtendTask) -> TransactionResult<TaskChanged> {
+    let (key, mut task) = require_claim(txn, &request.key, request.token)?;
+    task.deadline = Some(txn.now + request.lease);
+    txn.put(&key, &task)?;
     Ok(changed_reply(key, task.status))
 }
 
-pub(super) fn delegate(step: &mut Step<'_>, request: DelegateTask) -> StepResult<TaskChanged> {
-    let (key, mut task) = require_claim(step, &request.key, request.token)?;
-    step.require_session(&request.to)?;
+pub(super) fn delegate(txn: &mut Transaction<'_>, request: DelegateTask) -> TransactionResult<TaskChanged> {
+    let (key, mut task) = require_claim(txn, &request.key, request.token)?;
+    txn.require_session(&request.to)?;
 
     if let Some(previous) = task.session.replace(request.to) {
-        lock::release_claim_locks(step, &previous, &key, request.token)?;
+        lock::release_claim_locks(txn, &previous, &key, request.token)?;
     }
-    task.deadline = request.lease.map(|lease| step.now + lease);
+    task.deadline = request.lease.map(|lease| txn.now + lease);
     task.note = request.note;
 
-    step.put(&key, &task)?;
+    txn.put(&key, &task)?;
     Ok(changed_reply(key, task.status))
 }
 
-pub(super) fn settle(step: &mut Step<'_>, request: SettleTask) -> StepResult<TaskChanged> {
-    step.require_principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
+pub(super) fn settle(txn: &mut Transaction<'_>, request: SettleTask) -> TransactionResult<TaskChanged> {
+    txn.require_principal()?;
+    let (key, mut task) = txn.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
 
     // A claimed task belongs to its agent, which has to complete it.
     if !matches!(
@@ -151,29 +151,29 @@ pub(super) fn settle(step: &mut Step<'_>, request: SettleTask) -> StepResult<Tas
         return Err(wrong_state(&key, task.status, "blocked, scheduled or pending"));
     }
 
-    leave_line(step, &key, &mut task)?;
+    leave_line(txn, &key, &mut task)?;
     task.note = request.note.or(task.note);
-    finish_task(step, &key, task, TaskStatus::Completed)?;
-    step.work.cue(Cue::Abandoned, &key);
+    finish_task(txn, &key, task, TaskStatus::Completed)?;
+    txn.work.cue(Cue::Abandoned, &key);
     Ok(changed_reply(key, TaskStatus::Completed))
 }
 
-pub(super) fn wake(step: &mut Step<'_>, request: WakeTask) -> StepResult<TaskChanged> {
-    step.require_principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
+pub(super) fn wake(txn: &mut Transaction<'_>, request: WakeTask) -> TransactionResult<TaskChanged> {
+    txn.require_principal()?;
+    let (key, mut task) = txn.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
     if task.status != TaskStatus::Scheduled {
         return Err(wrong_state(&key, task.status, "scheduled"));
     }
 
     task.retry_at = None;
     task.note = None;
-    let status = enqueue(step, &key, task)?;
+    let status = enqueue(txn, &key, task)?;
     Ok(changed_reply(key, status))
 }
 
-pub(super) fn cancel(step: &mut Step<'_>, request: CancelTask) -> StepResult<TaskChanged> {
-    let by = step.require_principal()?;
-    let (key, task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
+pub(super) fn cancel(txn: &mut Transaction<'_>, request: CancelTask) -> TransactionResult<TaskChanged> {
+    let by = txn.require_principal()?;
+    let (key, task) = txn.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
     if matches!(task.status, TaskStatus::Completed | TaskStatus::Cancelled) {
         return Err(wrong_state(
             &key,
@@ -186,71 +186,76 @@ pub(super) fn cancel(step: &mut Step<'_>, request: CancelTask) -> StepResult<Tas
         Some(reason) => format!("cancelled by {by}: {reason}"),
         None => format!("cancelled by {by}"),
     };
-    cancel_task(step, &key, task, reason)?;
+    cancel_task(txn, &key, task, reason)?;
     Ok(changed_reply(key, TaskStatus::Cancelled))
 }
 
-pub(super) fn cancel_task(step: &mut Step<'_>, key: &str, mut task: TaskRecord, reason: String) -> StepResult<()> {
-    leave_line(step, key, &mut task)?;
+pub(super) fn cancel_task(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    mut task: TaskRecord,
+    reason: String,
+) -> TransactionResult<()> {
+    leave_line(txn, key, &mut task)?;
     task.error = Some(reason);
 
     // Finishing the task clears both.
     let ticket = task.ticket.clone();
     let is_offer = task.offer.is_some();
-    finish_task(step, key, task, TaskStatus::Cancelled)?;
-    step.work.cue(Cue::Abandoned, key);
-    notify_claim(step, ticket, is_offer)
+    finish_task(txn, key, task, TaskStatus::Cancelled)?;
+    txn.work.cue(Cue::Abandoned, key);
+    notify_claim(txn, ticket, is_offer)
 }
 
-pub(super) fn release(step: &mut Step<'_>, request: ReleaseTask) -> StepResult<TaskChanged> {
-    let (key, mut task) = require_claim(step, &request.key, request.token)?;
-    end_claim(step, &key, &mut task)?;
+pub(super) fn release(txn: &mut Transaction<'_>, request: ReleaseTask) -> TransactionResult<TaskChanged> {
+    let (key, mut task) = require_claim(txn, &request.key, request.token)?;
+    end_claim(txn, &key, &mut task)?;
 
     // A worker that gives a task back hasn't failed, so the attempt doesn't count.
     task.attempt = task.attempt.saturating_sub(1);
-    let status = make_ready(step, &key, task)?;
+    let status = make_ready(txn, &key, task)?;
     Ok(changed_reply(key, status))
 }
 
 /// Leaves the task in the same state as a backoff does, which earlier releases already understand.
-pub(super) fn snooze(step: &mut Step<'_>, request: SnoozeTask) -> StepResult<TaskChanged> {
-    let (key, mut task) = require_claim(step, &request.key, request.token)?;
-    end_claim(step, &key, &mut task)?;
+pub(super) fn snooze(txn: &mut Transaction<'_>, request: SnoozeTask) -> TransactionResult<TaskChanged> {
+    let (key, mut task) = require_claim(txn, &request.key, request.token)?;
+    end_claim(txn, &key, &mut task)?;
 
     task.attempt = task.attempt.saturating_sub(1);
-    delay_task(step, &key, &mut task, request.delay)?;
+    delay_task(txn, &key, &mut task, request.delay)?;
     task.note = request.reason;
     task.percent = None;
 
-    let status = enqueue(step, &key, task)?;
+    let status = enqueue(txn, &key, task)?;
     Ok(changed_reply(key, status))
 }
 
 /// Handles a task that's due: its claim or offer has expired, its start time has arrived, or it still has to be offered
 /// to more waiting claims.
-pub(super) fn handle_due(step: &mut Step<'_>, key: &str) -> StepResult<()> {
-    let Some(mut task) = step.get::<TaskRecord>(key)? else {
+pub(super) fn handle_due(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    let Some(mut task) = txn.get::<TaskRecord>(key)? else {
         return Ok(());
     };
 
     if task.search.is_some() {
-        return hand_over_task(step, key, task).map(drop);
+        return hand_over_task(txn, key, task).map(drop);
     }
     if task.status == TaskStatus::Scheduled {
-        return enqueue(step, key, task).map(drop);
+        return enqueue(txn, key, task).map(drop);
     }
 
     // After a backend switch, the waiter may still be reconnecting.
-    if let Some(until) = step.extend_offer(task.offer) {
+    if let Some(until) = txn.extend_offer(task.offer) {
         task.offer = Some(until);
-        return step.put(key, &task);
+        return txn.put(key, &task);
     }
 
     match task.ticket {
-        Some(ticket) if task.offer.is_some() => suspend_waiter(step, ticket.as_str())?,
+        Some(ticket) if task.offer.is_some() => suspend_waiter(txn, ticket.as_str())?,
         // The holder is notified through its claim's ticket.
-        Some(ticket) => step.wake(ticket.as_str()),
+        Some(ticket) => txn.wake(ticket.as_str()),
         None => {}
     }
-    handle_crash(step, key, "its lease ended", false)
+    handle_crash(txn, key, "its lease ended", false)
 }

@@ -3,39 +3,39 @@
 use super::line::Line;
 use crate::agent::ANY_TAG;
 use crate::key_table::KeyKind;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::task::{Hold, Pause};
 
 /// Returns the tag of a pause that applies to a task.
-pub(super) fn find_pause(step: &mut Step<'_>, task: &TaskRecord) -> StepResult<Option<String>> {
-    if step.work.has_pauses.is_none() {
-        let first = step.scan(&KeyKind::Pause.entries_under(Pause::FOLDER), 1)?;
-        step.work.has_pauses = Some(!first.is_empty());
+pub(super) fn find_pause(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<Option<String>> {
+    if txn.work.has_pauses.is_none() {
+        let first = txn.scan(&KeyKind::Pause.entries_under(Pause::FOLDER), 1)?;
+        txn.work.has_pauses = Some(!first.is_empty());
     }
-    if step.work.has_pauses == Some(false) {
+    if txn.work.has_pauses == Some(false) {
         return Ok(None);
     }
 
     for tag in pausable_tags(task) {
-        if is_paused(step, tag)? {
+        if is_paused(txn, tag)? {
             return Ok(Some(tag.to_owned()));
         }
     }
     Ok(None)
 }
 
-pub(super) fn is_paused(step: &mut Step<'_>, tag: &str) -> StepResult<bool> {
-    Ok(step.get::<KeyRecord>(&KeyKind::Pause.key(Pause::name(tag)))?.is_some())
+pub(super) fn is_paused(txn: &mut Transaction<'_>, tag: &str) -> TransactionResult<bool> {
+    Ok(txn.get::<KeyRecord>(&KeyKind::Pause.key(Pause::name(tag)))?.is_some())
 }
 
 /// Moves a ready task to a pause's line. It keeps its sequence number, and any place that it has in a group.
-pub(super) fn set_aside(step: &mut Step<'_>, tag: &str, key: &str, task: TaskRecord) -> StepResult<()> {
-    Line::new(Hold::Pause, tag).add(step, &task.order(), key, task)
+pub(super) fn set_aside(txn: &mut Transaction<'_>, tag: &str, key: &str, task: TaskRecord) -> TransactionResult<()> {
+    Line::new(Hold::Pause, tag).add(txn, &task.order(), key, task)
 }
 
-pub(super) fn leave_line(step: &mut Step<'_>, key: &str, task: &TaskRecord) -> StepResult<()> {
-    pausable_tags(task).try_for_each(|tag| Line::new(Hold::Pause, tag).remove(step, &task.order(), key))
+pub(super) fn leave_line(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord) -> TransactionResult<()> {
+    pausable_tags(task).try_for_each(|tag| Line::new(Hold::Pause, tag).remove(txn, &task.order(), key))
 }
 
 fn pausable_tags(task: &TaskRecord) -> impl Iterator<Item = &str> {

@@ -6,17 +6,17 @@ use super::line::{Line, sweep_later};
 use super::paused::{is_paused, set_aside};
 use crate::key_table::KeyKind;
 use crate::limits;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::table::Range;
 use crate::task::facts::flow::parse_group_tag;
 use crate::task::{Hold, Pause, PauseTasks, ResumeTasks, SweepTasks, Swept};
 use crate::time::NEVER;
 
-pub(in crate::machine) fn pause(step: &mut Step<'_>, request: PauseTasks) -> StepResult<Swept> {
-    let by = step.require_principal()?;
+pub(in crate::machine) fn pause(txn: &mut Transaction<'_>, request: PauseTasks) -> TransactionResult<Swept> {
+    let by = txn.require_principal()?;
     let name = Pause::name(&request.tag);
-    let earlier = step.get_typed::<Pause>(&name)?;
+    let earlier = txn.get_typed::<Pause>(&name)?;
     let has_changed = earlier.is_none();
 
     if has_changed || request.reason.is_some() {
@@ -24,68 +24,68 @@ pub(in crate::machine) fn pause(step: &mut Step<'_>, request: PauseTasks) -> Ste
             tag: request.tag.clone(),
             by,
             reason: request.reason,
-            since: earlier.map_or(step.wall, |earlier| earlier.since),
+            since: earlier.map_or(txn.wall, |earlier| earlier.since),
         };
-        step.put_typed(&name, &pause, NEVER)?;
-        step.work.has_pauses = None;
+        txn.put_typed(&name, &pause, NEVER)?;
+        txn.work.has_pauses = None;
     }
 
-    let has_more = sweep_tag(step, &request.tag)?;
+    let has_more = sweep_tag(txn, &request.tag)?;
     Ok(Swept { has_changed, has_more })
 }
 
-pub(in crate::machine) fn resume(step: &mut Step<'_>, request: ResumeTasks) -> StepResult<Swept> {
-    step.require_principal()?;
-    let has_changed = step.delete_if_stored::<KeyRecord>(&KeyKind::Pause.key(Pause::name(&request.tag)))?;
-    step.work.has_pauses = None;
+pub(in crate::machine) fn resume(txn: &mut Transaction<'_>, request: ResumeTasks) -> TransactionResult<Swept> {
+    txn.require_principal()?;
+    let has_changed = txn.delete_if_stored::<KeyRecord>(&KeyKind::Pause.key(Pause::name(&request.tag)))?;
+    txn.work.has_pauses = None;
 
-    let has_more = sweep_tag(step, &request.tag)?;
+    let has_more = sweep_tag(txn, &request.tag)?;
     Ok(Swept { has_changed, has_more })
 }
 
-pub(in crate::machine) fn sweep(step: &mut Step<'_>, request: SweepTasks) -> StepResult<Swept> {
+pub(in crate::machine) fn sweep(txn: &mut Transaction<'_>, request: SweepTasks) -> TransactionResult<Swept> {
     Ok(Swept {
         has_changed: false,
-        has_more: sweep_tag(step, &request.tag)?,
+        has_more: sweep_tag(txn, &request.tag)?,
     })
 }
 
 /// Moves as many of a tag's tasks to where they belong as fit in this step. Returns whether any are left.
-pub(in crate::machine) fn sweep_tag(step: &mut Step<'_>, tag: &str) -> StepResult<bool> {
+pub(in crate::machine) fn sweep_tag(txn: &mut Transaction<'_>, tag: &str) -> TransactionResult<bool> {
     let reminder = KeyKind::Sweep.key(tag);
-    step.delete_if_stored::<KeyRecord>(&reminder)?;
+    txn.delete_if_stored::<KeyRecord>(&reminder)?;
 
-    if is_paused(step, tag)? {
-        set_ready_tasks_aside(step, tag)?;
+    if is_paused(txn, tag)? {
+        set_ready_tasks_aside(txn, tag)?;
     } else {
-        bring_tasks_back(step, tag)?;
+        bring_tasks_back(txn, tag)?;
     }
     if let Some(name) = parse_group_tag(tag) {
-        group::refill(step, name)?;
+        group::refill(txn, name)?;
     }
-    Ok(step.get::<KeyRecord>(&reminder)?.is_some())
+    Ok(txn.get::<KeyRecord>(&reminder)?.is_some())
 }
 
-fn set_ready_tasks_aside(step: &mut Step<'_>, tag: &str) -> StepResult<()> {
-    for entry in step.scan(&Range::under(&["ready", tag]), limits::WORK_PER_STEP + 1)? {
-        if step.is_full() {
-            return sweep_later(step, tag);
+fn set_ready_tasks_aside(txn: &mut Transaction<'_>, tag: &str) -> TransactionResult<()> {
+    for entry in txn.scan(&Range::under(&["ready", tag]), limits::WORK_PER_STEP + 1)? {
+        if txn.is_full() {
+            return sweep_later(txn, tag);
         }
-        if let Some(task) = step.get::<TaskRecord>(entry.key())? {
-            set_aside(step, tag, entry.key(), task)?;
+        if let Some(task) = txn.get::<TaskRecord>(entry.key())? {
+            set_aside(txn, tag, entry.key(), task)?;
         }
     }
     Ok(())
 }
 
-fn bring_tasks_back(step: &mut Step<'_>, tag: &str) -> StepResult<()> {
+fn bring_tasks_back(txn: &mut Transaction<'_>, tag: &str) -> TransactionResult<()> {
     let line = Line::new(Hold::Pause, tag);
-    for position in line.front(step, limits::WORK_PER_STEP + 1)? {
-        if step.is_full() {
-            return sweep_later(step, tag);
+    for position in line.front(txn, limits::WORK_PER_STEP + 1)? {
+        if txn.is_full() {
+            return sweep_later(txn, tag);
         }
-        if let Some((key, task)) = line.take(step, &position)? {
-            make_ready(step, &key, task)?;
+        if let Some((key, task)) = line.take(txn, &position)? {
+            make_ready(txn, &key, task)?;
         }
     }
     Ok(())

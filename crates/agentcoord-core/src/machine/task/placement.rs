@@ -3,18 +3,22 @@
 use super::dispatch::make_ready;
 use super::{group, paused};
 use crate::engine::LEADER;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
 use crate::task::{Hold, TaskStatus};
 
 /// Stores a task as blocked if it's waiting for dependencies, as scheduled if it's waiting for its start time or
 /// backoff, and otherwise as ready, unless its group or a pause holds it back.
-pub(in crate::machine) fn enqueue(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<TaskStatus> {
-    let member = group::find_membership(step, &task)?;
-    let start_at = task.not_before.filter(|at| *at > step.wall);
+pub(in crate::machine) fn enqueue(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    mut task: TaskRecord,
+) -> TransactionResult<TaskStatus> {
+    let member = group::find_membership(txn, &task)?;
+    let start_at = task.not_before.filter(|at| *at > txn.wall);
 
     // A backoff is dropped once it has ended, or if the task has to wait for its start time anyway.
-    if start_at.is_some() || task.retry_at.is_some_and(|at| at <= step.now) {
+    if start_at.is_some() || task.retry_at.is_some_and(|at| at <= txn.now) {
         task.retry_at = None;
     }
 
@@ -24,31 +28,31 @@ pub(in crate::machine) fn enqueue(step: &mut Step<'_>, key: &str, mut task: Task
         task.status = TaskStatus::Scheduled;
 
         // The leader is asleep until the next deadline that it knew about.
-        let is_sooner = start_at.is_some_and(|at| at < step.state.next_calendar)
-            || task.retry_at.is_some_and(|at| at < step.state.next_due);
+        let is_sooner = start_at.is_some_and(|at| at < txn.state.next_calendar)
+            || task.retry_at.is_some_and(|at| at < txn.state.next_due);
         if is_sooner {
-            step.wake(LEADER);
+            txn.wake(LEADER);
         }
     } else if let Some(member) = &member {
-        return group::join(step, key, task, member);
+        return group::join(txn, key, task, member);
     } else {
-        return make_ready(step, key, task);
+        return make_ready(txn, key, task);
     }
 
-    step.put(key, &task)?;
+    txn.put(key, &task)?;
     if let Some(member) = &member
         && !member.is_ordered()
     {
-        group::free_place(step, key, member)?;
+        group::free_place(txn, key, member)?;
     }
     Ok(task.status)
 }
 
 /// Takes a task out of the line that it's held in, and returns whether there was one. The caller then stores the task.
-pub(super) fn leave_line(step: &mut Step<'_>, key: &str, task: &mut TaskRecord) -> StepResult<bool> {
+pub(super) fn leave_line(txn: &mut Transaction<'_>, key: &str, task: &mut TaskRecord) -> TransactionResult<bool> {
     match task.facts().hold() {
-        Some(Hold::Group) => group::leave_line(step, key, task)?,
-        Some(Hold::Pause) => paused::leave_line(step, key, task)?,
+        Some(Hold::Group) => group::leave_line(txn, key, task)?,
+        Some(Hold::Pause) => paused::leave_line(txn, key, task)?,
         None => return Ok(false),
     }
     task.note = None;

@@ -6,49 +6,49 @@ use super::dispatch::make_ready;
 use super::placement::enqueue;
 use crate::error::Noun;
 use crate::limits;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::record::{FailedAttemptRecord, TaskRecord};
 use crate::task::{DelayRecord, RedriveTask, TaskChanged, TaskStatus};
 
 /// Keeps a task out of the queue for a while. The caller then enqueues it.
 pub(in crate::machine) fn delay_task(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     key: &str,
     task: &mut TaskRecord,
     delay: u64,
-) -> StepResult<()> {
-    let retry_at = step.now + delay;
+) -> TransactionResult<()> {
+    let retry_at = txn.now + delay;
     task.retry_at = Some(retry_at);
 
     // A short one isn't worth a record, since a pause can't extend it by more than its own length.
     if delay > limits::SHORT_DELAY {
-        let ends_at = step.wall + delay;
-        step.put_typed(key, &DelayRecord { retry_at, ends_at }, retry_at)?;
+        let ends_at = txn.wall + delay;
+        txn.put_typed(key, &DelayRecord { retry_at, ends_at }, retry_at)?;
     }
     Ok(())
 }
 
 /// Records why an attempt failed.
 pub(super) fn record_failure(
-    step: &mut Step<'_>,
+    txn: &mut Transaction<'_>,
     key: &str,
     task: &mut TaskRecord,
     reason: &str,
     crashed: bool,
-) -> StepResult<()> {
+) -> TransactionResult<()> {
     let number = task.failed_attempts.unwrap_or(0) + 1;
     task.failed_attempts = Some(number);
 
     let failed_attempt = FailedAttemptRecord {
-        at: step.wall,
+        at: txn.wall,
         attempt: task.attempt,
         reason: reason.to_owned(),
         crashed: crashed.then_some(true),
         agent: task.agent.clone(),
         name: task.name.clone(),
     };
-    step.put(&FailedAttemptRecord::key(key, number), &failed_attempt)
+    txn.put(&FailedAttemptRecord::key(key, number), &failed_attempt)
 }
 
 /// Handles a task that has lost its worker. It goes straight back to its place in the queue, or becomes dead if this
@@ -56,13 +56,18 @@ pub(super) fn record_failure(
 ///
 /// An unconfirmed offer doesn't count as a crash, because no worker was lost. Neither does an eviction by a person,
 /// which says nothing about the task.
-pub(in crate::machine) fn handle_crash(step: &mut Step<'_>, key: &str, reason: &str, evicted: bool) -> StepResult<()> {
-    let Some(mut task) = step.get::<TaskRecord>(key)? else {
+pub(in crate::machine) fn handle_crash(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    reason: &str,
+    evicted: bool,
+) -> TransactionResult<()> {
+    let Some(mut task) = txn.get::<TaskRecord>(key)? else {
         return Ok(());
     };
 
     if task.offer.is_none() {
-        record_failure(step, key, &mut task, reason, true)?;
+        record_failure(txn, key, &mut task, reason, true)?;
         task.crashes += u32::from(!evicted);
     }
     // A lost worker counts as a crash, which has its own limit, rather than as an attempt.
@@ -70,19 +75,19 @@ pub(in crate::machine) fn handle_crash(step: &mut Step<'_>, key: &str, reason: &
 
     // Otherwise, a task that kills its workers would pass from one to the next forever.
     if task.offer.is_some() || task.crashes < limits::MAX_CRASHES {
-        end_claim(step, key, &mut task)?;
-        return make_ready(step, key, task).map(drop);
+        end_claim(txn, key, &mut task)?;
+        return make_ready(txn, key, task).map(drop);
     }
 
     task.error = Some(format!("lost {} workers", task.crashes));
-    finish_task(step, key, task, TaskStatus::Dead)
+    finish_task(txn, key, task, TaskStatus::Dead)
 }
 
-pub(in crate::machine) fn redrive(step: &mut Step<'_>, request: RedriveTask) -> StepResult<TaskChanged> {
-    step.require_principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
-    if task.status == TaskStatus::Blocked && drop_deleted_dependencies(step, &key, &mut task)? {
-        let status = enqueue(step, &key, task)?;
+pub(in crate::machine) fn redrive(txn: &mut Transaction<'_>, request: RedriveTask) -> TransactionResult<TaskChanged> {
+    txn.require_principal()?;
+    let (key, mut task) = txn.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
+    if task.status == TaskStatus::Blocked && drop_deleted_dependencies(txn, &key, &mut task)? {
+        let status = enqueue(txn, &key, task)?;
         return Ok(changed_reply(key, status));
     }
 
@@ -90,14 +95,18 @@ pub(in crate::machine) fn redrive(step: &mut Step<'_>, request: RedriveTask) -> 
         return Err(wrong_state(&key, task.status, "failed, cancelled or dead"));
     }
 
-    let status = requeue(step, &key, task)?;
+    let status = requeue(txn, &key, task)?;
     Ok(changed_reply(key, status))
 }
 
 /// Returns an unclaimed task to the queue with a fresh set of attempts.
-pub(in crate::machine) fn requeue(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<TaskStatus> {
+pub(in crate::machine) fn requeue(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    mut task: TaskRecord,
+) -> TransactionResult<TaskStatus> {
     // A finished task has no claim, but still has its last holder's name.
-    end_claim(step, key, &mut task)?;
+    end_claim(txn, key, &mut task)?;
     task.attempt = 0;
     task.crashes = 0;
     task.completed_at = None;
@@ -105,9 +114,9 @@ pub(in crate::machine) fn requeue(step: &mut Step<'_>, key: &str, mut task: Task
     task.note = None;
     task.percent = None;
 
-    let status = enqueue(step, key, task)?;
+    let status = enqueue(txn, key, task)?;
     // Dependents that had lost this dependency can wait for it again.
-    update_dependents(step, key)?;
-    step.work.cue(Cue::Retried, key);
+    update_dependents(txn, key)?;
+    txn.work.cue(Cue::Retried, key);
     Ok(status)
 }

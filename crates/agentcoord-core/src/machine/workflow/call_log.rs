@@ -3,24 +3,24 @@
 use crate::error::Policy;
 use crate::ids::Id;
 use crate::key_table::KeyKind;
-use crate::machine::step::{Step, StepResult};
 use crate::machine::task;
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::KeyRecord;
 use crate::task::TaskChanged;
 use crate::time::NEVER;
 use crate::workflow::{CallLogRecord, SaveCallLog};
 
-pub(in crate::machine) fn log(step: &mut Step<'_>, request: SaveCallLog) -> StepResult<TaskChanged> {
-    let (key, task) = task::require_claim(step, request.id.as_str(), request.token)?;
+pub(in crate::machine) fn log(txn: &mut Transaction<'_>, request: SaveCallLog) -> TransactionResult<TaskChanged> {
+    let (key, task) = task::require_claim(txn, request.id.as_str(), request.token)?;
 
-    if let Some(earlier) = step.get_typed::<CallLogRecord>(task.id.as_str())? {
+    if let Some(earlier) = txn.get_typed::<CallLogRecord>(task.id.as_str())? {
         // A write that the handler has cancelled may arrive after the next one.
         if earlier.revision >= request.log.revision || earlier.blob == request.log.blob {
             return Err(Policy::KeyReused.refuse_value(&KeyKind::CallLog.key(&key)).into());
         }
-        step.delete_blob("task", &task.id, &earlier.blob);
+        txn.delete_blob("task", &task.id, &earlier.blob);
     }
-    step.put_typed(task.id.as_str(), &request.log, NEVER)?;
+    txn.put_typed(task.id.as_str(), &request.log, NEVER)?;
     Ok(TaskChanged {
         key,
         status: task.status,
@@ -28,19 +28,19 @@ pub(in crate::machine) fn log(step: &mut Step<'_>, request: SaveCallLog) -> Step
 }
 
 /// Updates the log for a manual retry, which starts the count of attempts again.
-pub(super) fn reopen_calls(step: &mut Step<'_>, task: &Id) -> StepResult<()> {
-    let Some(mut log) = step.get_typed::<CallLogRecord>(task.as_str())? else {
+pub(super) fn reopen_calls(txn: &mut Transaction<'_>, task: &Id) -> TransactionResult<()> {
+    let Some(mut log) = txn.get_typed::<CallLogRecord>(task.as_str())? else {
         return Ok(());
     };
     log.reopened = std::mem::take(&mut log.ended_by);
     log.refunded_attempts = 0;
-    step.put_typed(task.as_str(), &log, NEVER)
+    txn.put_typed(task.as_str(), &log, NEVER)
 }
 
-pub(in crate::machine) fn delete_call_log(step: &mut Step<'_>, task: &Id) -> StepResult<()> {
-    let Some(log) = step.get_typed::<CallLogRecord>(task.as_str())? else {
+pub(in crate::machine) fn delete_call_log(txn: &mut Transaction<'_>, task: &Id) -> TransactionResult<()> {
+    let Some(log) = txn.get_typed::<CallLogRecord>(task.as_str())? else {
         return Ok(());
     };
-    step.delete_blob("task", task, &log.blob);
-    step.delete::<KeyRecord>(&KeyKind::CallLog.key(task))
+    txn.delete_blob("task", task, &log.blob);
+    txn.delete::<KeyRecord>(&KeyKind::CallLog.key(task))
 }

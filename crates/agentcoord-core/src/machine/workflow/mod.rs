@@ -18,7 +18,7 @@ pub(super) use waits::{find_deadline, park, recheck};
 use crate::approval::ApprovalRef;
 use crate::error::{Noun, Refusal};
 use crate::ids::Id;
-use crate::machine::step::{Step, StepResult};
+use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::machine::{approval, task};
 use crate::record::TaskRecord;
@@ -29,37 +29,37 @@ use crate::workflow::{
     steps_of,
 };
 
-pub(super) fn ask(step: &mut Step<'_>, request: AskApproval) -> StepResult<ApprovalRef> {
-    let (key, task) = task::require_claim(step, &request.key, request.token)?;
-    let requested_by = step.require_principal()?;
+pub(super) fn ask(txn: &mut Transaction<'_>, request: AskApproval) -> TransactionResult<ApprovalRef> {
+    let (key, task) = task::require_claim(txn, &request.key, request.token)?;
+    let requested_by = txn.require_principal()?;
     let mut request = request.approval;
 
     let record_key = step_key(&task.id, StepKind::Approval.word(), &request.action_type);
-    cancellation::cancel_request(step, &record_key)?;
+    cancellation::cancel_request(txn, &record_key)?;
 
     let origin = Origin {
         task: &key,
         step: &request.action_type,
     };
     request.key = Some(origin.to_key());
-    let reply = approval::insert(step, request, requested_by)?;
+    let reply = approval::insert(txn, request, requested_by)?;
 
     let record = StepRecord {
         targets: format!("{},", reply.key),
         until: NEVER,
         ..StepRecord::default()
     };
-    steps::put_step(step, &task.id, &record_key, record)?;
+    steps::put_step(txn, &task.id, &record_key, record)?;
     Ok(reply)
 }
 
-pub(super) fn spawn(step: &mut Step<'_>, request: SpawnBatch) -> StepResult<Created> {
+pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnBatch) -> TransactionResult<Created> {
     let SpawnBatch {
         spawn: request,
         options,
     } = request;
-    let (key, task) = task::require_claim(step, &request.key, request.token)?;
-    let created_by = step.require_principal()?;
+    let (key, task) = task::require_claim(txn, &request.key, request.token)?;
+    let created_by = txn.require_principal()?;
     let origin = Some(
         Origin {
             task: &key,
@@ -69,7 +69,7 @@ pub(super) fn spawn(step: &mut Step<'_>, request: SpawnBatch) -> StepResult<Crea
     );
 
     let record_key = step_key(&task.id, StepKind::Subtasks.word(), &request.name);
-    let record = steps::get_step(step, &record_key)?;
+    let record = steps::get_step(txn, &record_key)?;
     let Some(mut record) = record.filter(|record| record.targets().next_back() == request.after.as_deref()) else {
         return Err(Refusal::WrongState {
             noun: Noun::Task,
@@ -81,47 +81,47 @@ pub(super) fn spawn(step: &mut Step<'_>, request: SpawnBatch) -> StepResult<Crea
     };
 
     for key in &request.retry {
-        if let Some(subtask) = step.get::<TaskRecord>(key)?
+        if let Some(subtask) = txn.get::<TaskRecord>(key)?
             && subtask.key == origin
             && subtask.status.is_retriable()
         {
-            task::requeue(step, key, subtask)?;
+            task::requeue(txn, key, subtask)?;
         }
     }
 
     let mut items = Vec::with_capacity(request.tasks.len());
     for (index, mut new) in request.tasks.into_iter().enumerate() {
         new.key.clone_from(&origin);
-        let key = task::insert(step, new, options.get(index), &created_by)?;
+        let key = task::insert(txn, new, options.get(index), &created_by)?;
         record.targets += &format!("{key},");
         items.push(CreatedTask { key, duplicate: false });
     }
 
-    step.put(&record_key, &record.encode())?;
+    txn.put(&record_key, &record.encode())?;
     Ok(Created { items })
 }
 
-pub(super) fn restart(step: &mut Step<'_>, request: RestartTask) -> StepResult<TaskChanged> {
-    start_over(step, &request.key, &[]).map(|(_, changed)| changed)
+pub(super) fn restart(txn: &mut Transaction<'_>, request: RestartTask) -> TransactionResult<TaskChanged> {
+    start_over(txn, &request.key, &[]).map(|(_, changed)| changed)
 }
 
-pub(super) fn redo(step: &mut Step<'_>, request: RedoStep) -> StepResult<TaskChanged> {
-    let (id, changed) = start_over(step, request.id.as_str(), &request.keep)?;
+pub(super) fn redo(txn: &mut Transaction<'_>, request: RedoStep) -> TransactionResult<TaskChanged> {
+    let (id, changed) = start_over(txn, request.id.as_str(), &request.keep)?;
     let log = CallLogRecord {
         blob: request.blob.to_string(),
         // Otherwise, the retry would reopen the last call that's left.
         ended_by: vec![request.name],
         ..CallLogRecord::default()
     };
-    step.put_typed(id.as_str(), &log, NEVER)?;
+    txn.put_typed(id.as_str(), &log, NEVER)?;
     Ok(changed)
 }
 
 /// Retries a task without its call log, and with only the steps that are named in `keep`. Returns its full ID too.
-fn start_over(step: &mut Step<'_>, typed_id: &str, keep: &[String]) -> StepResult<(Id, TaskChanged)> {
-    step.require_principal()?;
-    let (key, mut task) = step.resolve::<TaskRecord>(Noun::Task, typed_id, |record| &record.id)?;
-    if !task.status.is_retriable() && !waits::is_waiting(step, &key, &task)? {
+fn start_over(txn: &mut Transaction<'_>, typed_id: &str, keep: &[String]) -> TransactionResult<(Id, TaskChanged)> {
+    txn.require_principal()?;
+    let (key, mut task) = txn.resolve::<TaskRecord>(Noun::Task, typed_id, |record| &record.id)?;
+    if !task.status.is_retriable() && !waits::is_waiting(txn, &key, &task)? {
         return Err(task::wrong_state(
             &key,
             task.status,
@@ -129,62 +129,62 @@ fn start_over(step: &mut Step<'_>, typed_id: &str, keep: &[String]) -> StepResul
         ));
     }
 
-    waits::forget_wait(step, &key)?;
-    cancellation::cancel_outstanding(step, &key, &task.id, "restarted", keep)?;
+    waits::forget_wait(txn, &key)?;
+    cancellation::cancel_outstanding(txn, &key, &task.id, "restarted", keep)?;
     // These go all at once, however many there are, or an ordinary retry could continue from half of them.
-    for entry in steps::list_except(step, &steps_of(&task.id), keep)? {
-        delete_step(step, &task.id, entry.key())?;
+    for entry in steps::list_except(txn, &steps_of(&task.id), keep)? {
+        delete_step(txn, &task.id, entry.key())?;
     }
-    delete_call_log(step, &task.id)?;
+    delete_call_log(txn, &task.id)?;
 
     let id = task.id.clone();
     task.retry_at = None;
-    let status = task::requeue(step, &key, task)?;
+    let status = task::requeue(txn, &key, task)?;
     Ok((id, TaskChanged { key, status }))
 }
 
 /// Handles the cues that the other rules have left, and any that this leads to.
-pub(super) fn follow_cues(step: &mut Step<'_>) -> StepResult<()> {
-    while let Some((cue, key)) = step.work.cues.pop_front() {
-        let Some(task) = step.get::<TaskRecord>(&key)? else {
+pub(super) fn follow_cues(txn: &mut Transaction<'_>) -> TransactionResult<()> {
+    while let Some((cue, key)) = txn.work.cues.pop_front() {
+        let Some(task) = txn.get::<TaskRecord>(&key)? else {
             continue;
         };
         // The rule may have added a claim to a wait queue that was empty.
-        step.work.empty_queues.clear();
+        txn.work.empty_queues.clear();
 
         match cue {
-            Cue::TargetEnded => recheck(step, &key).map(drop)?,
-            Cue::TargetRevived => waits::rewind(step, &key)?,
-            Cue::Abandoned => abandon(step, &key, task)?,
-            Cue::Retried => record_retry(step, &key, &task)?,
+            Cue::TargetEnded => recheck(txn, &key).map(drop)?,
+            Cue::TargetRevived => waits::rewind(txn, &key)?,
+            Cue::Abandoned => abandon(txn, &key, task)?,
+            Cue::Retried => record_retry(txn, &key, &task)?,
         }
     }
     Ok(())
 }
 
-fn abandon(step: &mut Step<'_>, key: &str, mut task: TaskRecord) -> StepResult<()> {
+fn abandon(txn: &mut Transaction<'_>, key: &str, mut task: TaskRecord) -> TransactionResult<()> {
     // The note says what it was waiting for. A task that was completed by hand may have been given another.
-    if waits::forget_wait(step, key)? && task.status.is_retriable() {
+    if waits::forget_wait(txn, key)? && task.status.is_retriable() {
         task.note = None;
-        step.put(key, &task)?;
+        txn.put(key, &task)?;
     }
-    cancellation::cancel_outstanding(step, key, &task.id, task.status.word(), &[])
+    cancellation::cancel_outstanding(txn, key, &task.id, task.status.word(), &[])
 }
 
 /// Records a manual retry among a task's steps, so that its handler repeats a wait that went badly.
-fn record_retry(step: &mut Step<'_>, key: &str, task: &TaskRecord) -> StepResult<()> {
+fn record_retry(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord) -> TransactionResult<()> {
     if let Some(origin) = task.facts().origin() {
-        waits::rewind(step, origin.task)?;
+        waits::rewind(txn, origin.task)?;
     }
-    call_log::reopen_calls(step, &task.id)?;
-    if step.scan(&steps_of(&task.id), 1)?.is_empty() {
+    call_log::reopen_calls(txn, &task.id)?;
+    if txn.scan(&steps_of(&task.id), 1)?.is_empty() {
         return Ok(());
     }
 
     // The task needs its subtasks again.
-    cancellation::stop_cancelling(step, key)?;
+    cancellation::stop_cancelling(txn, key)?;
     steps::put_step(
-        step,
+        txn,
         &task.id,
         &step_key(&task.id, RETRY_KIND, ""),
         StepRecord::default(),

@@ -1,14 +1,14 @@
 //! Replay slots, which give a retried request its original reply.
 
-use super::{Step, StepResult};
+use super::{Transaction, TransactionResult};
 use crate::error::Refusal;
 use crate::ids::RequestNo;
 use crate::limits;
 use crate::record::{ClientRecord, RingRecord};
 
-impl Step<'_> {
+impl Transaction<'_> {
     /// Returns a retried request's reply from its replay slot, or `None` if the request is new.
-    pub(crate) fn replay(&mut self) -> StepResult<Option<Vec<u8>>> {
+    pub(crate) fn replay(&mut self) -> TransactionResult<Option<Vec<u8>>> {
         let key = RingRecord::key(&self.call.client, self.call.request);
         let request = self.call.request;
 
@@ -28,7 +28,7 @@ impl Step<'_> {
 
     /// Finds the reply to another of this client's requests. If that request hasn't arrived yet, voids it so that it
     /// does nothing when it does.
-    pub(crate) fn find_reply_or_void(&mut self, request: RequestNo) -> StepResult<Option<Vec<u8>>> {
+    pub(crate) fn find_reply_or_void(&mut self, request: RequestNo) -> TransactionResult<Option<Vec<u8>>> {
         let key = RingRecord::key(&self.call.client, request);
         match self.get::<RingRecord>(&key)? {
             Some(slot) if slot.request == request && !slot.answer.is_empty() => Ok(Some(slot.answer)),
@@ -41,7 +41,7 @@ impl Step<'_> {
     }
 
     /// Stores an empty reply in a replay slot, which makes a late copy of the request fail.
-    pub(crate) fn void_slot(&mut self, key: &str, request: RequestNo) -> StepResult<()> {
+    pub(crate) fn void_slot(&mut self, key: &str, request: RequestNo) -> TransactionResult<()> {
         let slot = RingRecord {
             request,
             digest: String::new(),
@@ -51,7 +51,7 @@ impl Step<'_> {
     }
 
     /// Stores the reply in the request's replay slot, and keeps the client's slots alive.
-    pub(super) fn store_reply(&mut self, answer: &[u8]) -> StepResult<()> {
+    pub(super) fn store_reply(&mut self, answer: &[u8]) -> TransactionResult<()> {
         let request = self.call.request;
         let slot = RingRecord {
             request,

@@ -1,6 +1,6 @@
 //! The end of a step, which writes all of its changes at once.
 
-use super::{Step, StepResult};
+use super::{Transaction, TransactionResult};
 use crate::error::Result;
 use crate::ids::Csn;
 use crate::op::{encode, with_attachment};
@@ -19,9 +19,9 @@ pub struct StepOutput {
 /// Encodes a step's reply once its commit sequence number is known.
 pub(crate) type EncodeAnswer = Box<dyn FnOnce(Csn) -> Result<Vec<u8>>>;
 
-impl Step<'_> {
+impl Transaction<'_> {
     /// Writes everything. Appends an event if the step changed more than heartbeats, or if the request is a retry.
-    pub(crate) fn commit(mut self, encode_answer: EncodeAnswer) -> StepResult<StepOutput> {
+    pub(crate) fn commit(mut self, encode_answer: EncodeAnswer) -> TransactionResult<StepOutput> {
         let is_logged = self.call.again || self.has_changed();
         if is_logged {
             self.state.csn.0 += 1;
@@ -54,7 +54,7 @@ impl Step<'_> {
     }
 
     /// Returns the reply with the records of the tasks that the caller has claimed.
-    fn attach_claimed_tasks(&mut self, answer: &[u8]) -> StepResult<Vec<u8>> {
+    fn attach_claimed_tasks(&mut self, answer: &[u8]) -> TransactionResult<Vec<u8>> {
         let keys = std::mem::take(&mut self.claimed_tasks);
         let tasks: Vec<&[u8]> = keys
             .into_iter()
@@ -65,7 +65,7 @@ impl Step<'_> {
 
     /// Writes the changed records, which empties the cache. Returns the copies of them that go into the event, where a
     /// deleted record is empty.
-    fn flush_records(&mut self) -> StepResult<Vec<Image>> {
+    fn flush_records(&mut self) -> TransactionResult<Vec<Image>> {
         let cache = std::mem::take(&mut self.cache);
         let mut images = Vec::new();
 
@@ -87,7 +87,7 @@ impl Step<'_> {
     }
 
     /// Adds and removes the index entries that have changed.
-    fn flush_index(&mut self) -> StepResult<()> {
+    fn flush_index(&mut self) -> TransactionResult<()> {
         for (entry, sign) in &self.index_delta {
             match sign {
                 1 => self.rows.enter(entry)?,
@@ -100,7 +100,7 @@ impl Step<'_> {
 
     /// Stores the call's blobs unless they were refused, and deletes the blobs of deleted records. Returns the names of
     /// the stored ones.
-    fn flush_blobs(&mut self) -> StepResult<Vec<String>> {
+    fn flush_blobs(&mut self) -> TransactionResult<Vec<String>> {
         let mut stored = Vec::new();
         for (position, blob) in self.call.blobs.iter().enumerate() {
             if !self.refused_blobs.contains(&position) {
@@ -115,7 +115,7 @@ impl Step<'_> {
         Ok(stored)
     }
 
-    fn append_event(&mut self, images: Vec<Image>, stored_blobs: Vec<String>) -> StepResult<()> {
+    fn append_event(&mut self, images: Vec<Image>, stored_blobs: Vec<String>) -> TransactionResult<()> {
         self.rows.append(&Event {
             csn: self.state.csn,
             at: self.wall,

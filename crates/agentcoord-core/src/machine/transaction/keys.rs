@@ -1,12 +1,12 @@
 //! Record keys, which are prefixes of their IDs, and the idempotency keys that callers choose.
 
-use super::{Step, StepResult};
+use super::{Transaction, TransactionResult};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, KEY_LENGTHS, candidate_keys, is_ignored_in_id};
 use crate::record::KeyRecord;
 use crate::table::Record;
 
-impl Step<'_> {
+impl Transaction<'_> {
     /// Finds a record by an ID prefix that's at least as long as a short ID.
     ///
     /// Prefixes shorter than a key only work in reads (see [`crate::store`]), not in steps.
@@ -14,7 +14,7 @@ impl Step<'_> {
         &mut self,
         prefix: &str,
         get_id: impl Fn(&T) -> &Id,
-    ) -> StepResult<Option<(String, T)>> {
+    ) -> TransactionResult<Option<(String, T)>> {
         let prefix = normalize_id(prefix);
         for key in candidate_keys(&prefix) {
             if let Some(record) = self.get::<T>(key)?
@@ -26,13 +26,13 @@ impl Step<'_> {
         Ok(None)
     }
 
-    /// Like [`Step::find`], but refuses the request if nothing matches.
+    /// Like [`Transaction::find`], but refuses the request if nothing matches.
     pub(crate) fn resolve<T: Record>(
         &mut self,
         noun: Noun,
         prefix: &str,
         get_id: impl Fn(&T) -> &Id,
-    ) -> StepResult<(String, T)> {
+    ) -> TransactionResult<(String, T)> {
         let found = self.find(prefix, get_id)?;
         found.ok_or_else(|| {
             Refusal::NotFound {
@@ -44,7 +44,7 @@ impl Step<'_> {
     }
 
     /// Finds the shortest free key for a new record.
-    pub(crate) fn allocate_key<T: Record>(&mut self, id: &Id, get_id: impl Fn(&T) -> &Id) -> StepResult<String> {
+    pub(crate) fn allocate_key<T: Record>(&mut self, id: &Id, get_id: impl Fn(&T) -> &Id) -> TransactionResult<String> {
         for length in KEY_LENGTHS {
             let key = &id.as_str()[..length];
             match self.get::<T>(key)? {
@@ -65,7 +65,7 @@ impl Step<'_> {
         &mut self,
         idempotency_key: Option<&str>,
         digest: &str,
-    ) -> StepResult<Option<KeyRecord>> {
+    ) -> TransactionResult<Option<KeyRecord>> {
         let Some(idempotency_key) = idempotency_key else {
             return Ok(None);
         };
@@ -84,7 +84,7 @@ impl Step<'_> {
         key: String,
         digest: String,
         ttl: u64,
-    ) -> StepResult<()> {
+    ) -> TransactionResult<()> {
         let Some(idempotency_key) = idempotency_key else {
             return Ok(());
         };

@@ -19,15 +19,15 @@ const LUA_RULE: &str = "
     sample.note = nil
     key_table.put(key_kinds.Sample, 'one', sample, limits.NEVER)";
 
-fn apply_rust_rule(step: &mut Step<'_>) -> StepResult<()> {
-    let mut sample: Sample = step.get_typed("one")?.unwrap_or_default();
+fn apply_rust_rule(txn: &mut Transaction<'_>) -> TransactionResult<()> {
+    let mut sample: Sample = txn.get_typed("one")?.unwrap_or_default();
     sample.count += 1;
     sample.note = None;
-    step.put_typed("one", &sample, NEVER)
+    txn.put_typed("one", &sample, NEVER)
 }
 
 /// Stores `text`, applies the rule, and returns what's stored then.
-fn run_in_rust(text: &str, expires: LeaseMs) -> StepResult<String> {
+fn run_in_rust(text: &str, expires: LeaseMs) -> TransactionResult<String> {
     let call = Call::encode(&Op {
         epoch: Epoch(1),
         client: Id::default(),
@@ -43,23 +43,23 @@ fn run_in_rust(text: &str, expires: LeaseMs) -> StepResult<String> {
         boot: 1,
     };
     let mut rows = MemoryRows::default();
-    let mut step = Step::begin(&mut rows, &call, &reading)?;
+    let mut txn = Transaction::begin(&mut rows, &call, &reading)?;
 
     let record = KeyRecord {
         key: text.to_owned(),
         digest: String::new(),
         expires,
     };
-    step.put(KEY, &record)?;
-    apply_rust_rule(&mut step)?;
-    Ok(step.get::<KeyRecord>(KEY)?.expect("it was stored").key)
+    txn.put(KEY, &record)?;
+    apply_rust_rule(&mut txn)?;
+    Ok(txn.get::<KeyRecord>(KEY)?.expect("it was stored").key)
 }
 
 /// Like [`run_in_rust`], but returns Redis's reply, which starts with `+`, or with `-` for an error.
 fn run_in_lua(server: &RedisServer, rule: &str, text: &str, expires: LeaseMs) -> String {
     let script = format!(
         "{}
-        reset_step()
+        reset_transaction()
         ROOT, now, sorts_before = 'test', 0, sorts_before_bytewise
         put('key', '{KEY}', {{key = ARGV[1], digest = '', expires = {expires}}})
         local ok, problem = pcall(function() {rule} end)

@@ -1,6 +1,6 @@
 //! Which sessions are live, and which one is acting. This mirrors `lua/sessions.lua`.
 
-use super::{Step, StepResult};
+use super::{Transaction, TransactionResult};
 use crate::agent::FullPulseRecord;
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::Id;
@@ -24,16 +24,16 @@ impl SessionActor {
     }
 }
 
-impl Step<'_> {
+impl Transaction<'_> {
     /// Requires a live acting session. The call counts as both a heartbeat and progress.
-    pub(crate) fn require_actor(&mut self) -> StepResult<SessionActor> {
+    pub(crate) fn require_actor(&mut self) -> TransactionResult<SessionActor> {
         let actor = self.require_actor_without_heartbeat()?;
         self.record_actor_heartbeat(&actor, true)?;
         Ok(actor)
     }
 
-    /// Requires a live acting session. Unlike [`Step::require_actor`], this doesn't count as a heartbeat.
-    pub(crate) fn require_actor_without_heartbeat(&mut self) -> StepResult<SessionActor> {
+    /// Requires a live acting session. Unlike [`Transaction::require_actor`], this doesn't count as a heartbeat.
+    pub(crate) fn require_actor_without_heartbeat(&mut self) -> TransactionResult<SessionActor> {
         let Actor::Session(id) = &self.call.actor else {
             return Err(Policy::NoSession.into());
         };
@@ -45,7 +45,7 @@ impl Step<'_> {
     }
 
     /// Records a heartbeat for the acting session and the sessions above it, since their agent is evidently working.
-    pub(crate) fn record_actor_heartbeat(&mut self, actor: &SessionActor, progress: bool) -> StepResult<()> {
+    pub(crate) fn record_actor_heartbeat(&mut self, actor: &SessionActor, progress: bool) -> TransactionResult<()> {
         self.record_heartbeat(&actor.id, progress)?;
 
         for id in actor.session.parent.iter().flat_map(|parent| session_ids(parent)) {
@@ -58,7 +58,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    pub(crate) fn record_heartbeat(&mut self, session: &Id, progress: bool) -> StepResult<()> {
+    pub(crate) fn record_heartbeat(&mut self, session: &Id, progress: bool) -> TransactionResult<()> {
         let mut heartbeat = self
             .get::<FullPulseRecord>(session.as_str())?
             .unwrap_or(FullPulseRecord {
@@ -75,7 +75,7 @@ impl Step<'_> {
     }
 
     /// Finds a live session. One that has outlived its TTL doesn't count, even if no step has ended it yet.
-    pub(crate) fn live_session(&mut self, id: &Id) -> StepResult<Option<SessionRecord>> {
+    pub(crate) fn live_session(&mut self, id: &Id) -> TransactionResult<Option<SessionRecord>> {
         let Some(session) = self.get::<SessionRecord>(id.as_str())? else {
             return Ok(None);
         };
@@ -83,19 +83,19 @@ impl Step<'_> {
         Ok(session.is_live(last_heartbeat, &self.state.clock).then_some(session))
     }
 
-    /// Like [`Step::live_session`], but refuses the request if the session isn't live.
-    pub(crate) fn require_session(&mut self, id: &Id) -> StepResult<SessionRecord> {
+    /// Like [`Transaction::live_session`], but refuses the request if the session isn't live.
+    pub(crate) fn require_session(&mut self, id: &Id) -> TransactionResult<SessionRecord> {
         self.live_session(id)?.ok_or_else(|| stale_session(id).into())
     }
 
-    pub(crate) fn last_heartbeat(&mut self, session: &str) -> StepResult<LeaseMs> {
+    pub(crate) fn last_heartbeat(&mut self, session: &str) -> TransactionResult<LeaseMs> {
         Ok(self
             .get::<FullPulseRecord>(session)?
             .map_or(0, |heartbeat| heartbeat.beat))
     }
 
     /// Returns the actor's name as records store it: `agent:<name>`, `human:<name>` or `system`.
-    pub(crate) fn require_principal(&mut self) -> StepResult<String> {
+    pub(crate) fn require_principal(&mut self) -> TransactionResult<String> {
         match self.call.actor.clone() {
             Actor::Session(_) => Ok(Principal::Agent(&self.require_actor()?.session.name).to_string()),
             Actor::Human(name) => Ok(Principal::Person(&name).to_string()),

@@ -29,12 +29,12 @@ use crate::time::{LeaseMs, Reading, WallMs};
 
 /// Why a step stopped: a rule refused the request, or storage failed.
 #[derive(Debug)]
-pub(crate) enum StepError {
+pub(crate) enum TransactionError {
     Refused(Refusal),
     Failed(Error),
 }
 
-impl StepError {
+impl TransactionError {
     /// Returns whether a search gave up because it exceeded the step's budget.
     pub(crate) fn is_too_complex(&self) -> bool {
         matches!(
@@ -47,25 +47,25 @@ impl StepError {
     }
 }
 
-impl From<Error> for StepError {
+impl From<Error> for TransactionError {
     fn from(error: Error) -> Self {
         Self::Failed(error)
     }
 }
 
-impl From<Refusal> for StepError {
+impl From<Refusal> for TransactionError {
     fn from(refusal: Refusal) -> Self {
         Self::Refused(refusal)
     }
 }
 
-impl From<Policy> for StepError {
+impl From<Policy> for TransactionError {
     fn from(policy: Policy) -> Self {
         Self::Refused(Refusal::Policy { policy, about: None })
     }
 }
 
-pub(crate) type StepResult<T> = std::result::Result<T, StepError>;
+pub(crate) type TransactionResult<T> = std::result::Result<T, TransactionError>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct CachedRecord {
@@ -90,7 +90,7 @@ impl CachedRecord {
     }
 }
 
-pub(crate) struct Step<'a> {
+pub(crate) struct Transaction<'a> {
     rows: &'a mut dyn Rows,
     pub(crate) state: State,
     pub(crate) now: LeaseMs,
@@ -113,13 +113,13 @@ pub(crate) struct Step<'a> {
     pub(crate) refused_blobs: BTreeSet<usize>,
 }
 
-impl<'a> Step<'a> {
-    pub(crate) fn begin(rows: &'a mut dyn Rows, call: &'a Call, reading: &'a Reading) -> StepResult<Self> {
+impl<'a> Transaction<'a> {
+    pub(crate) fn begin(rows: &'a mut dyn Rows, call: &'a Call, reading: &'a Reading) -> TransactionResult<Self> {
         let mut state = rows.state()?;
         let is_new_epoch = state.clock.epoch != call.epoch;
         state.advance(reading, call.epoch);
 
-        let mut step = Self {
+        let mut txn = Self {
             rows,
             now: state.clock.now,
             state,
@@ -135,10 +135,10 @@ impl<'a> Step<'a> {
             claimed_tasks: Vec::new(),
             refused_blobs: BTreeSet::new(),
         };
-        if is_new_epoch && step.state.counts.approvals + step.state.counts.scheduled > 0 {
-            step.catch_up_from(&Range::under(&["due"]))?;
+        if is_new_epoch && txn.state.counts.approvals + txn.state.counts.scheduled > 0 {
+            txn.catch_up_from(&Range::under(&["due"]))?;
         }
-        Ok(step)
+        Ok(txn)
     }
 
     /// Returns a new deadline for an expired offer while clients may still be reconnecting. `None` means that the offer
@@ -148,11 +148,11 @@ impl<'a> Step<'a> {
         (offer.is_some() && until > self.now).then_some(until)
     }
 
-    pub(crate) fn get<T: Record>(&mut self, key: &str) -> StepResult<Option<T>> {
+    pub(crate) fn get<T: Record>(&mut self, key: &str) -> TransactionResult<Option<T>> {
         Ok(load_record(&mut self.cache, self.rows, T::TABLE, key)?.decode()?)
     }
 
-    pub(crate) fn put<T: Record>(&mut self, key: &str, record: &T) -> StepResult<()> {
+    pub(crate) fn put<T: Record>(&mut self, key: &str, record: &T) -> TransactionResult<()> {
         debug_assert!(
             T::TABLE != Table::Key || KeyKind::from_key(key).is_some(),
             "{key} needs a `KeyKind`"
@@ -160,12 +160,12 @@ impl<'a> Step<'a> {
         self.write_record(key, Some(record))
     }
 
-    pub(crate) fn delete<T: Record>(&mut self, key: &str) -> StepResult<()> {
+    pub(crate) fn delete<T: Record>(&mut self, key: &str) -> TransactionResult<()> {
         self.write_record::<T>(key, None)
     }
 
     /// Deletes a record if it exists, and returns whether it did. A plain `delete` uses up the step's budget either way.
-    pub(crate) fn delete_if_stored<T: Record>(&mut self, key: &str) -> StepResult<bool> {
+    pub(crate) fn delete_if_stored<T: Record>(&mut self, key: &str) -> TransactionResult<bool> {
         let is_stored = load_record(&mut self.cache, self.rows, T::TABLE, key)?.bytes.is_some();
         if is_stored {
             self.delete::<T>(key)?;
@@ -173,7 +173,7 @@ impl<'a> Step<'a> {
         Ok(is_stored)
     }
 
-    fn write_record<T: Record>(&mut self, key: &str, record: Option<&T>) -> StepResult<()> {
+    fn write_record<T: Record>(&mut self, key: &str, record: Option<&T>) -> TransactionResult<()> {
         let cached = load_record(&mut self.cache, self.rows, T::TABLE, key)?;
         let old = cached.decode::<T>()?;
 
@@ -195,7 +195,7 @@ impl<'a> Step<'a> {
     }
 
     /// Scans the index, including this step's uncommitted changes.
-    pub(crate) fn scan(&mut self, range: &Range, limit: usize) -> StepResult<Vec<Entry>> {
+    pub(crate) fn scan(&mut self, range: &Range, limit: usize) -> TransactionResult<Vec<Entry>> {
         let mut added = Vec::new();
         let mut removed = Vec::new();
         for (entry, sign) in self
@@ -224,7 +224,7 @@ impl<'a> Step<'a> {
         self.state.seq
     }
 
-    pub(crate) fn next_token(&mut self) -> StepResult<Token> {
+    pub(crate) fn next_token(&mut self) -> TransactionResult<Token> {
         self.state.token = self.state.token.next(self.call.epoch).ok_or(Policy::Exhausted)?;
         Ok(self.state.token)
     }

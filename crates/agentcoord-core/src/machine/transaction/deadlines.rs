@@ -5,16 +5,16 @@
 //! state keeps two *hints*. Nothing in `due` or `idle` is earlier than `next_due`, and nothing in `cal` is earlier than
 //! `next_calendar`.
 
-use super::{Step, StepResult};
+use super::{Transaction, TransactionResult};
 use crate::engine::LEADER;
 use crate::key_table::KeyKind;
 use crate::record::KeyRecord;
 use crate::table::{Entry, Range, index};
 use crate::time::NEVER;
 
-impl Step<'_> {
+impl Transaction<'_> {
     /// Lists up to `limit` items to process: those that are due, followed by records that may be deleted.
-    pub(crate) fn due_entries(&mut self, limit: usize) -> StepResult<Vec<Entry>> {
+    pub(crate) fn due_entries(&mut self, limit: usize) -> TransactionResult<Vec<Entry>> {
         let may_be_due = self.state.next_due <= self.now;
         let mut entries = Vec::new();
 
@@ -39,7 +39,7 @@ impl Step<'_> {
     }
 
     /// Has the waits in this part of the `due` index [corrected](crate::machine::calendar) as soon as possible.
-    pub(crate) fn catch_up_from(&mut self, rest: &Range) -> StepResult<()> {
+    pub(crate) fn catch_up_from(&mut self, rest: &Range) -> TransactionResult<()> {
         let position = KeyRecord {
             key: String::from_utf8_lossy(&rest.from).into_owned(),
             digest: String::new(),
@@ -51,17 +51,17 @@ impl Step<'_> {
     }
 
     /// Returns whether some waits may still be due later than they should be.
-    pub(crate) fn is_catching_up(&mut self) -> StepResult<bool> {
+    pub(crate) fn is_catching_up(&mut self) -> TransactionResult<bool> {
         Ok(self.get::<KeyRecord>(KeyKind::CatchUp.prefix())?.is_some())
     }
 
     /// Returns the earliest time in an index such as `due`, or [`NEVER`] if it's empty.
-    pub(crate) fn earliest_time(&mut self, index: &str) -> StepResult<u64> {
+    pub(crate) fn earliest_time(&mut self, index: &str) -> TransactionResult<u64> {
         Ok(self.scan(&Range::under(&[index]), 1)?.first().map_or(NEVER, entry_time))
     }
 
     /// Keeps `next_due` and `next_calendar` at or below the first entries of their indexes.
-    pub(super) fn update_deadline_hints(&mut self) -> StepResult<()> {
+    pub(super) fn update_deadline_hints(&mut self) -> TransactionResult<()> {
         let next_due = self.updated_hint("due", self.state.next_due, self.now)?;
         let next_idle = self.updated_hint("idle", self.state.next_due, self.now)?;
 
@@ -71,7 +71,7 @@ impl Step<'_> {
     }
 
     /// Returns a time that's no later than the first entry of an index, given the hint from before this step.
-    fn updated_hint(&mut self, index: &str, hint: u64, now: u64) -> StepResult<u64> {
+    fn updated_hint(&mut self, index: &str, hint: u64, now: u64) -> TransactionResult<u64> {
         // The hinted time has passed, so this step may have processed the first entries. Read the index to find out.
         if hint <= now {
             return self.earliest_time(index);
