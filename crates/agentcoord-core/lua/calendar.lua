@@ -56,7 +56,7 @@ function calendar.correct_task(key)
     end
 end
 
--- Corrects as many waits as fit in this step.
+-- Corrects as many waits as fit in this transaction.
 function calendar.catch_up(key, position)
     local _, to = under('due')
     for i, entry in ipairs(scan(position.key, to, limits.WORK_PER_STEP + 1)) do

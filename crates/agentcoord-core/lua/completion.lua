@@ -1,4 +1,4 @@
--- completion: finishes claimed tasks, one or several per step. Mirrors src/machine/task/completion.rs.
+-- completion: finishes claimed tasks, one or several per transaction. Mirrors src/machine/task/completion.rs.
 
 -- Completes a claimed task. Returns the reply, or nil and a refusal, in which case nothing has changed.
 function task.complete_task(actor, request)

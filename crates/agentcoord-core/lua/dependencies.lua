@@ -85,7 +85,8 @@ end
 
 -- Propagates a task's current state to its dependents, and unblocks those that have nothing left to wait for.
 --
--- A task can have any number of dependents. If one step can't update them all, the task is due again immediately.
+-- A task can have any number of dependents. If one transaction can't update them all, the task is due again
+-- immediately.
 function task.update_dependents(key)
     local record = get('task', key)
     if not record or (state.counts.dependencies == 0 and not record.dependents_due) then

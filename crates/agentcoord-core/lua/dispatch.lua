@@ -44,8 +44,8 @@ function task.assign_to_actor(actor, key, record, request)
 end
 
 -- Returns the wait queue partitions whose claims match a task, each as {seq, ticket, from, to} with its first claim.
--- Also returns where to resume if this step can't check them all. A partition holds the claims of agents with the same
--- capabilities.
+-- Also returns where to resume if this transaction can't check them all. A partition holds the claims of agents with
+-- the same capabilities.
 function task.find_matching_partitions(record, start)
     local partitions = {}
 
@@ -107,7 +107,8 @@ function task.pop_oldest(partitions)
     return oldest and table.remove(partitions, oldest)
 end
 
--- Offers a task to the longest-waiting matching claim. Returns where to resume if this step can't check them all.
+-- Offers a task to the longest-waiting matching claim. Returns where to resume if this transaction can't check them
+-- all.
 function task.offer_to_oldest_waiter(key, record, start)
     local partitions, resume_at = task.find_matching_partitions(record, start)
     local partition = task.pop_oldest(partitions)
@@ -139,7 +140,7 @@ function task.offer_to_oldest_waiter(key, record, start)
     return resume_at
 end
 
--- Continues handing over a pending task from where an earlier step left off.
+-- Continues handing over a pending task from where an earlier transaction left off.
 function task.hand_over_task(key, record)
     local paused_tag = pauses.find(record)
     if paused_tag then

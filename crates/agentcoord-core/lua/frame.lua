@@ -1,4 +1,5 @@
--- frame: what every step goes through: fence, replay, reaping, verb and commit. Mirrors src/machine/transaction.rs.
+-- frame: what every transaction goes through: fence, replay, reaping, verb and commit.
+-- Mirrors src/machine/transaction.rs.
 --
 -- All writes happen at the end, so a refusal or an error before the commit writes nothing. Redis doesn't roll scripts
 -- back, so anything that can fail is tried before the first write.
@@ -78,7 +79,7 @@ function frame.with_tail(answer)
     return reply
 end
 
--- Checks the fence and reads what almost every step needs. Returns an early reply if the caller is fenced out.
+-- Checks the fence and reads what almost every transaction needs. Returns an early reply if the caller is fenced out.
 function frame.begin()
     tail = nil
     local epoch, instance, closed, frozen =
@@ -156,7 +157,7 @@ function frame.earliest_time(index)
     return first and tonumber(first[2]) or limits.NEVER
 end
 
--- Returns a time that's at or below the first entry of a time index, given one that was before this step.
+-- Returns a time that's at or below the first entry of a time index, given one that was before this transaction.
 function frame.updated_hint(index, hint, time)
     if hint <= time then
         return frame.earliest_time(index)
@@ -240,7 +241,7 @@ function frame.array_header(count)
     return count < 16 and string.char(144 + count) or string.char(220, 0, count)
 end
 
--- Returns the reply with the tasks that this step assigned to its caller attached.
+-- Returns the reply with the tasks that this transaction assigned to its caller attached.
 function frame.with_tasks(answer)
     local pieces = {frame.WITH_TASKS, answer, cmsgpack.pack(now), frame.array_header(#claimed_tasks)}
     for i = 1, #claimed_tasks do
@@ -252,7 +253,7 @@ function frame.with_tasks(answer)
 end
 
 -- Writes everything and returns the packed response: either the reply or a repeated request's refusal. Claimed tasks
--- are included in the reply, but aren't kept in the replay slot. Appends an event if the step changed more than
+-- are included in the reply, but aren't kept in the replay slot. Appends an event if the transaction changed more than
 -- heartbeats, or if the request is a repeat.
 function frame.commit(reply, refusal)
     local changed = AGAIN == '1' or frame.has_changed()
@@ -309,7 +310,7 @@ function frame.commit(reply, refusal)
         end
     end
 
-    -- A key of the wrong type would abort the step partway through its writes, so catch that with a read first.
+    -- A key of the wrong type would abort the transaction partway through its writes, so catch that with a read first.
     if not is_index_checked and #added + #removed > 0 then
         call_redis('ZCARD', INDEX)
     end
@@ -348,7 +349,7 @@ function frame.store_refusal(refusal)
     return frame.begin() or frame.commit(nil, refusal)
 end
 
--- Runs a verb as one step. A refusal is returned as a normal response, and discards all of the verb's changes.
+-- Runs a verb as one transaction. A refusal is returned as a normal response, and discards all of the verb's changes.
 local function run_transaction(verb)
     reset_transaction()
     local ok, result = pcall(function()

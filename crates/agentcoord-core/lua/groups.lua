@@ -122,7 +122,7 @@ function groups.admit(name, group)
             break
         end
 
-        -- Even a full step admits one task, which is all that it takes unless the limit has been raised.
+        -- Even a full transaction admits one task, which is all that it takes unless the limit has been raised.
         if not is_first and is_full() then
             lines.sweep_later(groups.TAG_PREFIX .. name)
             return key_table.put(key_kinds.Group, name, group, limits.NEVER)

@@ -1,6 +1,7 @@
--- handover: grants freed paths to their waiters, a bounded amount per step. Mirrors src/machine/lock/handover.rs.
+-- handover: grants freed paths to their waiters, a bounded amount per transaction.
+-- Mirrors src/machine/lock/handover.rs.
 
--- Maximum freed paths handled per step.
+-- Maximum freed paths handled per transaction.
 lock.PATHS_PER_TRANSACTION = 4 * limits.WORK_PER_STEP
 -- The extra cost of an offer, which writes as much as three checks read.
 lock.OFFER_COST = 2
@@ -59,7 +60,7 @@ function lock.check_waiter(key, follow_holders)
     put('lock_ticket', key, waiter)
 end
 
--- Checks the waiters in a range, in order. Returns where it stopped if the step runs out of budget.
+-- Checks the waiters in a range, in order. Returns where it stopped if the transaction runs out of budget.
 function lock.check_waiters_in(cursor, to)
     while sorts_before(cursor, to) do
         local entry = scan(cursor, to, 1)[1]
@@ -77,7 +78,7 @@ function lock.check_waiters_in(cursor, to)
 end
 
 -- Checks the waiters that could be next for a path: those that don't take a lock, the oldest exclusive waiter, and the
--- shared waiters ahead of it. Returns where it stopped if the step runs out of budget.
+-- shared waiters ahead of it. Returns where it stopped if the transaction runs out of budget.
 function lock.check_queue_head(path, from)
     local watchers, after_watchers = under('path', path, WATCHER_KIND)
     local resume_at = lock.check_waiters_in(sorts_before(watchers, from) and from or watchers, after_watchers)
@@ -102,7 +103,7 @@ function lock.check_queue_head(path, from)
     return lock.check_waiters_in(cursor, 'path\0' .. path .. '\0ws\0' .. seq_bound)
 end
 
--- Checks the waiters that a freed path may unblock. Returns where it stopped if the step runs out of budget.
+-- Checks the waiters that a freed path may unblock. Returns where it stopped if the transaction runs out of budget.
 function lock.check_overlapping_waiters(path, from)
     for _, region in ipairs(lock.overlapping_regions(path)) do
         local cursor, to = lock.region_range('path', region)
@@ -129,8 +130,8 @@ function lock.check_overlapping_waiters(path, from)
     end
 end
 
--- Grants the freed paths to every waiter that's no longer blocked. Work that doesn't fit in this step is saved in a
--- record that's due immediately.
+-- Grants the freed paths to every waiter that's no longer blocked. Work that doesn't fit in this transaction is saved
+-- in a record that's due immediately.
 hand_over_paths = function()
     if state.counts.lock_waiters == 0 then
         freed_paths = {}
@@ -163,7 +164,7 @@ hand_over_paths = function()
     end
 end
 
--- Resumes work left over from an earlier step.
+-- Resumes work left over from an earlier transaction.
 function lock.resume_handover(key)
     local record = get('handover', key)
     if not record then

@@ -51,7 +51,7 @@ do
         fail('a member must be a boolean, a whole number below 2^53, a string or a list of those', key)
     end
 
-    -- An expired record counts as missing, even before a step has deleted it.
+    -- An expired record counts as missing, even before a transaction has deleted it.
     local function read_members(key)
         local stored = get('key', key)
         if not stored or stored.expires <= now then

@@ -62,7 +62,7 @@ function lines.take(line, position)
     end
 end
 
--- Has the next step continue moving the tasks with this tag into or out of their line.
+-- Has the next transaction continue moving the tasks with this tag into or out of their line.
 function lines.sweep_later(tag)
     wake('leader')
     put('key', key_kinds.Sweep.prefix .. tag, {key = '', digest = '', expires = 0})

@@ -3,7 +3,7 @@
 -- Maximum notices kept for a shell agent's next call.
 lock.MAX_NOTICES = 8
 
--- The place in the queue that's ahead of all others, and how many requests one step moves there.
+-- The place in the queue that's ahead of all others, and how many requests one transaction moves there.
 lock.FRONT_OF_QUEUE = 0
 lock.MAX_MOVES = 8
 
@@ -98,8 +98,8 @@ function lock.grant_lock(ticket, request, owners, offer)
     return record
 end
 
--- Revokes a path from the locks on it, up to lock number `last`. Whatever doesn't fit in this step is left to later
--- ones. An offer is revoked entirely, because its waiter wouldn't know that part of it was missing.
+-- Revokes a path from the locks on it, up to lock number `last`. Whatever doesn't fit in this transaction is left to
+-- later ones. An offer is revoked entirely, because its waiter wouldn't know that part of it was missing.
 function lock.revoke_path(path, last, notice)
     local revoked = {}
     for _, mode in ipairs({'exclusive', 'shared'}) do
@@ -151,7 +151,7 @@ function lock.remove_paths(key, record, is_removed)
     return removed
 end
 
--- Releases a lock. The step hands its paths over before it commits.
+-- Releases a lock. The transaction hands its paths over before it commits.
 function lock.release_lock(key)
     local record = get('lock', key)
     if record then
@@ -167,7 +167,7 @@ function lock.leave_queue(waiter)
     end
 end
 
--- Removes a waiter. The waiters behind it are unblocked by the end of the step.
+-- Removes a waiter. The waiters behind it are unblocked by the end of the transaction.
 function lock.remove_waiter(key)
     local waiter = get('lock_ticket', key)
     if waiter then
@@ -230,7 +230,7 @@ function lock.time_out_waiter(key)
     lock.remove_waiter(key)
 end
 
--- Drops an owner's locks and waits. Whatever doesn't fit in this step is left to later ones.
+-- Drops an owner's locks and waits. Whatever doesn't fit in this transaction is left to later ones.
 function lock.release_owner_locks(path)
     local from, to = owner.and_lanes('waits', path)
     local waits = scan(from, to, limits.WORK_PER_STEP)

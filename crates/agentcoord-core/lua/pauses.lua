@@ -74,7 +74,7 @@ function pauses.bring_tasks_back(tag)
     end
 end
 
--- Moves as many of a tag's tasks to where they belong as fit in this step. Returns whether any are left.
+-- Moves as many of a tag's tasks to where they belong as fit in this transaction. Returns whether any are left.
 function pauses.sweep_tag(tag)
     local reminder = key_kinds.Sweep.prefix .. tag
     key_table.delete_if_stored(reminder)

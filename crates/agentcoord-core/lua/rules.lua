@@ -11,7 +11,7 @@ agent.RELEASE_HOLDING = {
     task_ticket = task.remove_waiter,
 }
 
--- Hands over as much of what an ended session held as fits in one step.
+-- Hands over as much of what an ended session held as fits in one transaction.
 function agent.release_holdings(key)
     local session = edit('session', key)
     local holdings = scan_under(limits.WORK_PER_STEP, 'own', key)
@@ -49,7 +49,8 @@ function agent.mark_ended(key, reason, evicted)
     end
 end
 
--- Ends a session, which voids everything that refers to it. What it held is handed over a bounded amount per step.
+-- Ends a session, which voids everything that refers to it. What it held is handed over a bounded amount per
+-- transaction.
 function agent.end_session(key, reason)
     agent.mark_ended(key, reason)
     return agent.release_holdings(key)
@@ -81,7 +82,7 @@ end
 
 local audit = {}
 
--- Appends an entry as part of another verb's step.
+-- Appends an entry as part of another verb's transaction.
 function audit.append_entry(entry)
     state.audit = state.audit + 1
     put('audit', format_int(state.audit), {entry = entry, at = wall})
@@ -136,8 +137,8 @@ function approval.is_overdue(record)
         or (record.expires_at <= wall and calendar.is_catching_up() and approval.follows_calendar(record))
 end
 
--- Refuses changes once the approval is decided or past its deadline. A step only processes a few due items, so an
--- expired approval may still be stored as pending.
+-- Refuses changes once the approval is decided or past its deadline. A transaction only processes a few due items, so
+-- an expired approval may still be stored as pending.
 function approval.require_pending(key, record)
     local status = approval.is_overdue(record) and 'expired' or record.status
     if status ~= 'pending' then
@@ -242,7 +243,7 @@ reap = function(limit)
     end
 
     for _, entry in ipairs(due_entries(limit)) do
-        -- Each changed record slows down the step's scans, so leave the rest to later steps.
+        -- Each changed record slows down the transaction's scans, so leave the rest to later ones.
         if is_full() then
             break
         end

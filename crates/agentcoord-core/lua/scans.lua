@@ -1,4 +1,5 @@
--- scans: reads ranges of the index, as they'll be once this step has committed. Mirrors src/machine/transaction.rs.
+-- scans: reads ranges of the index, as they'll be once this transaction has committed.
+-- Mirrors src/machine/transaction.rs.
 
 -- Returns the range of entries that start with these parts and have at least one more.
 local function under(...)
@@ -25,7 +26,7 @@ local function parts(entry)
     return list
 end
 
--- Returns the entries in [from, to) that this step has added, and the number that it has removed.
+-- Returns the entries in [from, to) that this transaction has added, and the number that it has removed.
 local function changes_between(changes, from, to)
     -- A prefix that the whole range shares, in cases where that's easy to determine.
     local common_prefix = string.sub(from, 1, -2)
@@ -48,7 +49,7 @@ local function changes_between(changes, from, to)
     return added, removed
 end
 
--- Returns up to `limit` index entries in [from, to), in order, including this step's changes.
+-- Returns up to `limit` index entries in [from, to), in order, including this transaction's changes.
 local function scan_unsplit(from, to, limit)
     if limit <= 0 then
         return {}

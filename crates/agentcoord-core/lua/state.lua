@@ -67,7 +67,7 @@ end
 
 local function unpack_state(bytes)
     local cached = last_state
-    last_state = {} -- The step is going to change it.
+    last_state = {} -- The transaction is going to change it.
     if cached.bytes == bytes then
         return cached.state
     end

@@ -276,7 +276,7 @@ function workflow.cancel_request(step_key)
     end
 end
 
--- Cancels as many subtasks as fit in this step, and lists the rest in a record that's due at once.
+-- Cancels as many subtasks as fit in this transaction, and lists the rest in a record that's due at once.
 function workflow.cancel_subtasks(list_key, subtasks, reason)
     local reads = 0
     for position, key in string.gmatch(subtasks, '()([^,]+)') do
@@ -330,7 +330,7 @@ function workflow.start_over(typed_id, keep)
     return {key = key, status = task.requeue(key, record)}, record.id
 end
 
--- Cues, which the rules for tasks and approvals leave for later in the same step
+-- Cues, which the rules for tasks and approvals leave for later in the same transaction
 
 function workflow.abandon(key)
     local record = edit('task', key)

@@ -252,7 +252,7 @@ impl Verb for Deregister {
 /// The outcome of a deregistration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deregistered {
-    /// The number of holdings released in this step. Later steps release the rest.
+    /// The number of holdings released in this transaction. Later ones release the rest.
     pub settled: u64,
 }
 
@@ -260,7 +260,7 @@ pub struct Deregistered {
 /// rejected.
 ///
 /// This has the same effect as an expired TTL. People use it on hung agents, and AgentCoord uses it on sessions whose
-/// process has exited. The same step writes an audit entry with the actor and the reason.
+/// process has exited. The same transaction writes an audit entry with the actor and the reason.
 ///
 /// # Behavior
 /// - `eviction_ends_every_session_of_an_agent`; `evicting_a_session_spares_the_others`.
@@ -310,7 +310,7 @@ pub struct Evicted {
     pub agent: String,
     /// The number of sessions that were ended.
     pub sessions: u64,
-    /// The number of holdings released in this step. Later steps release the rest.
+    /// The number of holdings released in this transaction. Later ones release the rest.
     pub settled: u64,
 }
 
@@ -341,7 +341,7 @@ impl Verb for LeaveAgent {
 ///
 /// # Behavior
 /// - `session_ends_without_heartbeat`
-/// - `sessions_survive_a_backend_outage`: after a period with no steps, a session gets another half of its TTL
+/// - `sessions_survive_a_backend_outage`: after a period with no transactions, a session gets another half of its TTL
 ///   before it expires.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tick {

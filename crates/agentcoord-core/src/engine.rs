@@ -1,4 +1,4 @@
-//! The interface that a backend implements: running steps and reading rows.
+//! The interface that a backend implements: running transactions and reading rows.
 //!
 //! There are two real backends, Redis and SQLite, plus an in-memory one for tests and examples. Everything that users
 //! call is implemented once on top of these few methods, in [`crate::store`].
@@ -27,7 +27,7 @@ string_enum! {
     }
 }
 
-/// A backend that runs steps atomically.
+/// A backend, which runs each request as one atomic transaction.
 #[async_trait]
 pub trait Engine: fmt::Debug + Send + Sync + 'static {
     /// Returns which kind of backend this is.
@@ -36,11 +36,11 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
     /// Returns the epoch in which the backend was opened. Calls from any other epoch are refused.
     fn epoch(&self) -> Epoch;
 
-    /// Runs one mutation and returns its encoded [`Answer`](crate::op::Answer).
+    /// Runs a call as one transaction, and returns its encoded [`Answer`](crate::op::Answer).
     ///
     /// # Errors
-    /// Returns `Unavailable` if the mutation definitely didn't happen, or `OutcomeUnknown` if it may have. A refusal by
-    /// the rules is a normal response rather than an error.
+    /// Returns `Unavailable` if the transaction definitely didn't happen, or `OutcomeUnknown` if it may have. A refusal
+    /// by the rules is a normal response rather than an error.
     ///
     /// # Cancel safety
     /// Dropping the future leaves the outcome unknown.

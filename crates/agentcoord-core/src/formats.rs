@@ -26,7 +26,7 @@ pub fn is_earlier(state: &[u8]) -> bool {
 /// Everything that an earlier release stored, in its original format.
 #[derive(Clone, Debug)]
 pub struct Earlier {
-    /// The shared state, or `None` before the first step.
+    /// The shared state, or `None` before the first transaction.
     pub state: Option<Vec<u8>>,
     /// Records, by table name and key.
     pub records: BTreeMap<(String, String), Vec<u8>>,
@@ -57,7 +57,7 @@ struct Event {
 }
 
 impl Earlier {
-    /// Returns the number of the last event reflected in the records, or 0 before the first step.
+    /// Returns the number of the last event reflected in the records, or 0 before the first transaction.
     ///
     /// # Errors
     /// `Corrupt` if the shared state can't be decoded.

@@ -107,7 +107,7 @@ pub struct Pruned {
 }
 
 impl Pruned {
-    /// Adds the outcome of another step.
+    /// Adds the outcome of another transaction.
     pub fn add(&mut self, other: &Self) {
         self.tasks += other.tasks;
         self.threads += other.threads;

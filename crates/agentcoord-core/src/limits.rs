@@ -128,16 +128,16 @@ pub const DETECTION: u64 = 1_000; // ms
 /// How long Redis must stay healthy before the workspace switches back to it (`return_after` setting).
 pub const RETURN_AFTER: u64 = 10_000; // ms
 
-// Work per step
+// Work per transaction
 
-/// Maximum records changed in one step (a single atomic write). A step also checks at most this many waiting agents.
-/// Any remaining work is left for later steps.
+/// Maximum records changed in one transaction. It also checks at most this many
+/// waiting agents. Any remaining work is left for later transactions.
 pub const WORK_PER_STEP: usize = 64;
-/// Maximum expired items, such as locks, that a step cleans up before doing its own work.
+/// Maximum expired items, such as locks, that a transaction cleans up before doing its own work.
 pub const REAP_PER_STEP: usize = 8;
-/// Maximum combinations of required capabilities that one step tries when matching tasks to agents.
+/// Maximum combinations of required capabilities that one transaction tries when matching tasks to agents.
 pub const SEEKS_PER_STEP: usize = 1_024;
-/// Maximum tasks examined in one pruning step, including the tasks that depend on them.
+/// Maximum tasks examined in one pruning transaction, including the tasks that depend on them.
 pub const PRUNE_READS: usize = 512;
 /// Maximum subtasks examined at once, to wake or cancel their parent. The same limit applies to the dependencies that
 /// are searched to find out whether one subtask can still run.

@@ -407,7 +407,7 @@ impl Verb for WithdrawLock {
 /// - `only_people_revoke_locks`: an agent is refused.
 /// - `revoked_lock_goes_to_a_waiter`: the token becomes stale, the next waiter gets the path, and the audit log records it.
 /// - `revoking_a_path_leaves_the_others`: the lock keeps its other paths.
-/// - `revoke_applies_to_all_shared_holders`: the first step handles 64 locks, and later steps handle the rest.
+/// - `revoke_applies_to_all_shared_holders`: the first transaction handles 64 locks, and later ones handle the rest.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeLock {
     /// The path, as shown in listings.
@@ -431,7 +431,7 @@ impl Verb for RevokeLock {
 /// What was revoked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Revoked {
-    /// The locks that this step released or removed the path from.
+    /// The locks that this transaction released or removed the path from.
     pub grants: Vec<RevokedGrant>,
 }
 
@@ -489,8 +489,8 @@ pub struct Verified {
 /// Read access to file locks.
 #[async_trait]
 pub trait FileLocks: Send + Sync {
-    /// Returns every path that has a holder or waiter, sorted by path. Expired entries are left out, even if no step
-    /// has cleaned them up yet.
+    /// Returns every path that has a holder or waiter, sorted by path. Expired entries are left out, even if no
+    /// transaction has cleaned them up yet.
     async fn list(&self) -> Result<Vec<(LockPath, PathState)>>;
 
     /// Returns the holders and waiters of exactly this path.

@@ -92,7 +92,7 @@ pub type OnWake = Box<dyn Fn(&[String]) + Send + Sync>;
 /// The in-memory backend. Clones share the same rows.
 #[derive(Clone)]
 pub struct MemoryEngine {
-    // A std mutex is fine, because steps are short and never await.
+    // A std mutex is fine, because transactions are short and never await.
     rows: Arc<Mutex<MemoryRows>>,
     clock: Arc<dyn Clock>,
     epoch: Epoch,
@@ -154,7 +154,7 @@ impl Engine for MemoryEngine {
             )));
         }
 
-        // A step only writes at the end, and map writes can't fail, so there's never anything to roll back.
+        // A transaction only writes at the end, and map writes can't fail, so there's never anything to roll back.
         let StepOutput { answer, wakes } = machine::run(&mut *self.rows(), &call, &self.clock.read())?;
         if !wakes.is_empty() {
             (self.on_wake)(&wakes);

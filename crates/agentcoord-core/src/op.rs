@@ -59,7 +59,7 @@ pub trait Verb: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// Validates the input before anything is sent.
     fn validate(&self) -> Result<()>;
 
-    /// Returns the blobs that the step stores alongside the records.
+    /// Returns the blobs that the transaction stores alongside the records.
     ///
     /// Blobs aren't part of the serialized body, and events only refer to them by name.
     fn blobs(&self) -> Vec<Blob> {
@@ -180,13 +180,13 @@ fn request_digest(verb: &str, body: &[u8], blobs: &[Blob]) -> String {
     hex(&hash.finalize()[..8])
 }
 
-/// A step's response.
+/// A transaction's response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer<R> {
     /// The verb succeeded.
     Done {
-        /// The latest commit sequence number at the end of the step.
+        /// The latest commit sequence number at the end of the transaction.
         csn: Csn,
         /// The verb's reply.
         reply: R,
@@ -212,8 +212,8 @@ pub(crate) fn with_attachment(answer: &[u8], value: &[u8], list: &[&[u8]]) -> Ve
 }
 
 impl<R: DeserializeOwned> Answer<R> {
-    /// Decodes the bytes that a step returned, and returns the response along with any extra data that follows it.
-    /// `what` identifies the response in error messages.
+    /// Decodes the bytes that a transaction returned, and returns the response along with any extra data that follows
+    /// it. `what` identifies the response in error messages.
     #[inline(never)]
     pub fn read<'a>(bytes: &'a [u8], what: &str) -> Result<(Self, &'a [u8])> {
         let decoded = match bytes.split_first() {
@@ -224,7 +224,7 @@ impl<R: DeserializeOwned> Answer<R> {
     }
 }
 
-/// Decodes a step's response, turning a refusal into an error.
+/// Decodes a transaction's response, turning a refusal into an error.
 #[inline(never)]
 pub fn answer<V: Verb>(bytes: &[u8]) -> Result<V::Reply> {
     match Answer::read(bytes, V::NAME)? {
@@ -241,7 +241,7 @@ pub fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>> {
 }
 
 /// Encodes a value as MessagePack with positional fields. The state and events use this format, because nearly every
-/// step encodes them. For records, see [`Shape`](crate::table::Shape).
+/// transaction encodes them. For records, see [`Shape`](crate::table::Shape).
 #[inline(never)]
 pub fn encode_compact<T: Serialize>(value: &T) -> Result<Vec<u8>> {
     rmp_serde::to_vec(value).map_err(|error| Error::backend("could not encode a value", error))

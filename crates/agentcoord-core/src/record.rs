@@ -96,7 +96,7 @@ impl Default for State {
 }
 
 impl State {
-    /// Advances the lease clock and the last token to a new clock reading. Every step starts by calling this.
+    /// Advances the lease clock and the last token to a new clock reading. Every transaction starts by calling this.
     ///
     /// Tokens also advance with the time between two epochs, even though the lease clock is paused then.
     pub fn advance(&mut self, reading: &Reading, epoch: Epoch) {

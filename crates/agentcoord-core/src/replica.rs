@@ -1,7 +1,7 @@
 //! Replicates another backend's state by applying its events in order.
 //!
-//! An event carries the new version of every record that its step changed, and the resulting shared state. Applying one
-//! doesn't involve the rules at all: we just write the records and update the data derived from them.
+//! An event carries the new version of every record that its transaction changed, and the resulting shared state.
+//! Applying one doesn't involve the rules at all: we just write the records and update the data derived from them.
 
 use std::collections::BTreeMap;
 
@@ -113,8 +113,8 @@ pub fn apply(
     let state: State = decode(&logged.state, &format!("the state after event {}", logged.csn))?;
 
     let last = rows.state()?.csn;
-    // An event only has the records that its step changed, so applying one after a gap would silently leave other
-    // records out of date.
+    // An event only has the records that its transaction changed, so applying one after a gap would silently leave
+    // other records out of date.
     if event.csn.0 != last.0 + 1 || state.csn != event.csn {
         return Err(Error::corrupt(
             format!("event {}", event.csn),

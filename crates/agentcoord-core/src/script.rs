@@ -52,7 +52,7 @@ const SHARED_FILES: [&str; 31] = include_lua![
     "calendar",
     "deletion",
 ];
-/// How many of those files make up a step's frame. Only they use Redis keys, arguments and commands.
+/// How many of those files make up a transaction's frame. Only they use Redis keys, arguments and commands.
 #[cfg(test)]
 const FRAME_FILE_COUNT: usize = 5;
 
@@ -60,9 +60,9 @@ const FRAME_FILE_COUNT: usize = 5;
 pub const FOUND: &str = include_str!("../lua/namespace/found.lua");
 /// The script that raises a namespace's epoch by compare-and-set.
 pub const RAISE: &str = include_str!("../lua/namespace/raise.lua");
-/// The script that stops all steps before state is copied in.
+/// The script that stops all transactions before state is copied in.
 pub const CLOSE: &str = include_str!("../lua/namespace/close.lua");
-/// The script that allows steps again once the state has been copied in.
+/// The script that allows transactions again once the state has been copied in.
 pub const OPEN: &str = include_str!("../lua/namespace/open.lua");
 /// The script that closes a namespace before it's deleted.
 pub const RETIRE: &str = include_str!("../lua/namespace/retire.lua");

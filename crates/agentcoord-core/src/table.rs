@@ -3,7 +3,7 @@
 //! Every backend stores the same things: *records* by table and key, one ordered set of *index entries*, one small
 //! [`State`](crate::record::State), and an event log. An entry is a byte string of NUL-separated parts, and the index
 //! is sorted by those bytes. A record's entries are a pure function of the record ([`Record::entries`]), so indexes
-//! can't drift: a step writes records, and the entries follow. (The layout is modeled on FoundationDB's layers.)
+//! can't drift: a transaction writes records, and the entries follow. (The layout is modeled on FoundationDB's layers.)
 
 use std::fmt;
 use std::ops::Deref;
@@ -72,7 +72,7 @@ impl Table {
         Self::ALL.into_iter().find(|table| table.name() == name)
     }
 
-    /// Returns whether almost every step reads from this table. A backend may store such tables together.
+    /// Returns whether almost every transaction reads from this table. A backend may store such tables together.
     #[must_use]
     pub fn is_hot(self) -> bool {
         matches!(self, Self::Pulse | Self::Client | Self::Ring)

@@ -24,7 +24,7 @@ pub type WallMs = u64;
 /// Means that nothing is due. It's later than any real time, and a double can represent it exactly.
 pub const NEVER: u64 = (1 << 53) - 1;
 
-/// One reading of the clocks that a step uses.
+/// One reading of the clocks that a transaction uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reading {
     /// The backend's wall clock.
@@ -50,12 +50,12 @@ pub const WALL_STEP_LIMIT: u64 = 15_000;
 /// The largest wall clock gap that history pruning trusts if no boot clock measured it, in milliseconds.
 pub const WALL_GAP_LIMIT: u64 = 24 * 3_600_000;
 
-/// The namespace's lease clock, as of the last step.
+/// The namespace's lease clock, as of the last transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseClock {
-    /// The lease time at the last step.
+    /// The lease time at the last transaction.
     pub now: LeaseMs,
-    /// The backend's wall clock at the last step.
+    /// The backend's wall clock at the last transaction.
     pub wall: WallMs,
     /// The last caller's boot ID.
     pub boot_id: String,
@@ -64,20 +64,20 @@ pub struct LeaseClock {
     /// The wall time used for pruning history. It advances with the lease clock, so that a single caller with a bad
     /// wall clock can't cause deletions.
     pub sure: WallMs,
-    /// The epoch of the last step.
+    /// The epoch of the last transaction.
     pub epoch: Epoch,
     /// The end of the grace period in which clients may still be reconnecting after an epoch change.
     pub reconnect_until: LeaseMs,
 }
 
 impl LeaseClock {
-    /// Returns the milliseconds since the last step, or 0 if there hasn't been one.
+    /// Returns the milliseconds since the last transaction, or 0 if there hasn't been one.
     ///
     /// If the boot ID hasn't changed, this comes from the boot clock. Otherwise, it's as much time as the backend's and
     /// the caller's wall clocks agree on, so that resetting one clock doesn't expire leases.
     #[must_use]
     pub fn passed(&self, reading: &Reading) -> u64 {
-        // Without an earlier step there is no reading to compare with.
+        // Without an earlier transaction there is no reading to compare with.
         if self.epoch == Epoch(0) {
             return 0;
         }
@@ -95,7 +95,7 @@ impl LeaseClock {
 
     /// Advances the clock to a new reading. It never goes backward.
     ///
-    /// The clock is paused between the last step of one epoch and the first step of the next, because the backend may
+    /// The clock is paused between the last transaction of one epoch and the first of the next, because the backend may
     /// have been down.
     #[must_use]
     pub fn at(&self, reading: &Reading, epoch: Epoch) -> Self {
@@ -104,7 +104,7 @@ impl LeaseClock {
         let elapsed = if is_same_epoch { self.passed(reading) } else { 0 };
         let now = self.now + elapsed;
 
-        // If we kept an older reading, the next step would count the time since then twice.
+        // If we kept an older reading, the next transaction would count the time since then twice.
         let boot = if is_same_boot {
             self.boot.max(reading.boot)
         } else {
@@ -112,7 +112,7 @@ impl LeaseClock {
         };
 
         // The time used for pruning follows the wall clock, but only gains on the lease clock by a limited amount in
-        // each step. It's 0 until the first step.
+        // each transaction. It's 0 until the first transaction.
         let max_jump = if is_same_epoch && is_same_boot {
             WALL_STEP_LIMIT
         } else {
@@ -124,7 +124,8 @@ impl LeaseClock {
             reading.wall.min(self.sure + elapsed + max_jump)
         };
 
-        // Clients get time to reconnect after an epoch change. The very first step has no earlier clients to wait for.
+        // Clients get time to reconnect after an epoch change. The very first transaction has no earlier clients to
+        // wait for.
         let reconnect_until = if is_same_epoch || self.epoch == Epoch(0) {
             self.reconnect_until
         } else {

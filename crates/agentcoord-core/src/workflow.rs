@@ -200,7 +200,7 @@ impl Verb for AskApproval {
 /// # Behavior
 /// - `subtasks_are_added_to_their_step_in_order`.
 /// - `a_task_only_retries_its_own_failed_subtasks`.
-/// - `cancelling_a_task_cancels_its_request_and_subtasks`, in as many steps as that takes.
+/// - `cancelling_a_task_cancels_its_request_and_subtasks`, in as many transactions as that takes.
 /// - `pruning_keeps_what_a_task_can_still_replay`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpawnSubtasks {

@@ -54,7 +54,7 @@ return run_transaction(function(request)
     local released = 0
     for _, id in ipairs(sessions) do
         agent.mark_ended(id, reason, ACTOR == 'human' or nil)
-        -- Clean up the first sessions now, as far as the step's budget allows. The rest become due immediately.
+        -- Clean up the first sessions now, as far as the transaction's budget allows. The rest become due immediately.
         if released < limits.WORK_PER_STEP then
             released = released + agent.release_holdings(id)
         end

@@ -1,4 +1,5 @@
--- history/prune: deletes finished records that exceed the age or count limit, oldest first, as many as fit in one step.
+-- history/prune: deletes finished records that exceed the age or count limit, oldest first, as many as fit in one
+-- transaction.
 -- request {older_than, keep}
 -- returns {tasks, threads, approvals, sessions, agents, more}
 
@@ -82,7 +83,8 @@ local function delete_session(key, pruned)
     return true
 end
 
--- A pass over a table's finished records can take several steps. src/machine/history/pass.rs explains its fields.
+-- A pass over a table's finished records can take several transactions. src/machine/history/pass.rs explains its
+-- fields.
 local function load_pass(kind, request)
     local key = string.format('%s%s/%d/%d', key_kinds.PrunePass.prefix, kind, request.older_than, request.keep)
     local pass = {kind = kind, key = key, kept = 0, must_repeat = false, deleted = 0}
@@ -128,8 +130,8 @@ local function advance_pass(pass, keeps, visit)
     return true
 end
 
--- Saves the pass for the next step or, if it's complete, lets the next one start from the beginning. Returns whether
--- there's more to do.
+-- Saves the pass for the next transaction or, if it's complete, lets the next one start from the beginning. Returns
+-- whether there's more to do.
 local function close_pass(pass, is_complete, has_freed)
     local must_repeat = pass.must_repeat or (has_freed and pass.kept > 0)
     if is_complete then

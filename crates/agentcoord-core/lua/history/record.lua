@@ -10,7 +10,7 @@ return run_transaction(function(request)
         repeats = tonumber(latest.digest) or 0
     end
 
-    -- A step that writes nothing appends no event.
+    -- A transaction that writes nothing appends no event.
     if repeats >= limits.OUTCOME_REPEATS then
         return {count = repeats}
     end

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
--- namespace/close: stops all steps so that state can be copied in. Only applies if the namespace doesn't exist, or if
--- this owner left it behind in an earlier epoch.
+-- namespace/close: stops all transactions so that state can be copied in. Only applies if the namespace doesn't exist,
+-- or if this owner left it behind in an earlier epoch.
 -- returns {epoch, instance, generation, owner, schema, closed, run} after the call, with '' for missing fields
 
 local META = unpack(KEYS)

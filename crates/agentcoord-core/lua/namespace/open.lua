@@ -1,7 +1,7 @@
 #!lua
--- namespace/open: allows steps again once the state has been copied in. Only applies if the namespace hasn't been
--- closed again and the generation is unchanged, meaning that there was no flush in between. The caller has checked the
--- server's run ID over the same connection.
+-- namespace/open: allows transactions again once the state has been copied in. Only applies if the namespace hasn't
+-- been closed again and the generation is unchanged, meaning that there was no flush in between. The caller has checked
+-- the server's run ID over the same connection.
 -- returns {epoch, instance, generation, owner, schema, closed, run} after the call, with '' for missing fields
 
 local META, HOT = unpack(KEYS)

@@ -1,5 +1,6 @@
 #!lua flags=no-writes
--- namespace/probe: checks that this user may run every command that scripts and reads use, so no step fails halfway.
+-- namespace/probe: checks that this user may run every command that scripts and reads use, so no transaction fails
+-- halfway.
 -- returns {command ..}: the forbidden commands, including 'publish', although waiting is merely slower without it
 
 local META, HOT, INDEX, EVENTS, ROOT = unpack(KEYS)

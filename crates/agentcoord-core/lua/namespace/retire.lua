@@ -1,7 +1,8 @@
 #!lua flags=allow-oom
 -- namespace/retire: permanently closes a namespace so that it can be deleted, if it's still the one that the caller
--- saw. Unless it's only a copy, its shared state must also be unchanged, meaning that no step has run since. The keys
--- that clients look for are deleted immediately, so that no client mistakes the leftovers for a complete namespace.
+-- saw. Unless it's only a copy, its shared state must also be unchanged, meaning that no transaction has run since. The
+-- keys that clients look for are deleted immediately, so that no client mistakes the leftovers for a complete
+-- namespace.
 -- returns the number of keys deleted, or -1 if the namespace wasn't closed
 
 local META, HOT = unpack(KEYS)

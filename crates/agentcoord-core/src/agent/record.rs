@@ -132,8 +132,8 @@ impl SessionRecord {
     pub fn check_heartbeat(mut self, beat: LeaseMs, clock: &LeaseClock) -> Option<Self> {
         let next_check = beat + self.ttl / 2;
 
-        // Start the grace period of a process that has just been found silent. This step proves that the backend is up, so
-        // heartbeats can get through from now on.
+        // Start the grace period of a process that has just been found silent. This transaction proves that the backend
+        // is up, so heartbeats can get through from now on.
         let is_expiring = self.expires_at(beat, clock).is_some();
         let is_overdue = next_check <= clock.now;
         if is_overdue && !is_expiring {
@@ -168,7 +168,7 @@ impl Record for SessionRecord {
             }
             out.push(index::due(self.due, Table::Session, key));
         } else if self.settling == Some(true) {
-            // It's due right away, so that the next step releases more of its holdings.
+            // It's due right away, so that the next transaction releases more of its holdings.
             out.push(index::due(0, Table::Session, key));
         } else if let Some(at) = self.ended_at {
             out.push(index::finished(Table::Session, at, key));

@@ -1,8 +1,8 @@
 //! Message addresses: how they're typed, stored and mentioned in text.
 //!
 //! An address looks like `agent:ada`, `role:reviewer` or `human:eve`. A bare `ada` refers to the agent with that name
-//! or, failing that, to a role with that name that a live session has. Addresses are resolved by the step that posts
-//! the message.
+//! or, failing that, to a role with that name that a live session has. Addresses are resolved by the transaction that
+//! posts the message.
 
 use crate::check;
 use crate::error::Result;

@@ -54,8 +54,8 @@ impl Record for ThreadRecord {
         }
 
         for (at, tag) in self.tags.iter().enumerate() {
-            // Tags can repeat. A step only writes an entry whose net count is 1, so a duplicate would keep it out of
-            // the index.
+            // Tags can repeat. A transaction only writes an entry whose net count is 1, so a duplicate would keep it
+            // out of the index.
             if !self.tags[..at].contains(tag) {
                 out.push(index::tagged(tag, status, urgency, newest, key));
             }

@@ -107,7 +107,7 @@ impl State {
 
     /// Computes an upper bound for the last fencing token.
     fn last_token(&self) -> Token {
-        // The state doesn't record its epoch, so use the hour of the last step plus a margin.
+        // The state doesn't record its epoch, so use the hour of the last transaction plus a margin.
         let hours = (self.clock.wall / 1000).saturating_sub(FIRST_EPOCH) / 3600;
         Token((hours + MAX_EPOCH_LEAD) * TOKENS_PER_EPOCH + self.token)
     }
@@ -179,7 +179,7 @@ pub(super) fn upgrade(state: State, records: BTreeMap<(String, String), Vec<u8>>
             }
             "pulse" => {
                 let mut heartbeat: PulseRecord = decode(&bytes, "pulse").map_err(corrupt)?;
-                // No session has been able to send a heartbeat since the last step.
+                // No session has been able to send a heartbeat since the last transaction.
                 heartbeat.beat = state.clock.now;
                 (Table::Pulse, heartbeat.stored()?)
             }
@@ -302,7 +302,7 @@ fn upgrade_idempotency_key(old: Key, state: &State) -> KeyRecord {
 }
 
 /// Creates the missing dependency records. The tasks that they wait for become due immediately, so the rules will bring
-/// both the new records and any that a step left unfinished in line with those tasks' states.
+/// both the new records and any that a transaction left unfinished in line with those tasks' states.
 fn upgrade_dependencies(records: &mut Records, links: Vec<Link>, announced: Vec<String>, now: LeaseMs) -> Result<()> {
     if links.is_empty() && announced.is_empty() {
         return Ok(());
@@ -397,7 +397,7 @@ impl TaskGraph {
         self.created.insert(key, record);
     }
 
-    /// Makes a later step update the dependents of this task.
+    /// Makes a later transaction update the dependents of this task.
     fn mark_due(&mut self, key: &str, now: LeaseMs) {
         if let Some(task) = self.tasks.get_mut(key) {
             task.dependents_due = Some(now);

@@ -70,7 +70,7 @@ impl StoredOutcome {
     #[must_use]
     pub fn from_event(event: &Event) -> Option<Self> {
         let prefix = KeyKind::Outcome.prefix();
-        // The same step may have deleted other outcomes that had expired.
+        // The same transaction may have deleted other outcomes that had expired.
         let image = event
             .images
             .iter()

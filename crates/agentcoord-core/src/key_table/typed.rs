@@ -60,7 +60,7 @@ pub(crate) fn encode<T: TypedRecord>(
     })
 }
 
-/// An expired record counts as missing, even before a step has deleted it.
+/// An expired record counts as missing, even before a transaction has deleted it.
 fn read_members(key: &str, stored: Option<KeyRecord>, now: LeaseMs) -> Result<Option<Map<String, Value>>> {
     match stored {
         Some(stored) if stored.expires > now => {

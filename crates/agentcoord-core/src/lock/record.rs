@@ -163,8 +163,8 @@ impl Record for LockTicketRecord {
 }
 
 record! {
-    /// Work deferred to later steps: freed paths whose waiters haven't been checked yet, an owner whose locks haven't
-    /// all been released, or a revoked path that some locks still hold.
+    /// Work deferred to later transactions: freed paths whose waiters haven't been checked yet, an owner whose locks
+    /// haven't all been released, or a revoked path that some locks still hold.
     ///
     /// `from` is the index position reached within the first path. For a revoked path, `news` is the notice for its
     /// holders, and `last` is the highest-numbered lock that loses it.

@@ -413,7 +413,7 @@ pub(super) fn evict(txn: &mut Transaction<'_>, request: EvictAgent) -> Transacti
             continue;
         };
         let session = mark_ended(txn, key, SessionRecord { evicted, ..session }, &reason)?;
-        // Clean up the first sessions now, up to a step's worth of holdings. The rest become due immediately.
+        // Clean up the first sessions now, up to a transaction's worth of holdings. The rest become due immediately.
         if settled < limits::WORK_PER_STEP as u64 {
             settled += release_holdings(txn, key, session)?;
         }
@@ -502,7 +502,7 @@ pub(super) fn leave(txn: &mut Transaction<'_>, request: LeaveAgent) -> Transacti
 
 pub(super) fn tick(txn: &mut Transaction<'_>, request: Tick) -> TransactionResult<Ticked> {
     let limit = usize::try_from(request.most).unwrap_or(limits::WORK_PER_STEP);
-    // The step's frame already processed the first few items before this rule ran.
+    // The transaction already processed the first few items before this rule ran.
     reap(txn, limit.saturating_sub(limits::REAP_PER_STEP))?;
 
     // The hints in the state may be too early, which would make the caller tick for nothing.

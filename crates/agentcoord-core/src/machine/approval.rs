@@ -132,8 +132,8 @@ pub(super) fn vote(txn: &mut Transaction<'_>, request: CastVote) -> TransactionR
     Ok(status_reply(key, &approval))
 }
 
-/// Refuses changes once an approval is decided or past its deadline. A step only processes a few due items, so an
-/// expired approval may still be stored as pending.
+/// Refuses changes once an approval is decided or past its deadline. A transaction only processes a few due items, so
+/// an expired approval may still be stored as pending.
 fn require_pending(txn: &mut Transaction<'_>, key: &str, approval: &ApprovalRecord) -> TransactionResult<()> {
     let status = if is_overdue(txn, approval)? {
         ApprovalStatus::Expired
@@ -203,7 +203,7 @@ pub(super) fn consume(txn: &mut Transaction<'_>, request: ConsumeApproval) -> Tr
         return Err(Policy::NotRequester.into());
     }
 
-    // A step only processes a few due items, so this one may have expired but still be pending.
+    // A transaction only processes a few due items, so this one may have expired but still be pending.
     if is_overdue(txn, &approval)? {
         decide(txn, &key, &mut approval, ApprovalStatus::Expired);
         txn.put(&key, &approval)?;

@@ -15,7 +15,7 @@ pub(super) fn append(txn: &mut Transaction<'_>, request: AppendAudit) -> Transac
     Ok(Appended { seq })
 }
 
-/// Appends an entry as part of another verb's step, so that neither happens without the other.
+/// Appends an entry as part of another verb's transaction, so that neither happens without the other.
 pub(super) fn append_entry(txn: &mut Transaction<'_>, entry: String) -> TransactionResult<u64> {
     txn.state.audit += 1;
     let seq = txn.state.audit;

@@ -1,8 +1,8 @@
 //! Makes waits count the time during which the lease clock was paused.
 //!
 //! Waits are indexed by lease time, which earlier releases rely on, and which stands still between two epochs. So the
-//! first step of an epoch starts a pass over the `due` index, which brings each wait forward to its wall time. Doing
-//! that twice is harmless, so another epoch simply starts the pass again.
+//! first transaction of an epoch starts a pass over the `due` index, which brings each wait forward to its wall time.
+//! Doing that twice is harmless, so another epoch simply starts the pass again.
 
 use crate::key_table::KeyKind;
 use crate::limits;
@@ -12,7 +12,7 @@ use crate::record::{ApprovalRecord, KeyRecord, TaskRecord};
 use crate::table::{Range, Table};
 use crate::task::{DelayRecord, TaskStatus};
 
-/// Corrects as many waits as fit in this step.
+/// Corrects as many waits as fit in this transaction.
 pub(super) fn catch_up(txn: &mut Transaction<'_>) -> TransactionResult<()> {
     let Some(position) = txn.get::<KeyRecord>(KeyKind::CatchUp.prefix())? else {
         return Ok(());

@@ -36,8 +36,8 @@ use rows::Rows;
 pub use transaction::StepOutput;
 use transaction::{EncodeAnswer, Transaction, TransactionError, TransactionResult};
 
-/// Runs a call as a single step. The caller owns the transaction, and should commit it if this returns `Ok` and roll it
-/// back otherwise.
+/// Runs a call as a single transaction. The caller should commit what was written to `rows` if this returns `Ok`, and
+/// roll it back otherwise.
 ///
 /// A refusal is also an `Ok` reply, but none of the verb's changes are written.
 pub fn run(rows: &mut dyn Rows, call: &Call, reading: &Reading) -> Result<StepOutput> {
@@ -52,7 +52,7 @@ pub fn run(rows: &mut dyn Rows, call: &Call, reading: &Reading) -> Result<StepOu
     with_all_verbs!(dispatch)
 }
 
-/// Decodes the request and applies its rule. This is the only part of a step that's compiled for each verb.
+/// Decodes the request and applies its rule. This is the only part of a transaction that's compiled for each verb.
 fn apply<V: Verb>(
     txn: &mut Transaction<'_>,
     rule: fn(&mut Transaction<'_>, V) -> TransactionResult<V::Reply>,
@@ -108,15 +108,15 @@ fn try_transaction(
         });
     }
 
-    // Backends have no timers, so things only expire during a step. Reap first, so that the rule finds an expired
-    // lock's paths free.
+    // Backends have no timers, so things only expire during a transaction. Reap first, so that the rule finds an
+    // expired lock's paths free.
     reap(&mut txn, limits::REAP_PER_STEP)?;
     lock::check_fence(&mut txn)?;
     let answer = apply_rule(&mut txn)?;
     workflow::follow_cues(&mut txn)?;
 
-    // Rules only record the paths that they free. Waiters get them in the same step, so a later request can't jump the
-    // queue.
+    // Rules only record the paths that they free. Waiters get them in the same transaction, so a later request can't
+    // jump the queue.
     lock::hand_over_paths(&mut txn)?;
     txn.commit(answer)
 }
@@ -128,7 +128,7 @@ fn store_refusal(
     reading: &Reading,
     answer: Vec<u8>,
 ) -> TransactionResult<StepOutput> {
-    // The refused step changed records in memory, so it can't be committed.
+    // The refused transaction changed records in memory, so it can't be committed.
     let mut txn = Transaction::begin(rows, call, reading)?;
 
     // The blobs are named after records that the request didn't change. If they were stored, a lost claim's result

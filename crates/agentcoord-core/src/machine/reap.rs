@@ -10,7 +10,7 @@ use crate::table::Table;
 /// Processes up to `limit` due items, and hands over the locks that this frees.
 pub(super) fn reap(txn: &mut Transaction<'_>, limit: usize) -> TransactionResult<()> {
     for entry in txn.due_entries(limit)? {
-        // Changed records slow down a step's scans, so leave the rest to later steps.
+        // Changed records slow down a transaction's scans, so leave the rest to later ones.
         if txn.is_full() {
             break;
         }

@@ -5,7 +5,8 @@ use crate::op::Blob;
 use crate::record::{Event, State};
 use crate::table::{Entry, Range, Table};
 
-/// Access to rows within one transaction. Writes aren't visible to others until the caller commits.
+/// Access to rows within one of the database's own transactions. Writes aren't visible to others until the caller
+/// commits.
 pub trait Rows {
     /// Reads the shared state, or returns the default if there isn't one yet.
     fn state(&mut self) -> Result<State>;

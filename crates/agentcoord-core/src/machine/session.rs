@@ -1,4 +1,4 @@
-//! Ends sessions, and hands over what they held, a bounded amount per step.
+//! Ends sessions, and hands over what they held, a bounded amount per transaction.
 
 use crate::agent::{EXPIRY_REASON, FullPulseRecord, SessionKind};
 use crate::engine::session_end_topic;
@@ -34,7 +34,7 @@ pub(super) fn handle_due(txn: &mut Transaction<'_>, key: &str) -> TransactionRes
 }
 
 /// Ends a session, which invalidates everything that refers to it. Its holdings are handed over a bounded amount per
-/// step.
+/// transaction.
 pub(super) fn end_session(
     txn: &mut Transaction<'_>,
     key: &str,
@@ -53,7 +53,7 @@ pub(super) fn mark_ended(
 ) -> TransactionResult<SessionRecord> {
     session.ended_at = Some(txn.wall);
     session.reason = Some(reason.to_owned());
-    // This makes the session due immediately, so that any later step continues with its holdings.
+    // This makes the session due immediately, so that any later transaction continues with its holdings.
     session.settling = Some(true);
     txn.put(key, &session)?;
     workers::open_vacancies(txn, key, &session)?;
@@ -71,7 +71,7 @@ pub(super) fn mark_ended(
     Ok(session)
 }
 
-/// Hands over up to a step's worth of an ended session's holdings.
+/// Hands over up to a transaction's worth of an ended session's holdings.
 pub(super) fn release_holdings(
     txn: &mut Transaction<'_>,
     key: &str,

@@ -1,8 +1,9 @@
-//! A step: the frame that every verb runs in. It mirrors `lua/prelude.lua`, `lua/frame.lua` and `lua/sessions.lua`.
+//! A transaction: the frame that every verb runs in. It mirrors `lua/prelude.lua`, `lua/frame.lua` and
+//! `lua/sessions.lua`.
 //!
-//! A step first advances the clock, checks the replay slot and reaps due items. The verb then reads and changes records
-//! in memory, and the commit writes everything at once. A refusal at any point before the commit writes nothing. Index
-//! entries and counters are updated by comparing what the touched records derive before and after.
+//! A transaction first advances the clock, checks the replay slot and reaps due items. The verb then reads and changes
+//! records in memory, and the commit writes everything at once. A refusal at any point before the commit writes
+//! nothing. Index entries and counters are updated by comparing what the touched records derive before and after.
 
 mod commit;
 mod deadlines;
@@ -27,7 +28,7 @@ use crate::record::State;
 use crate::table::{Entry, Range, Record, Table};
 use crate::time::{LeaseMs, Reading, WallMs};
 
-/// Why a step stopped: a rule refused the request, or storage failed.
+/// Why a transaction stopped: a rule refused the request, or storage failed.
 #[derive(Debug)]
 pub(crate) enum TransactionError {
     Refused(Refusal),
@@ -35,7 +36,7 @@ pub(crate) enum TransactionError {
 }
 
 impl TransactionError {
-    /// Returns whether a search gave up because it exceeded the step's budget.
+    /// Returns whether a search gave up because it exceeded the transaction's budget.
     pub(crate) fn is_too_complex(&self) -> bool {
         matches!(
             self,
@@ -69,7 +70,7 @@ pub(crate) type TransactionResult<T> = std::result::Result<T, TransactionError>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct CachedRecord {
-    /// Whether it was stored before the step.
+    /// Whether it was stored before the transaction.
     existed: bool,
     /// Its current encoded form.
     bytes: Option<Vec<u8>>,
@@ -100,14 +101,14 @@ pub(crate) struct Transaction<'a> {
     /// Index entries added (+1) and removed (-1).
     index_delta: BTreeMap<Entry, i8>,
     wakes: Vec<String>,
-    /// The blobs of the records that this step deletes.
+    /// The blobs of the records that this transaction deletes.
     deleted_blobs: Vec<String>,
-    /// How many due items this step has processed.
+    /// How many due items this transaction has processed.
     pub(crate) reaped: u64,
     /// How many records were written or deleted.
     changed: usize,
     pub(crate) work: PendingWork,
-    /// The tasks that this step assigned to its caller. They're returned with the reply.
+    /// The tasks that this transaction assigned to its caller. They're returned with the reply.
     pub(crate) claimed_tasks: Vec<String>,
     /// The positions of the call's blobs that won't be stored, because they belong to parts of it that were refused.
     pub(crate) refused_blobs: BTreeSet<usize>,
@@ -164,7 +165,8 @@ impl<'a> Transaction<'a> {
         self.write_record::<T>(key, None)
     }
 
-    /// Deletes a record if it exists, and returns whether it did. A plain `delete` uses up the step's budget either way.
+    /// Deletes a record if it exists, and returns whether it did. A plain `delete` uses up the transaction's budget
+    /// either way.
     pub(crate) fn delete_if_stored<T: Record>(&mut self, key: &str) -> TransactionResult<bool> {
         let is_stored = load_record(&mut self.cache, self.rows, T::TABLE, key)?.bytes.is_some();
         if is_stored {
@@ -194,7 +196,7 @@ impl<'a> Transaction<'a> {
         Ok(())
     }
 
-    /// Scans the index, including this step's uncommitted changes.
+    /// Scans the index, including this transaction's uncommitted changes.
     pub(crate) fn scan(&mut self, range: &Range, limit: usize) -> TransactionResult<Vec<Entry>> {
         let mut added = Vec::new();
         let mut removed = Vec::new();
@@ -209,7 +211,7 @@ impl<'a> Transaction<'a> {
             }
         }
 
-        // Storage still has the entries that this step removes, and they must not count toward the limit.
+        // Storage still has the entries that this transaction removes, and they must not count toward the limit.
         let mut entries = self.rows.scan(range, limit + removed.len())?;
         entries.retain(|entry| !removed.contains(&entry));
         entries.extend(added);
@@ -229,7 +231,7 @@ impl<'a> Transaction<'a> {
         Ok(self.state.token)
     }
 
-    /// Deletes a blob when the step commits, after the new ones are stored.
+    /// Deletes a blob when the transaction commits, after the new ones are stored.
     pub(crate) fn delete_blob(&mut self, noun: &str, id: &Id, field: &str) {
         self.deleted_blobs.push(Blob::name(noun, id, field));
     }
@@ -242,15 +244,15 @@ impl<'a> Transaction<'a> {
         }
     }
 
-    /// Returns whether this step has changed as many records as it's allowed to. Any remaining work is left to later
-    /// steps.
+    /// Returns whether this transaction has changed as many records as it's allowed to. Any remaining work is left to
+    /// later ones.
     pub(crate) fn is_full(&self) -> bool {
         self.changed >= limits::WORK_PER_STEP
     }
 }
 
-/// Loads a record on first use. This borrows two fields instead of the whole step, so that the caller can change the
-/// others while it holds the record.
+/// Loads a record on first use. This borrows two fields instead of the whole transaction, so that the caller can change
+/// the others while it holds the record.
 fn load_record<'t>(
     cache: &'t mut BTreeMap<(Table, String), CachedRecord>,
     rows: &mut dyn Rows,

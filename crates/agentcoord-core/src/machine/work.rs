@@ -1,5 +1,5 @@
-//! What a step still has to hand over before it commits, and how much more work it may do. The rest is left to later
-//! steps.
+//! What a transaction still has to hand over before it commits, and how much more work it may do. The rest is left to
+//! later ones.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -27,18 +27,18 @@ pub(crate) enum Cue {
     Retried,
 }
 
-/// One step's work budget, which locks and tasks share.
+/// One transaction's work budget, which locks and tasks share.
 #[derive(Debug)]
 pub(crate) struct PendingWork {
     /// The freed lock paths whose waiters still have to be checked.
     pub(crate) freed_paths: VecDeque<FreedPath>,
-    /// How many more waiters this step may check, for these paths and for tasks.
+    /// How many more waiters this transaction may check, for these paths and for tasks.
     pub(crate) checks_left: usize,
-    /// How many more seeks this step may make for tasks that have become ready.
+    /// How many more seeks this transaction may make for tasks that have become ready.
     pub(crate) seeks_left: usize,
-    /// The tags that have no waiting claims. No claim joins their wait queues until the very end of the step.
+    /// The tags that have no waiting claims. No claim joins their wait queues until the very end of the transaction.
     pub(crate) empty_queues: BTreeSet<String>,
-    /// Whether any pause is in effect, once this step has looked.
+    /// Whether any pause is in effect, once this transaction has looked.
     pub(crate) has_pauses: Option<bool>,
     /// The cues that the rules for workflows still have to handle, each with its task's key.
     pub(crate) cues: VecDeque<(Cue, String)>,

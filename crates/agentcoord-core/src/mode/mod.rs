@@ -316,7 +316,7 @@ pub struct FoundMeta {
     pub instance: String,
     /// The host that owns it, or `None` if it's shared by several hosts.
     pub owner: Option<Id>,
-    /// Whether it's closed, so that no step can run in it.
+    /// Whether it's closed, so that no transaction can run in it.
     pub closed: bool,
     /// The server's run ID when the epoch began.
     pub run: String,

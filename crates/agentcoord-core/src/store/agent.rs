@@ -223,7 +223,7 @@ impl Store {
         self.get(id.as_str()).await
     }
 
-    /// Reads the process-bound sessions that no step has ended yet.
+    /// Reads the process-bound sessions that no transaction has ended yet.
     pub async fn bound_sessions(&self) -> Result<Vec<(Id, SessionRecord)>> {
         let live = self.scan_all(Range::under(&["live"])).await?;
         self.read_bound_sessions(record_keys(&live)).await

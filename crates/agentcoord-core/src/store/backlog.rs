@@ -68,7 +68,8 @@ impl Store {
         Ok(blocked)
     }
 
-    /// Returns whether a deadline has passed that no step has processed yet. Records that may be deleted don't count.
+    /// Returns whether a deadline has passed that no transaction has processed yet. Records that may be deleted don't
+    /// count.
     #[doc(hidden)]
     #[boxed]
     pub async fn has_overdue_work(&self) -> Result<bool> {

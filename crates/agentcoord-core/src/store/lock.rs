@@ -21,7 +21,8 @@ struct Liveness {
 }
 
 impl Liveness {
-    /// Returns whether a lock or wait is still in effect. An expired one stays stored until a later step cleans it up.
+    /// Returns whether a lock or wait is still in effect. An expired one stays stored until a later transaction cleans
+    /// it up.
     fn is_in_effect(&self, session: &Id, deadline: Option<LeaseMs>) -> bool {
         self.live_sessions.contains(session) && deadline.is_none_or(|at| at > self.clock.now)
     }

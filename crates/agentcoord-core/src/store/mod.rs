@@ -1,4 +1,5 @@
-//! Requests and reads, implemented once for all backends. A request is a step, and a read is made of fetches and scans.
+//! Requests and reads, implemented once for all backends. A request is a transaction, and a read is made of fetches and
+//! scans.
 //!
 //! The rules live in the state machine and the Lua scripts, not here. Independent reads are issued together, so that a
 //! remote backend can handle them in one round trip.
@@ -202,10 +203,10 @@ impl Store {
         self.state().await.map(|state| (state.counts, state.clock))
     }
 
-    /// Reads the counters and clocks as of the last step, with the lease clock advanced to the present.
+    /// Reads the counters and clocks as of the last transaction, with the lease clock advanced to the present.
     pub async fn state(&self) -> Result<State> {
         let (state, reading) = self.engine.state().await?;
-        // The stored clock stopped at the last step, so leases would seem to have more time left than they do.
+        // The stored clock stopped at the last transaction, so leases would seem to have more time left than they do.
         let clock = state.clock.at(&reading, self.engine.epoch());
         Ok(State { clock, ..state })
     }

@@ -260,7 +260,7 @@ impl From<NewTask> for TaskRecord {
     }
 }
 
-/// Creates up to 100 tasks, and offers them to any matching agents that are waiting, all in one step.
+/// Creates up to 100 tasks, and offers them to any matching agents that are waiting, all in one transaction.
 ///
 /// # Behavior
 /// - `create_hands_off_to_the_longest_waiting_agent`.

@@ -1,4 +1,4 @@
-//! Finishing several tasks and claiming the next ones in a single step.
+//! Finishing several tasks and claiming the next ones in a single transaction.
 
 use serde::{Deserialize, Serialize};
 

@@ -38,7 +38,7 @@ pub(super) fn prune(txn: &mut Transaction<'_>, request: PruneHistory) -> Transac
     let mut pruned = Pruned::default();
 
     for table in [Table::Thread, Table::Session] {
-        // Scan one more than a step can delete, to find out whether anything is left.
+        // Scan one more than a transaction can delete, to find out whether anything is left.
         for entry in txn.scan(&index::finals(table), limits::WORK_PER_STEP + 1)? {
             let [_, _, finished_at, key] = entry.parts()[..] else {
                 continue;
@@ -53,7 +53,7 @@ pub(super) fn prune(txn: &mut Transaction<'_>, request: PruneHistory) -> Transac
         }
     }
 
-    // These come last, because a pass over them can take many steps without deleting anything.
+    // These come last, because a pass over them can take many transactions without deleting anything.
     let mut approvals = Pass::load(txn, Table::Approval, &cutoff)?;
     let mut tasks = Pass::load(txn, Table::Task, &cutoff)?;
     let mut has_freed = false;
@@ -92,8 +92,8 @@ pub(super) fn erase(txn: &mut Transaction<'_>, request: EraseRecord) -> Transact
     Ok(pruned)
 }
 
-/// Deletes a record. Returns `false`, and keeps the record, if the step fills up before everything that belongs to it
-/// has been deleted.
+/// Deletes a record. Returns `false`, and keeps the record, if the transaction fills up before everything that belongs
+/// to it has been deleted.
 fn delete_record(txn: &mut Transaction<'_>, table: Table, key: &str, pruned: &mut Pruned) -> TransactionResult<bool> {
     let (is_deleted, counter) = match table {
         Table::Thread => (delete_thread(txn, key, &mut pruned.agents)?, &mut pruned.threads),

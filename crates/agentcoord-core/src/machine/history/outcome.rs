@@ -16,7 +16,7 @@ pub(in crate::machine) fn record(
         _ => 0,
     };
 
-    // A step that writes nothing appends no event.
+    // A transaction that writes nothing appends no event.
     if repeats >= limits::OUTCOME_REPEATS {
         return Ok(OutcomeRecorded { count: repeats });
     }

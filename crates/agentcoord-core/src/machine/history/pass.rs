@@ -1,7 +1,7 @@
-//! A pass over one table's finished records, which can take several steps.
+//! A pass over one table's finished records, which can take several transactions.
 //!
-//! The records that are kept stay at the front of the index, and there may be more of them than one step can read. So
-//! each step continues where the last one stopped.
+//! The records that are kept stay at the front of the index, and there may be more of them than one transaction can
+//! read. So each one continues where the last one stopped.
 
 use super::cutoff::Cutoff;
 use crate::key_table::KeyKind;
@@ -14,8 +14,8 @@ use crate::workflow::Origin;
 
 /// How far a pass has come.
 ///
-/// Between steps, it's saved in a [`KeyRecord`]. The record's `key` holds `last_kept`, and its `digest` holds the next
-/// two fields: `12/1` means that 12 records were kept and that the pass must be repeated.
+/// Between transactions, it's saved in a [`KeyRecord`]. The record's `key` holds `last_kept`, and its `digest` holds
+/// the next two fields: `12/1` means that 12 records were kept and that the pass must be repeated.
 pub(super) struct Pass {
     table: Table,
     /// The key of that record. It includes the limits, because they determine what has been skipped.
@@ -35,7 +35,7 @@ pub(super) enum Visit {
     Kept,
     /// It stays, but counts towards the limit, so a newer record goes instead.
     Spared,
-    /// It has to wait for a later step, for example because this one is full.
+    /// It has to wait for a later transaction, for example because this one is full.
     Postponed,
 }
 
@@ -72,7 +72,7 @@ impl Pass {
     ) -> TransactionResult<bool> {
         let mut reads = 0;
 
-        // Scan one more than a step can read, to find out whether anything is left.
+        // Scan one more than a transaction can read, to find out whether anything is left.
         for entry in txn.scan(&self.remaining(), limits::PRUNE_READS + 1)? {
             let [_, _, finished_at, key] = entry.parts()[..] else {
                 continue;
@@ -109,10 +109,10 @@ impl Pass {
         }
     }
 
-    /// Saves the pass for the next step or, if `is_complete`, lets the next one start from the beginning. Returns
-    /// whether there's more to do.
+    /// Saves the pass for the next transaction or, if `is_complete`, lets the next one start from the beginning.
+    /// Returns whether there's more to do.
     ///
-    /// `has_freed` says whether this step deleted a task that needed other records.
+    /// `has_freed` says whether this transaction deleted a task that needed other records.
     pub(super) fn close(
         self,
         txn: &mut Transaction<'_>,
@@ -126,7 +126,7 @@ impl Pass {
             return Ok(must_repeat);
         }
 
-        // If it hasn't kept anything, the next step can simply start over.
+        // If it hasn't kept anything, the next transaction can simply start over.
         if let Some(last_kept) = self.last_kept {
             let digest = format!("{}/{}", self.kept, u8::from(must_repeat));
             txn.put_key_record(Some(key), last_kept, digest, limits::KEY_TTL)?;

@@ -40,7 +40,7 @@ pub(super) fn visit(
 
 /// Whether any of a task's dependents may still run.
 fn is_needed(txn: &mut Transaction<'_>, dependents: &[Entry]) -> TransactionResult<bool> {
-    // There are too many to check in one step, so the task has to wait until some of them have been deleted.
+    // There are too many to check in one transaction, so the task has to wait until some of them have been deleted.
     if dependents.len() > limits::DEPENDENCIES {
         return Ok(true);
     }
@@ -81,7 +81,7 @@ fn delete_task(
         let remaining = number.saturating_sub(1);
         task.failed_attempts = (remaining > 0).then_some(remaining);
     }
-    // The number of failed attempts tells a later step where to continue.
+    // The number of failed attempts tells a later transaction where to continue.
     if txn.is_full() {
         txn.put(key, &task)?;
         return Ok(Visit::Postponed);

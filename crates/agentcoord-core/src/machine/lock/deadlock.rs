@@ -87,7 +87,7 @@ enum EdgeKind {
 /// Searches for a cycle that this wait would close.
 ///
 /// # Errors
-/// `too_complex` if there's more to examine than one step allows.
+/// `too_complex` if there's more to examine than one transaction allows.
 pub(super) fn find_cycle(
     txn: &mut Transaction<'_>,
     ticket: &Ticket,

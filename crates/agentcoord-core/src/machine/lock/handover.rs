@@ -1,8 +1,8 @@
-//! Grants freed paths to their waiters, a bounded amount per step.
+//! Grants freed paths to their waiters, a bounded amount per transaction.
 //!
 //! When a holder or waiter goes away, its paths are recorded ([`FreedPath`]). After reaping, and again at the end of
-//! the step, up to [`limits::WORK_PER_STEP`] of their waiters are checked. The rest are saved in a record that's due
-//! immediately, so that any later step picks them up.
+//! the transaction, up to [`limits::WORK_PER_STEP`] of their waiters are checked. The rest are saved in a record that's
+//! due immediately, so that any later transaction picks them up.
 
 use crate::ids::Ticket;
 use crate::limits;
@@ -17,7 +17,7 @@ use crate::record::{HandoverRecord, LockTicketRecord};
 use crate::table::{Entry, Range, index, pad};
 use crate::time::NEVER;
 
-/// The maximum number of freed paths that one step handles.
+/// The maximum number of freed paths that one transaction handles.
 const PATHS_PER_TRANSACTION: usize = 4 * limits::WORK_PER_STEP;
 /// The extra cost of an offer, whose writes cost as much as three checks.
 const OFFER_COST: usize = 2;
@@ -30,7 +30,7 @@ const SEQ_PART: usize = 3;
 /// How far a check of the waiters in some part of the index got.
 enum Progress {
     Finished,
-    /// The step ran out of budget. A later step continues from this position in the index.
+    /// The transaction ran out of budget. A later one continues from this position in the index.
     StoppedAt(Vec<u8>),
 }
 
@@ -43,13 +43,13 @@ enum Scope {
     FollowHolders,
 }
 
-/// Continues the work that an earlier step left unfinished: releasing an owner's locks, revoking a path, or checking
-/// the waiters of freed paths. See [`HandoverRecord`] for the fields that each of those uses.
+/// Continues the work that an earlier transaction left unfinished: releasing an owner's locks, revoking a path, or
+/// checking the waiters of freed paths. See [`HandoverRecord`] for the fields that each of those uses.
 pub(in crate::machine) fn resume_handover(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
     let Some(record) = txn.get::<HandoverRecord>(key)? else {
         return Ok(());
     };
-    // Whatever is still left after this step gets a new record.
+    // Whatever is still left after this transaction gets a new record.
     txn.delete::<HandoverRecord>(key)?;
 
     if let Some(owner) = record.owner {
@@ -108,7 +108,7 @@ pub(in crate::machine) fn hand_over_paths(txn: &mut Transaction<'_>) -> Transact
 fn check_overlapping_waiters(txn: &mut Transaction<'_>, path: &LockPath, from: Vec<u8>) -> TransactionResult<Progress> {
     for region in Region::overlapping(path, txn.state.counts.subtrees > 0) {
         let mut range = region.range(&["path"]);
-        // An earlier step has checked the waiters here.
+        // An earlier transaction has checked the waiters here.
         if range.to <= from {
             continue;
         }
@@ -159,7 +159,7 @@ fn check_queue_head(txn: &mut Transaction<'_>, path: &str, from: &[u8]) -> Trans
     let mut seq_bound = pad(NEVER);
     if let Some(first_exclusive) = first_exclusive {
         if txn.work.checks_left == 0 {
-            // The requests that don't take a lock are done, so the next step starts after them.
+            // The requests that don't take a lock are done, so the next transaction starts after them.
             return Ok(Progress::StoppedAt(from.to_vec().max(after_watchers)));
         }
         seq_bound = first_exclusive.parts()[SEQ_PART].to_owned();

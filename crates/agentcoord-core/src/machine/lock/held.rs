@@ -15,7 +15,7 @@ use crate::record::{LockRecord, LockTicketRecord};
 pub(in crate::machine) fn check_fence(txn: &mut Transaction<'_>) -> TransactionResult<()> {
     let Some(id) = txn.call.fence else { return Ok(()) };
 
-    // A step only processes a few due items, so an expired lock may still be stored.
+    // A transaction only processes a few due items, so an expired lock may still be stored.
     if let Some(lock) = txn.get::<LockRecord>(&id.to_string())?
         && lock.offer.is_none()
         && lock.deadline.is_none_or(|at| at > txn.now)

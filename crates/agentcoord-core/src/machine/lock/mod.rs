@@ -35,7 +35,7 @@ use crate::time::NEVER;
 
 /// The place in the queue that's ahead of all others. A request that has it only waits for holders.
 const FRONT_OF_QUEUE: u64 = 0;
-/// How many requests one step moves there. Any cycles that remain are found when their waiters ask again.
+/// How many requests one transaction moves there. Any cycles that remain are found when their waiters ask again.
 const MAX_MOVES: usize = 8;
 
 pub(super) fn acquire(txn: &mut Transaction<'_>, request: AcquireLock) -> TransactionResult<Acquire> {
@@ -80,7 +80,7 @@ fn acquire_or_enqueue(txn: &mut Transaction<'_>, body: AcquireLock, look: Option
     }
 
     request.seq = txn.next_seq();
-    // Check before storing the request. This reply isn't a refusal, so the step will commit its changes.
+    // Check before storing the request. This reply isn't a refusal, so the transaction will commit its changes.
     let cycle = find_cycle(txn, &ticket, &request)?;
     if let Some(Cycle::Deadlock(cycle)) = cycle {
         return Ok(Acquire::Deadlock { cycle });
@@ -207,7 +207,8 @@ fn queued_reply(
     request: &LockTicketRecord,
     blockers: &[Blocker],
 ) -> TransactionResult<Acquire> {
-    // Backends have no timers. When one of these deadlines passes, the waiter itself triggers a step to process it.
+    // Backends have no timers. When one of these deadlines passes, the waiter itself triggers a transaction to process
+    // it.
     let mut tick_at = request.deadline;
     for blocker in blockers {
         let Blocker::Holder(_, lock) = blocker else { continue };
@@ -310,7 +311,7 @@ fn recheck_waiter(
     }
 }
 
-/// Moves a waiter ahead of all others. If no holder blocks it, it's offered its lock by the end of the step.
+/// Moves a waiter ahead of all others. If no holder blocks it, it's offered its lock by the end of the transaction.
 fn move_to_front(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
     let Some(mut waiter) = txn.get::<LockTicketRecord>(key)? else {
         return Ok(());

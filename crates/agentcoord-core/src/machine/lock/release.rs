@@ -1,4 +1,5 @@
-//! Releases locks and cancels waits, recording the paths that this frees. They're handed over at the end of the step.
+//! Releases locks and cancels waits, recording the paths that this frees. They're handed over at the end of the
+//! transaction.
 
 use crate::agent::SessionKind;
 use crate::ids::{Id, Token};
@@ -27,7 +28,7 @@ pub(in crate::machine) fn time_out_waiter(txn: &mut Transaction<'_>, key: &str) 
     remove_waiter(txn, key)
 }
 
-/// Releases a lock. The step hands its paths over before it commits.
+/// Releases a lock. The transaction hands its paths over before it commits.
 pub(in crate::machine) fn release_lock(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
     let Some(lock) = txn.get::<LockRecord>(key)? else {
         return Ok(());
@@ -37,7 +38,7 @@ pub(in crate::machine) fn release_lock(txn: &mut Transaction<'_>, key: &str) -> 
     Ok(())
 }
 
-/// Removes a waiter. The waiters behind it are let through by the end of the step.
+/// Removes a waiter. The waiters behind it are let through by the end of the transaction.
 pub(in crate::machine) fn remove_waiter(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
     let Some(waiter) = txn.get::<LockTicketRecord>(key)? else {
         return Ok(());
@@ -66,7 +67,7 @@ pub(in crate::machine) fn release_claim_locks(
     release_owner_locks(txn, owner)
 }
 
-/// Releases up to a step's worth of an owner's locks and waits, leaving the rest to later steps.
+/// Releases up to a transaction's worth of an owner's locks and waits, leaving the rest to later ones.
 pub(super) fn release_owner_locks(txn: &mut Transaction<'_>, owner: String) -> TransactionResult<()> {
     let waits = txn.scan(&index::owner_and_lanes("waits", &owner), limits::WORK_PER_STEP)?;
     for entry in &waits {
@@ -109,8 +110,8 @@ pub(super) fn remove_paths(
     Ok(removed)
 }
 
-/// Removes a path from up to a step's worth of the locks on it, numbered up to `last`, leaving the rest to later steps.
-/// An offer is withdrawn entirely, because its waiter can't handle a partial grant.
+/// Removes a path from up to a transaction's worth of the locks on it, numbered up to `last`, leaving the rest for
+/// later. An offer is withdrawn entirely, because its waiter can't handle a partial grant.
 pub(super) fn revoke_path(
     txn: &mut Transaction<'_>,
     path: &LockPath,

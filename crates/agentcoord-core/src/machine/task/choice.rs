@@ -25,7 +25,8 @@ use crate::task::TaskStatus;
 #[derive(Default)]
 pub(super) struct Choice {
     pub(super) tasks: Vec<(String, TaskRecord)>,
-    /// Whether paused tasks were in the way, so there may be more to take once the next steps have moved them aside.
+    /// Whether paused tasks were in the way, so there may be more to take once the next transactions have moved them
+    /// aside.
     pub(super) is_partial: bool,
 }
 

@@ -53,7 +53,7 @@ fn end_tasks(txn: &mut Transaction<'_>, actor: &SessionActor, ends: Vec<EndTask>
         let has_blob = matches!(&end, EndTask::Complete(completion) if completion.has_result);
         let reply = match find_task_to_end(txn, actor, &end) {
             Ok((key, task)) => Ok(end_task(txn, key, task, end)?),
-            // Nothing has changed for this task yet, so its refusal needn't undo the whole step.
+            // Nothing has changed for this task yet, so its refusal needn't undo the whole transaction.
             Err(TransactionError::Refused(refusal)) => Err(refusal),
             Err(error) => return Err(error),
         };

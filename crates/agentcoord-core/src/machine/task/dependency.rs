@@ -43,7 +43,8 @@ pub(super) fn link_dependencies(
 /// Updates the dependencies on a task to match its current state, and unblocks dependents that have nothing left to
 /// wait for.
 ///
-/// A task can have any number of dependents. If one step can't update them all, the task becomes due again immediately.
+/// A task can have any number of dependents. If one transaction can't update them all, the task becomes due again
+/// immediately.
 pub(in crate::machine) fn update_dependents(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
     let Some(mut task) = txn.get::<TaskRecord>(key)? else {
         return Ok(());
@@ -61,7 +62,7 @@ pub(in crate::machine) fn update_dependents(txn: &mut Transaction<'_>, key: &str
             continue;
         }
 
-        // Scan one more than a step can update, to find out whether anything is left.
+        // Scan one more than a transaction can update, to find out whether anything is left.
         for entry in txn.scan(&index::dependents(key, from.word()), limits::WORK_PER_STEP + 1)? {
             if txn.is_full() {
                 // Due now and no earlier, so that a large import's dependents don't get ahead of expired locks and

@@ -6,8 +6,9 @@
 //! of it (see the `ready` and `want` indexes).
 //!
 //! No ready task ever matches a waiting claim. Whatever makes a task ready hands it to the longest-waiting matching
-//! claim in the same step ([`make_ready`]), and a new claim takes the best ready task before it waits. If one step
-//! can't check all the waiting claims, the task saves its position and becomes due immediately ([`hand_over_task`]).
+//! claim in the same transaction ([`make_ready`]), and a new claim takes the best ready task before it waits. If one
+//! transaction can't check all the waiting claims, the task saves its position and becomes due immediately
+//! ([`hand_over_task`]).
 
 use super::choice::{Choice, choose_tasks, has_capability};
 use super::claimed::{end_claim, holder_name, require_status};
@@ -245,7 +246,7 @@ impl Partition {
     }
 }
 
-/// Hands over a pending task, resuming where an earlier step stopped.
+/// Hands over a pending task, resuming where an earlier transaction stopped.
 pub(super) fn hand_over_task(
     txn: &mut Transaction<'_>,
     key: &str,
@@ -264,7 +265,8 @@ pub(super) fn hand_over_task(
     Ok(TaskStatus::Pending)
 }
 
-/// Offers a task to the longest-waiting matching claim. Returns where to resume if the step can't check them all.
+/// Offers a task to the longest-waiting matching claim. Returns where to resume if the transaction can't check them
+/// all.
 fn offer_to_oldest_waiter(
     txn: &mut Transaction<'_>,
     key: &str,
@@ -281,8 +283,8 @@ fn offer_to_oldest_waiter(
             return Ok(None);
         }
 
-        // A later step can restart at the same position, because the ended sessions' claims seen so far have been
-        // deleted.
+        // A later transaction can restart at the same position, because the ended sessions' claims seen so far have
+        // been deleted.
         if txn.work.checks_left == 0 {
             return Ok(Some(from));
         }
@@ -299,7 +301,8 @@ fn pop_oldest(partitions: &mut Vec<Partition>) -> Option<Partition> {
     Some(partitions.swap_remove(oldest))
 }
 
-/// Finds the wait queue partitions whose claims match a task, and where to resume if the step can't check them all.
+/// Finds the wait queue partitions whose claims match a task, and where to resume if the transaction can't check them
+/// all.
 fn find_matching_partitions(
     txn: &mut Transaction<'_>,
     task: &TaskRecord,
@@ -316,7 +319,7 @@ fn find_matching_partitions(
 }
 
 /// Adds the matching partitions of one tag's wait queue to `partitions`, skipping those before `from`. Returns where to
-/// resume if the step runs out of seeks.
+/// resume if the transaction runs out of seeks.
 fn scan_queue(
     txn: &mut Transaction<'_>,
     task: &TaskRecord,
@@ -325,7 +328,7 @@ fn scan_queue(
     partitions: &mut Vec<Partition>,
 ) -> TransactionResult<Option<String>> {
     // One request can create a hundred tasks with the same tags. Checking every empty queue for every task would use up
-    // the step's seeks.
+    // the transaction's seeks.
     if txn.work.empty_queues.contains(tag) {
         return Ok(None);
     }

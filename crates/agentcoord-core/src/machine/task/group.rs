@@ -126,7 +126,7 @@ fn admit(txn: &mut Transaction<'_>, name: &str, mut group: Group) -> Transaction
     while group.has_room()
         && let Some(position) = line.front(txn, 1)?.pop()
     {
-        // Even a full step admits one task, which is all that it takes unless the limit has been raised.
+        // Even a full transaction admits one task, which is all that it takes unless the limit has been raised.
         if !is_first && txn.is_full() {
             sweep_later(txn, &group_tag(name))?;
             return txn.put_typed(name, &group, NEVER);

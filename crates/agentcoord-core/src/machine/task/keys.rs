@@ -19,7 +19,7 @@ pub(super) fn find_by_key(txn: &mut Transaction<'_>, new: &NewTask) -> Transacti
     if let Some(fresh) = txn.check_idempotency_key(Some(&fresh_key), &new.digest)? {
         return Ok(Some(fresh));
     }
-    // A step only processes a few due items, so it may not have moved yet.
+    // A transaction only processes a few due items, so it may not have moved yet.
     expire_key(txn, &fresh_key)?;
 
     let kept_key = KeyKind::KeptTaskKey.key(name);

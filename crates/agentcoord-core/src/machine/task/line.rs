@@ -74,7 +74,7 @@ impl Line {
     }
 }
 
-/// Has the next step continue moving the tasks with this tag into or out of their line.
+/// Has the next transaction continue moving the tasks with this tag into or out of their line.
 pub(super) fn sweep_later(txn: &mut Transaction<'_>, tag: &str) -> TransactionResult<()> {
     // The leader is asleep until the next deadline that it knew about.
     txn.wake(LEADER);

@@ -1,4 +1,4 @@
-//! Begins and ends pauses. Either takes effect at once, and a *sweep* then moves the tasks, one batch per step.
+//! Begins and ends pauses. Either takes effect at once, and a *sweep* then moves the tasks, one batch per transaction.
 
 use super::dispatch::make_ready;
 use super::group;
@@ -50,7 +50,7 @@ pub(in crate::machine) fn sweep(txn: &mut Transaction<'_>, request: SweepTasks) 
     })
 }
 
-/// Moves as many of a tag's tasks to where they belong as fit in this step. Returns whether any are left.
+/// Moves as many of a tag's tasks to where they belong as fit in this transaction. Returns whether any are left.
 pub(in crate::machine) fn sweep_tag(txn: &mut Transaction<'_>, tag: &str) -> TransactionResult<bool> {
     let reminder = KeyKind::Sweep.key(tag);
     txn.delete_if_stored::<KeyRecord>(&reminder)?;

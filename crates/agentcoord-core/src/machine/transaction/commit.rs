@@ -1,4 +1,4 @@
-//! The end of a step, which writes all of its changes at once.
+//! The end of a transaction, which writes all of its changes at once.
 
 use super::{Transaction, TransactionResult};
 use crate::error::Result;
@@ -7,20 +7,22 @@ use crate::op::{encode, with_attachment};
 use crate::record::{Event, Image};
 use crate::table::Table;
 
-/// The outcome of a step.
+/// The outcome of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StepOutput {
     /// The encoded reply.
     pub answer: Vec<u8>,
-    /// The topics, such as tickets and approvals, that waiters should check again now that the step has committed.
+    /// The topics, such as tickets and approvals, that waiters should check again now that the transaction has
+    /// committed.
     pub wakes: Vec<String>,
 }
 
-/// Encodes a step's reply once its commit sequence number is known.
+/// Encodes a transaction's reply once its commit sequence number is known.
 pub(crate) type EncodeAnswer = Box<dyn FnOnce(Csn) -> Result<Vec<u8>>>;
 
 impl Transaction<'_> {
-    /// Writes everything. Appends an event if the step changed more than heartbeats, or if the request is a retry.
+    /// Writes everything. Appends an event if the transaction changed more than heartbeats, or if the request is a
+    /// retry.
     pub(crate) fn commit(mut self, encode_answer: EncodeAnswer) -> TransactionResult<StepOutput> {
         let is_logged = self.call.again || self.has_changed();
         if is_logged {
@@ -131,8 +133,8 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Returns whether the step changed more than heartbeats. Those are safe to repeat, so they need neither an event
-    /// nor a stored reply.
+    /// Returns whether the transaction changed more than heartbeats. Those are safe to repeat, so they need neither an
+    /// event nor a stored reply.
     fn has_changed(&self) -> bool {
         self.cache
             .iter()

@@ -1,9 +1,9 @@
 //! Finds the items that are due, and tracks when the next one will be.
 //!
 //! Three indexes are sorted by time: `due` has deadlines on the lease clock, `cal` has deadlines on the wall clock, and
-//! `idle` has records that may be deleted from a lease time onward. So that most steps needn't scan them, the shared
-//! state keeps two *hints*. Nothing in `due` or `idle` is earlier than `next_due`, and nothing in `cal` is earlier than
-//! `next_calendar`.
+//! `idle` has records that may be deleted from a lease time onward. So that most transactions needn't scan them, the
+//! shared state keeps two *hints*. Nothing in `due` or `idle` is earlier than `next_due`, and nothing in `cal` is
+//! earlier than `next_calendar`.
 
 use super::{Transaction, TransactionResult};
 use crate::engine::LEADER;
@@ -70,16 +70,17 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Returns a time that's no later than the first entry of an index, given the hint from before this step.
+    /// Returns a time that's no later than the first entry of an index, given the hint from before this transaction.
     fn updated_hint(&mut self, index: &str, hint: u64, now: u64) -> TransactionResult<u64> {
-        // The hinted time has passed, so this step may have processed the first entries. Read the index to find out.
+        // The hinted time has passed, so this transaction may have processed the first entries. Read the index to find
+        // out.
         if hint <= now {
             return self.earliest_time(index);
         }
 
         let range = Range::under(&[index]);
-        // Otherwise, only the earliest entry that this step added can change the hint. Removals are ignored, because a
-        // hint that's too early costs one scan, but never misses anything.
+        // Otherwise, only the earliest entry that this transaction added can change the hint. Removals are ignored,
+        // because a hint that's too early costs one scan, but never misses anything.
         let added = self
             .index_delta
             .range(Entry(range.from)..Entry(range.to))

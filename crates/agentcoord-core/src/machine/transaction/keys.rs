@@ -9,7 +9,7 @@ use crate::table::Record;
 impl Transaction<'_> {
     /// Finds a record by an ID prefix that's at least as long as a short ID.
     ///
-    /// Prefixes shorter than a key only work in reads (see [`crate::store`]), not in steps.
+    /// Prefixes shorter than a key only work in reads (see [`crate::store`]), not in transactions.
     pub(crate) fn find<T: Record>(
         &mut self,
         prefix: &str,

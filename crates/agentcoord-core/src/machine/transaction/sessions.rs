@@ -74,7 +74,7 @@ impl Transaction<'_> {
         self.put(session.as_str(), &heartbeat)
     }
 
-    /// Finds a live session. One that has outlived its TTL doesn't count, even if no step has ended it yet.
+    /// Finds a live session. One that has outlived its TTL doesn't count, even if no transaction has ended it yet.
     pub(crate) fn live_session(&mut self, id: &Id) -> TransactionResult<Option<SessionRecord>> {
         let Some(session) = self.get::<SessionRecord>(id.as_str())? else {
             return Ok(None);

@@ -1,6 +1,7 @@
 //! Cancels the pending requests and unfinished subtasks of a task that doesn't need them any more.
 //!
-//! Subtasks that don't fit in one step are listed in a [`KeyRecord`] that's due at once, with the reason as its digest.
+//! Subtasks that don't fit in one transaction are listed in a [`KeyRecord`] that's due at once, with the reason as its
+//! digest.
 
 use super::steps::{get_step, list_except};
 use crate::approval::ApprovalStatus;
@@ -64,7 +65,7 @@ pub(super) fn stop_cancelling(txn: &mut Transaction<'_>, key: &str) -> Transacti
         .map(drop)
 }
 
-/// Cancels as many subtasks as fit in this step, and lists the rest.
+/// Cancels as many subtasks as fit in this transaction, and lists the rest.
 fn cancel_subtasks(
     txn: &mut Transaction<'_>,
     list_key: &str,

@@ -1,7 +1,8 @@
 //! The rules for workflows. [`steps`] and [`call_log`] store what a task has done, [`waits`] decides when a waiting
 //! task continues, and [`cancellation`] stops what it has started.
 //!
-//! The rules for tasks and approvals don't call these. They leave a [`Cue`], which is handled later in the same step.
+//! The rules for tasks and approvals don't call these. They leave a [`Cue`], which is handled later in the same
+//! transaction.
 
 mod call_log;
 mod cancellation;

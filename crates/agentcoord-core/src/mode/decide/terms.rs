@@ -124,7 +124,7 @@ pub enum Question {
     Fetch,
     /// Make SQLite active without the changes that were lost.
     InstallPart,
-    /// Is Redis closed for the failback, so that no more steps run there?
+    /// Is Redis closed for the failback, so that no more transactions run there?
     Close,
     /// Have the last changes been copied to the other backend?
     CopyRest,
