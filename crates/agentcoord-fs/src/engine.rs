@@ -1,4 +1,4 @@
-//! The SQLite backend. Steps go through the writer, and reads run on the calling thread.
+//! The SQLite backend. Transactions go through the writer, and reads run on the calling thread.
 
 use std::sync::{Arc, OnceLock};
 
@@ -27,12 +27,12 @@ pub struct FsEngine {
     epoch: Epoch,
     clock: Arc<dyn Clock>,
     durability: Durability,
-    /// Opened by the first step, since a read-only command doesn't need a writer.
+    /// Opened by the first transaction, since a read-only command doesn't need a writer.
     writer: OnceLock<Writer>,
 }
 
 impl FsEngine {
-    /// Creates the backend for an epoch that the caller has read from the mode. A step fails with `Fenced` if it
+    /// Creates the backend for an epoch that the caller has read from the mode. A transaction fails with `Fenced` if it
     /// belongs to another epoch, or if SQLite isn't the active backend.
     #[must_use]
     pub fn new(namespace: &Namespace, epoch: Epoch, clock: Arc<dyn Clock>, durability: Durability) -> Self {

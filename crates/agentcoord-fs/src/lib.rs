@@ -1,7 +1,7 @@
 //! AgentCoord's SQLite backend: an embedded database that all the processes on one host share, with no server.
 //!
-//! This crate opens a transaction, runs the rules from `agentcoord-core` on its rows, and commits. It makes no
-//! decisions about domain state, or about which backend a host uses. It only stores that choice, and refuses a step
+//! This crate opens a SQLite transaction, runs the rules from `agentcoord-core` on its rows, and commits. It makes no
+//! decisions about domain state, or about which backend a host uses. It only stores that choice, and refuses a request
 //! unless SQLite is the active backend in the call's epoch.
 //!
 //! Start with [`StateDir::open`], then [`Namespace::open`], then [`FsEngine::new`]. Everything else in a namespace is
@@ -13,7 +13,7 @@
 //! - `failover/`: the journals, the replica, and switching the active backend;
 //! - `engine`, `wakes` and `change_feed`, which implement core's three ports, plus `sessions` and `audit_checkpoint`;
 //! - `namespace` and `state_dir`: the directories;
-//! - `sqlite/`: transactions, rows and SQL;
+//! - `sqlite/`: commits, rows and SQL;
 //! - `ipc/`: file locks, notifications and process liveness;
 //! - `open`, `file_owner`, `layout` and `error`: file names, and how files are opened.
 

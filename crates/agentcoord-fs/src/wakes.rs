@@ -142,7 +142,7 @@ impl Delivery {
             match listener.wait(timeout) {
                 None => return,
                 Some(Noticed::Writes) => {}
-                // If the file was removed, the next step reports an error. This thread falls back to polling.
+                // If the file was removed, the next transaction reports an error. This thread falls back to polling.
                 Some(Noticed::Removed) => self.subscriber.wake(Wake::Everything),
             }
         }

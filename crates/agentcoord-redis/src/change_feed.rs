@@ -1,5 +1,5 @@
 //! Follows the event log. A separate connection blocks until the log grows, and the events are then read over the
-//! backend's main connection, which checks the epoch. This adds no work to a step.
+//! backend's main connection, which checks the epoch. This adds no work to a transaction.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

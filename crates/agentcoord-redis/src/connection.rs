@@ -303,8 +303,8 @@ impl Connection {
             .await
     }
 
-    /// Checks that the user may run every command that a step needs, because a script that fails halfway isn't rolled
-    /// back.
+    /// Checks that the user may run every command that a transaction needs, because a script that fails halfway isn't
+    /// rolled back.
     async fn check_permissions(&self, conn: &ServerConnection) -> Result<(), Fault> {
         let mut command = redis::cmd("EVAL");
         command

@@ -1,4 +1,4 @@
-//! The Redis backend. A step is one script call, and a read is one round trip.
+//! The Redis backend. A transaction is one script call, and a read is one round trip.
 
 mod blobs;
 
@@ -118,8 +118,8 @@ impl RedisEngine {
         reply.is_err_and(|error| crate::error::is_out_of_memory(&error))
     }
 
-    /// Builds a step's command, which starts with `FCALL` and a function, or `EVAL` and a script. `known` is the last
-    /// event that the caller's machine has. If `link` isn't empty, the reply includes the events after it.
+    /// Builds a transaction's command, which starts with `FCALL` and a function, or `EVAL` and a script. `known` is the
+    /// last event that the caller's machine has. If `link` isn't empty, the reply includes the events after it.
     fn build_command(&self, start: [&str; 2], call: &Call, known: Option<Csn>, link: &str) -> Cmd {
         let reading = self.clock.read();
         let (actor, actor_name) = match &call.actor {
@@ -171,7 +171,8 @@ impl RedisEngine {
         }
     }
 
-    /// Like [`Engine::step`], but also returns the events after `known` that the reply may depend on.
+    /// Runs a transaction, as [`Engine::step`] does, and also returns the events after `known` that the reply may
+    /// depend on.
     ///
     /// # Errors
     /// Same as [`Engine::step`].
@@ -179,10 +180,11 @@ impl RedisEngine {
     /// # Cancel safety
     /// Dropping the future leaves the outcome unknown, and the events in the lost reply won't be returned again.
     pub async fn step_with_log(&self, call: &Call, known: Csn) -> Result<StepOutcome> {
-        self.run_step(call, Some(known), &self.link).await
+        self.run_transaction(call, Some(known), &self.link).await
     }
 
-    /// Like [`Engine::step`], but does nothing if the server is missing an event that the caller's machine has.
+    /// Runs a transaction, as [`Engine::step`] does, unless the server is missing an event that the caller's machine
+    /// has.
     ///
     /// # Errors
     /// Same as [`Engine::step`].
@@ -190,18 +192,18 @@ impl RedisEngine {
     /// # Cancel safety
     /// Dropping the future leaves the outcome unknown.
     pub async fn step_unless_lost(&self, call: &Call, known: Option<Csn>) -> Result<StepOutcome> {
-        self.run_step(call, known, "").await
+        self.run_transaction(call, known, "").await
     }
 
     #[boxed]
-    async fn run_step(&self, call: &Call, known: Option<Csn>, link: &str) -> Result<StepOutcome> {
+    async fn run_transaction(&self, call: &Call, known: Option<Csn>, link: &str) -> Result<StepOutcome> {
         let script = Script::for_verb(call.verb)
             .ok_or_else(|| Error::unavailable(format!("this version does not support the operation {}", call.verb)))?;
 
         let result = self.run_script(script, call, known, link).await;
         let (answer, log) = result
             .and_then(log_reader::decode_script_reply)
-            .map_err(|fault| fault.into_step_error(call.epoch, call.request))?;
+            .map_err(|fault| fault.into_transaction_error(call.epoch, call.request))?;
         if let Some((after, events)) = log {
             return Ok(StepOutcome::Done(WithLog { answer, after, events }));
         }
@@ -213,7 +215,7 @@ impl RedisEngine {
                 return Ok(StepOutcome::Lost);
             }
             let fault = fence_fault(&fenced, &self.connection.admission().instance);
-            return Err(fault.into_step_error(call.epoch, call.request));
+            return Err(fault.into_transaction_error(call.epoch, call.request));
         }
         if answer.starts_with(BEHIND_PREFIX) {
             return Ok(StepOutcome::Behind);
@@ -439,10 +441,10 @@ impl RedisEngine {
     }
 }
 
-/// The result of [`RedisEngine::step_with_log`].
+/// The result of a transaction, from [`RedisEngine::step_with_log`] or [`RedisEngine::step_unless_lost`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepOutcome {
-    /// The step ran and produced a reply.
+    /// The transaction ran and produced a reply.
     Done(WithLog<Vec<u8>>),
     /// Nothing ran, because the caller's machine is missing more events than fit in a reply. Read the log first.
     Behind,

@@ -248,7 +248,7 @@ impl Fault {
     }
 
     /// Converts a mutation's fault into a public error.
-    pub(crate) fn into_step_error(self, epoch: Epoch, request: RequestNo) -> Error {
+    pub(crate) fn into_transaction_error(self, epoch: Epoch, request: RequestNo) -> Error {
         match self {
             Self::Lost(reason, source) => Error::OutcomeUnknown {
                 request,

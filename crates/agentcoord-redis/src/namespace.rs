@@ -75,7 +75,7 @@ pub struct Meta {
     pub owner: String,
     /// The version of the stored schema.
     pub schema: u32,
-    /// Whether the namespace is closed, so that no step can run in it.
+    /// Whether the namespace is closed, so that no transaction can run in it.
     pub closed: bool,
     /// The server's run ID when the epoch began. If it has changed since, the latest changes may have been lost.
     pub run: String,
@@ -313,7 +313,7 @@ fn check_version(url: &RedisUrl, hello: &HashMap<String, Value>) -> Result<Strin
     let number = hello_field(hello, "version");
     let version = format!("{name} {number}");
 
-    // Steps run as Redis functions, which were added in 7.0.
+    // Transactions run as Redis functions, which were added in 7.0.
     let major: u32 = number.split('.').next().and_then(|n| n.parse().ok()).unwrap_or(0);
     if major < 7 {
         return Err(Fault::wrong_server(format!("{url} is {version}")));
@@ -418,8 +418,8 @@ pub async fn raise_epoch(
     run_meta_script(url, script::RAISE, &keys, &arguments, Some(&desired.run), deadlines).await
 }
 
-/// Closes a namespace so that no step can run in it, provided that it's empty or this owner left it in an earlier
-/// epoch. Returns the current meta record, which shows whether the namespace is closed.
+/// Closes a namespace so that no transaction can run in it, provided that it's empty or this owner left it in an
+/// earlier epoch. Returns the current meta record, which shows whether the namespace is closed.
 ///
 /// # Errors
 /// `Unavailable` if the operation failed or no reply arrived.
@@ -442,8 +442,8 @@ pub async fn close_namespace(
     run_meta_script(url, script::CLOSE, &keys, &arguments, None, deadlines).await
 }
 
-/// Opens a generation so that steps can run in it. The namespace must have been closed by this attempt, the server must
-/// not have restarted, and nothing may have been flushed since the generation's
+/// Opens a generation so that transactions can run in it. The namespace must have been closed by this attempt, the
+/// server must not have restarted, and nothing may have been flushed since the generation's
 /// [`FailbackWriter`](crate::FailbackWriter) started. Returns the current meta record, which shows whether the
 /// namespace is open.
 ///

@@ -1,6 +1,6 @@
-//! Deletes a namespace from Redis. The namespace is closed first, so that no step runs in it and no process mistakes
-//! partial data for the whole. Then its keys are deleted, ending with the meta record. If that's interrupted, another
-//! call finishes the job.
+//! Deletes a namespace from Redis. The namespace is closed first, so that no transaction runs in it and no process
+//! mistakes partial data for the whole. Then its keys are deleted, ending with the meta record. If that's interrupted,
+//! another call finishes the job.
 
 use agentcoord_core::op::decode;
 use agentcoord_core::record::State;

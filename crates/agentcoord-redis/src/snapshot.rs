@@ -21,7 +21,7 @@ use crate::wire::{ServerConnection, with_server};
 const PAGE_SIZE: usize = 100;
 
 /// Returns everything in a generation except the event log, in the current format. Raise the epoch first, so that no
-/// step can write in the meantime.
+/// transaction can write in the meantime.
 ///
 /// # Errors
 /// `Unavailable` if the request to Redis fails, and `Corrupt` if the shared state can't be decoded.

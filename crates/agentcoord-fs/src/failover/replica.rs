@@ -1,7 +1,8 @@
 //! SQLite as a replica of Redis. Events are applied in order, a snapshot replaces the whole state, and a failover makes
 //! the replica the active backend.
 //!
-//! Every transaction checks the mode row first, so a batch that was read before a switch is never applied after it.
+//! Every SQLite transaction checks the mode row first, so a batch that was read before a switch is never applied after
+//! it.
 
 use std::collections::HashMap;
 
@@ -169,7 +170,7 @@ fn gap_error(last: Csn, gap: Gap) -> Error {
 
 /// Sets every live session's heartbeat to the current time.
 fn refresh_heartbeats(txn: &Transaction<'_>, rows: &mut SqliteRows<'_>, reading: &Reading, epoch: Epoch) -> Result<()> {
-    // Only a step may store this clock, because it has to notice the new epoch.
+    // Only the rules may store this clock, because they have to notice the new epoch.
     let clock = rows.state()?.clock.at(reading, epoch);
 
     let heartbeat = PulseRecord {

@@ -1,4 +1,6 @@
 //! Runs requests in write transactions. Queued requests share one commit, and one that fails leaves no changes in it.
+//!
+//! In this folder, "transaction" means SQLite's. One of those can hold several of core's, one for each request.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -217,19 +219,19 @@ fn run_in_savepoint(
     clock: &dyn Clock,
 ) -> Result<StepOutput> {
     let saved = rows.save();
-    execute(conn, "SAVEPOINT step").map_err(Fault::sqlite("start a write transaction"))?;
+    execute(conn, "SAVEPOINT request").map_err(Fault::sqlite("start a write transaction"))?;
     let result = machine::run(rows, call, &clock.read());
 
     // After some failures, such as a full disk, SQLite aborts the whole transaction, so there's no savepoint left.
     if result.is_err() && is_in_transaction(conn) {
         rows.restore(saved);
-        if execute(conn, "ROLLBACK TO step").is_err() {
+        if execute(conn, "ROLLBACK TO request").is_err() {
             roll_back(conn);
         }
     }
 
     if is_in_transaction(conn)
-        && let Err(e) = execute(conn, "RELEASE step")
+        && let Err(e) = execute(conn, "RELEASE request")
     {
         roll_back(conn);
         return Err(Fault::sqlite("write to the database")(e).into());

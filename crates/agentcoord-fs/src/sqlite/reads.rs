@@ -1,4 +1,4 @@
-//! Database reads. Each is one short transaction, so it sees a consistent snapshot.
+//! Database reads. Each is one short SQLite transaction, so it sees a consistent snapshot.
 
 use agentcoord_core::Result;
 use agentcoord_core::ids::Csn;
@@ -37,7 +37,7 @@ impl Reader {
         Ok(!is_read_only)
     }
 
-    /// Returns the shared state, or its default value before the first step.
+    /// Returns the shared state, or its default value before the first request.
     pub fn state(&self) -> Result<State> {
         read_state(&self.conn)
     }

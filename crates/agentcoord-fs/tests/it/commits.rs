@@ -10,7 +10,7 @@ use rusqlite::Connection;
 
 use crate::fixture::{Agent, Store, engine, open, run, tasks};
 
-/// Makes any step whose event contains `poison` fail partway through its writes.
+/// Makes any transaction whose event contains `poison` fail partway through its writes.
 fn poison(store: &Store, resolution: &str) {
     let sql = format!(
         "CREATE TRIGGER poison BEFORE INSERT ON event WHEN instr(NEW.event, CAST('poison' AS BLOB)) > 0 \
@@ -29,7 +29,7 @@ async fn create_in_one_commit(store: &Store, titles: &[String]) -> (Vec<Result<(
 
     let write_lock = LockFile::open(|| File::open(store.file("writer.lock"))).unwrap();
     locks::lock(&write_lock).unwrap();
-    let steps: Vec<_> = titles
+    let requests: Vec<_> = titles
         .iter()
         .map(|title| {
             let engine = engine.clone();
@@ -41,8 +41,8 @@ async fn create_in_one_commit(store: &Store, titles: &[String]) -> (Vec<Result<(
     drop(write_lock);
 
     let mut results = Vec::new();
-    for step in steps {
-        results.push(step.await.unwrap());
+    for request in requests {
+        results.push(request.await.unwrap());
     }
 
     let stored = engine.dump().unwrap();
@@ -113,7 +113,7 @@ fn rolled_back_commit_is_reported_as_unavailable() {
 }
 
 #[test]
-fn failed_step_leaves_no_changes() {
+fn failed_transaction_leaves_no_changes() {
     run(async {
         let store = Store::new();
         poison(&store, "ABORT");

@@ -1,4 +1,4 @@
-//! Tests the mode row, the mode word, and the epoch check that each step makes.
+//! Tests the mode row, the mode word, and the epoch check that each transaction makes.
 
 use agentcoord_core::engine::Engine;
 use agentcoord_core::ids::{Epoch, Id};
@@ -76,7 +76,7 @@ fn torn_word_is_ignored_until_it_is_republished() {
 }
 
 #[test]
-fn stale_word_does_not_admit_steps_and_is_repaired_by_publishing() {
+fn stale_word_does_not_admit_transactions_and_is_repaired_by_publishing() {
     run(async {
         let store = Store::new();
         let agent = Agent::register(store.engine(), "ada").await;
@@ -96,7 +96,7 @@ fn stale_word_does_not_admit_steps_and_is_repaired_by_publishing() {
 }
 
 #[test]
-fn steps_are_fenced_unless_sqlite_is_active_in_their_epoch() {
+fn transactions_are_fenced_unless_sqlite_is_active_in_their_epoch() {
     run(async {
         let store = Store::new();
         let engine = store.engine();
@@ -133,7 +133,7 @@ fn steps_are_fenced_unless_sqlite_is_active_in_their_epoch() {
 }
 
 #[test]
-fn steps_are_unavailable_until_a_backend_is_chosen() {
+fn transactions_are_unavailable_until_a_backend_is_chosen() {
     run(async {
         let initialized = Store::new();
         let store = Store::without_mode();
@@ -159,10 +159,10 @@ fn lock_timeout_names_the_holder() {
 
         let namespace = store.namespace.clone();
         let mode = tokio::task::spawn_blocking(move || ModeLock::take(&namespace).map(|_| ()));
-        let step = agent.run(tasks(["stuck".to_owned()])).await.unwrap_err().to_string();
+        let write = agent.run(tasks(["stuck".to_owned()])).await.unwrap_err().to_string();
         let mode = mode.await.unwrap().unwrap_err().to_string();
 
-        assert!(step.contains("process 4242 is using it"), "{step}");
+        assert!(write.contains("process 4242 is using it"), "{write}");
         assert!(
             mode.contains(&format!("process {} is using it", std::process::id())),
             "{mode}"

@@ -131,15 +131,15 @@ pub(crate) fn create_tasks(dir: &Path) {
         let agent = Arc::new(Agent::register(engine.clone(), "creator").await);
 
         loop {
-            let steps: Vec<_> = (0..8)
+            let requests: Vec<_> = (0..8)
                 .map(|n| {
                     let engine = engine.clone();
                     let call = agent.call(agent.session(), tasks([format!("task {n}")]));
                     tokio::spawn(async move { answer::<CreateTasks>(&engine.step(call).await.unwrap()).unwrap() })
                 })
                 .collect();
-            for step in steps {
-                send_to_parent(&step.await.unwrap().items[0].key);
+            for request in requests {
+                send_to_parent(&request.await.unwrap().items[0].key);
             }
         }
     });

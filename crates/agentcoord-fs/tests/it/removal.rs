@@ -11,7 +11,7 @@ use agentcoord_fs::{FsWakes, ModeLock, StateDir, purge};
 use crate::fixture::{Agent, NAMESPACE, Store, lock, run, tasks};
 
 #[tokio::test]
-async fn steps_fail_after_a_purge() {
+async fn transactions_fail_after_a_purge() {
     let store = Store::new();
     let state_dir = StateDir::open(store.dir.path()).unwrap();
     assert_eq!(state_dir.namespaces().unwrap(), [NAMESPACE]);
@@ -75,16 +75,16 @@ fn replaced_database_is_noticed_by_the_next_call() {
         std::fs::rename(&database, store.file("moved.db")).unwrap();
         std::fs::copy(store.file("moved.db"), &database).unwrap();
 
-        let step = agent.run(tasks(["lost".to_owned()])).await.unwrap_err();
+        let write = agent.run(tasks(["lost".to_owned()])).await.unwrap_err();
         let read = engine.state().await.unwrap_err();
-        for error in [step, read] {
+        for error in [write, read] {
             assert!(matches!(error, agentcoord_core::Error::Backend { .. }), "{error:?}");
         }
     });
 }
 
 #[test]
-fn removed_directory_is_noticed_by_the_next_step() {
+fn removed_directory_is_noticed_by_the_next_transaction() {
     run(async {
         let store = Store::new();
         let engine = store.engine();

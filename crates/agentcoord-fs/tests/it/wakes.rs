@@ -115,7 +115,7 @@ fn only_subscribed_channels_are_delivered() {
 }
 
 #[test]
-fn waiter_in_the_same_process_is_woken_before_the_step_returns() {
+fn waiter_in_the_same_process_is_woken_before_the_transaction_returns() {
     run(async {
         let store = Store::new();
         let (wakes, mut woken) = new_wakes(&store);

@@ -1,5 +1,5 @@
-//! Converts a namespace written by an earlier release into a new generation of keys, while no steps are running. The
-//! conversion itself is in [`agentcoord_core::formats`].
+//! Converts a namespace written by an earlier release into a new generation of keys, while no transactions are running.
+//! The conversion itself is in [`agentcoord_core::formats`].
 //!
 //! The old generation is kept until [`delete_leftovers`]. If a process is killed midway, the namespace stays closed and
 //! the next one to connect starts over.

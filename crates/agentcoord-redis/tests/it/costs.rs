@@ -67,7 +67,7 @@ async fn complete(client: &Client, actor: &Actor, claim: ClaimRef) {
         .unwrap();
 }
 
-/// Completes the claimed tasks and claims as many new ones in a single step. Returns the number of commands.
+/// Completes the claimed tasks and claims as many new ones in a single transaction. Returns the number of commands.
 async fn measure_turn(server: &Server, client: &Client, actor: &Actor, claims: &mut Vec<ClaimRef>) -> u64 {
     let mut ends = Vec::new();
     for claim in claims.drain(..) {

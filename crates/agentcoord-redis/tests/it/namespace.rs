@@ -84,7 +84,7 @@ async fn raising_the_epoch_does_not_create_a_missing_namespace() {
 }
 
 #[tokio::test]
-async fn closed_namespace_rejects_steps_and_reopens_only_for_the_same_attempt() {
+async fn closed_namespace_rejects_transactions_and_reopens_only_for_the_same_attempt() {
     let server = Server::start().await;
     let client = Client::create(&server).await;
     let (ann, _) = client.register("ann").await;

@@ -226,7 +226,7 @@ async fn flushed_functions_are_reloaded() {
 }
 
 #[tokio::test]
-async fn key_of_the_wrong_type_fails_the_step_without_changes() {
+async fn key_of_the_wrong_type_fails_the_transaction_without_changes() {
     let server = Server::start().await;
     for broken in ["hot", "index", "events", "meta"] {
         let client = Client::create(&server).await;
@@ -241,7 +241,7 @@ async fn key_of_the_wrong_type_fails_the_step_without_changes() {
         let digest = server.digest().await;
 
         let acquired = client.send(&ann, acquire("a")).await.map(drop);
-        // This step reads no index before it writes.
+        // This transaction reads no index before it writes.
         let opened = client
             .send(&Actor::System, OpenThread::new("title", None))
             .await
