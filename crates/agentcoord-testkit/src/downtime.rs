@@ -33,7 +33,7 @@ pub async fn run(before: &Scene, restart: impl FnOnce() -> Scene) {
     before.advance(2 * DAY).await;
     let scene = restart();
 
-    // The first step doesn't get as far as this request.
+    // The first transaction doesn't get as far as this request.
     assert_err!(
         scene.human("eve").await.approve(&expired).await,
         Error::WrongState { .. }

@@ -13,7 +13,7 @@ use crate::op::{Blob, Verb};
 /// requests.
 ///
 /// # Behavior
-/// - `a_turn_ends_and_claims_tasks_in_one_step`, and repeating it returns the original reply.
+/// - `a_turn_ends_and_claims_tasks_in_one_transaction`, and repeating it returns the original reply.
 /// - `refused_outcome_does_not_affect_the_batch`: each task gets its own result.
 /// - `turn_with_only_stale_outcomes_claims_nothing`: if every result is refused, the caller gets no new tasks.
 /// - `a_turn_claims_the_best_tasks_in_order`, at most as many as it asks for. It never waits.

@@ -54,8 +54,8 @@ impl Scene {
     /// Advances the clock by a session's TTL, as if other processes were using the backend in the meantime.
     pub async fn expire_sessions(&self) {
         for _ in 0..2 {
-            // Advance in two stages, because a session only expires once a step has found it silent and another half of
-            // its TTL has passed.
+            // Advance in two stages, because a session only expires once a transaction has found it silent and another
+            // half of its TTL has passed.
             self.advance(limits::SESSION_TTL / 2).await;
             self.settle().await;
         }

@@ -143,8 +143,9 @@ pub async fn late_writes_of_an_ended_session_are_stale(scene: Scene) {
     assert_eq!((task.token, task.error), (Some(again.token), None));
 }
 
-/// Checks that a session with more locks than one step can release ends immediately and is cleaned up in bounded steps.
-pub async fn session_with_many_locks_ends_in_bounded_steps(scene: Scene) {
+/// Checks that a session with more locks than one transaction can release ends immediately and is cleaned up in bounded
+/// transactions.
+pub async fn session_with_many_locks_ends_in_bounded_transactions(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let mut tokens = Vec::new();

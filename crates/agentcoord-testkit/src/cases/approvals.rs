@@ -444,7 +444,7 @@ pub async fn only_the_requester_cancels(scene: Scene) {
     assert_err!(late_vote, Error::WrongState { actual, .. } if actual == "cancelled");
 }
 
-/// Checks that each vote writes its audit entry in the same step.
+/// Checks that each vote writes its audit entry in the same transaction.
 pub async fn every_vote_is_audited(scene: Scene) {
     let ada = scene.agent("ada").await;
     let request = RequestApproval {

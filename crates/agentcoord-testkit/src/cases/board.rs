@@ -184,7 +184,7 @@ pub async fn threads_are_listed_urgent_then_newest(scene: Scene) {
 }
 
 /// Checks that a thread can be resolved, reopened, reprioritized and retagged, and that a reply can resolve it in the
-/// same step.
+/// same transaction.
 pub async fn a_thread_is_resolved_reopened_and_tagged(scene: Scene) {
     let ada = scene.agent("ada").await;
     let body = OpenThread {

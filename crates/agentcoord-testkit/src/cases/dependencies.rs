@@ -42,9 +42,9 @@ async fn create_copies(scene: &Scene, client: &TestClient, count: usize, templat
     keys
 }
 
-/// Asserts that no step since the given commit changed more records than its limit allows.
+/// Asserts that no transaction since the given commit changed more records than its limit allows.
 async fn assert_bounded(scene: &Scene, since: Csn) {
-    // An operation still changes a few records of its own when its step is already full.
+    // An operation still changes a few records of its own when its transaction is already full.
     let max_images = limits::WORK_PER_STEP + 16;
     for event in scene.events(since).await {
         assert!(
@@ -87,7 +87,7 @@ pub async fn task_waits_for_its_dependencies(scene: Scene) {
     assert_eq!(
         scene.wakeups(before).await,
         [ticket.as_str()],
-        "unblocked in the same step"
+        "unblocked in the same transaction"
     );
 
     assert_eq!(expect_claimed(bob.confirm_task(&ticket).await).key, last);
@@ -300,8 +300,8 @@ pub async fn unblocked_task_waits_for_its_start_time(scene: Scene) {
     assert_eq!(ada.claim().await.key, last);
 }
 
-/// Checks that a task's many dependents are unblocked in bounded steps, each exactly once.
-pub async fn dependents_are_unblocked_in_bounded_steps(scene: Scene) {
+/// Checks that a task's many dependents are unblocked in bounded transactions, each exactly once.
+pub async fn dependents_are_unblocked_in_bounded_transactions(scene: Scene) {
     let ada = scene.agent("ada").await;
     let hub = ada.create_titled("hub").await;
     let keys = create_copies(&scene, &ada, 300, &dependent_task("spoke", &[&hub])).await;
@@ -312,7 +312,7 @@ pub async fn dependents_are_unblocked_in_bounded_steps(scene: Scene) {
     let unblocked = scene.store().now().await.expect("readable").0.pending;
     assert!(
         (1..300).contains(&unblocked),
-        "{unblocked} were unblocked in the same step"
+        "{unblocked} were unblocked in the same transaction"
     );
 
     scene.settle().await;

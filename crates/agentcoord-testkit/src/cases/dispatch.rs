@@ -109,8 +109,8 @@ pub async fn task_goes_to_the_oldest_matching_claim(scene: Scene) {
     assert_eq!(scene.task(&rust).await.status, TaskStatus::Pending);
 }
 
-/// Checks that when there are more dead waiters than one step can examine, later steps deliver the task to the live
-/// waiter behind them.
+/// Checks that when there are more dead waiters than one transaction can examine, later transactions deliver the task
+/// to the live waiter behind them.
 pub async fn dispatch_skips_many_dead_waiters(scene: Scene) {
     let dead = scene.agent("dead").await;
     let eve = scene.agent("eve").await;
@@ -133,10 +133,10 @@ pub async fn dispatch_skips_many_dead_waiters(scene: Scene) {
     let events = scene.events(before).await;
     let max_images = events.iter().map(|event| event.images.len()).max().unwrap_or(0);
 
-    // The records that a step examines, the ones it reaps, and its own.
+    // The records that a transaction examines, the ones it reaps, and its own.
     assert!(
         max_images <= limits::WORK_PER_STEP * 2 + limits::REAP_PER_STEP + 8,
-        "{max_images} records in one step"
+        "{max_images} records in one transaction"
     );
     let wakes = scene.wakeups(before).await;
     assert_eq!(

@@ -158,7 +158,7 @@ pub async fn an_eviction_names_its_author_and_is_audited_once(scene: Scene) {
     assert_eq!(texts, [r#"{"decision_type":"eviction"}"#; 2]);
 }
 
-/// Checks that an eviction ends all sessions at once and passes their locks on in bounded steps.
+/// Checks that an eviction ends all sessions at once and passes their locks on in bounded transactions.
 pub async fn an_eviction_of_many_sessions_is_bounded(scene: Scene) {
     let ada = scene.agent("ada").await;
     let mut held = Vec::new();

@@ -97,7 +97,7 @@ pub async fn a_waiting_task_frees_its_place_in_a_larger_group(scene: Scene) {
     assert_eq!(ada.drain().await, [3, 1, 0, 2].map(|n| keys[n].clone()));
 }
 
-/// Checks that a higher limit admits more tasks than fit in a step, and that a lower one stops admitting.
+/// Checks that a higher limit admits more tasks than fit in a transaction, and that a lower one stops admitting.
 pub async fn the_newest_tasks_limit_applies(scene: Scene) {
     let ada = scene.agent("ada").await;
     let keys = ada.create_copies(page(3, 2), 60).await;

@@ -1,4 +1,4 @@
-//! Pruning history: only finished records are removed, oldest first and in bounded steps.
+//! Pruning history: only finished records are removed, oldest first and in bounded transactions.
 
 use agentcoord_core::approval::RequestApproval;
 use agentcoord_core::audit::AppendAudit;
@@ -260,8 +260,8 @@ pub async fn records_are_pruned_by_count(scene: Scene) {
     );
 }
 
-/// Checks that one step removes a bounded number of records and reports whether there are more.
-pub async fn prune_step_is_bounded(scene: Scene) {
+/// Checks that one transaction removes a bounded number of records and reports whether there are more.
+pub async fn prune_transaction_is_bounded(scene: Scene) {
     let ada = scene.agent("ada").await;
     let system = scene.system().await;
     let names: Vec<String> = (0..150).map(|number| format!("task {number:03}")).collect();
@@ -342,8 +342,8 @@ pub async fn task_is_pruned_after_its_dependents_finish(scene: Scene) {
     assert_eq!(fetched.expect("readable"), [None]);
 }
 
-/// Checks that a thread that's too long to remove in one step loses its messages first, and stays readable in the
-/// meantime.
+/// Checks that a thread that's too long to remove in one transaction loses its messages first, and stays readable in
+/// the meantime.
 pub async fn long_thread_is_pruned_incrementally(scene: Scene) {
     let ada = scene.agent("ada").await;
     let system = scene.system().await;
@@ -525,7 +525,8 @@ pub async fn a_task_is_kept_while_its_dependents_need_it(scene: Scene) {
     assert_eq!(list_titles(&scene).await, ["join"]);
 }
 
-/// Checks that a prune gets past more retained tasks than one step can examine, and leaves no bookkeeping behind.
+/// Checks that a prune gets past more retained tasks than one transaction can examine, and leaves no bookkeeping
+/// behind.
 pub async fn kept_tasks_do_not_hold_up_the_rest(scene: Scene) {
     let ada = scene.agent("ada").await;
     let system = scene.system().await;

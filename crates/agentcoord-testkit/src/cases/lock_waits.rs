@@ -9,8 +9,8 @@ use crate::actor::{
     lock_request,
 };
 
-/// Checks that a wait finishes in the step that releases the path, without locking it. If the path is already free, it
-/// returns immediately.
+/// Checks that a wait finishes in the transaction that releases the path, without locking it. If the path is already
+/// free, it returns immediately.
 pub async fn a_wait_ends_when_the_path_is_free(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
@@ -164,8 +164,8 @@ pub async fn a_wait_leaves_nothing_behind(scene: Scene) {
     assert!(scene.store().locks().list().await.expect("readable").is_empty());
 }
 
-/// Checks that many waits end in bounded steps and do not delay a lock request.
-pub async fn many_waits_end_in_bounded_steps(scene: Scene) {
+/// Checks that many waits end in bounded transactions and do not delay a lock request.
+pub async fn many_waits_end_in_bounded_transactions(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let tree = ada.hold(&["src/"]).await;

@@ -185,7 +185,7 @@ pub async fn verify_detects_stale_tokens(scene: Scene) {
     scene.expire_sessions().await;
     assert!(
         !scene.is_current("a", silent).await,
-        "the lock has expired, although no step has removed it yet"
+        "the lock has expired, although no transaction has removed it yet"
     );
 }
 

@@ -86,8 +86,8 @@ pub async fn a_reader_waits_behind_an_older_writer(scene: Scene) {
     expect_granted(eve.confirm_lock(&late).await);
 }
 
-/// Checks that readers at the head of the queue are granted in one step. A writer behind them and any later reader
-/// wait.
+/// Checks that readers at the head of the queue are granted in one transaction. A writer behind them and any later
+/// reader wait.
 pub async fn readers_are_granted_together(scene: Scene) {
     let ada = scene.agent("ada").await;
     let held = ada.hold(&["a"]).await;
@@ -297,8 +297,8 @@ pub async fn unblocked_lane_is_found_among_many(scene: Scene) {
     expect_granted(ada.confirm_lock(&ticket).await);
 }
 
-/// Checks that releasing a subtree grants locks to all its waiters, a bounded number per step.
-pub async fn subtree_waiters_are_granted_in_bounded_steps(scene: Scene) {
+/// Checks that releasing a subtree grants locks to all its waiters, a bounded number per transaction.
+pub async fn subtree_waiters_are_granted_in_bounded_transactions(scene: Scene) {
     let ada = scene.agent("ada").await;
     let tree = ada.hold(&["src/"]).await;
 
@@ -327,8 +327,8 @@ pub async fn subtree_waiters_are_granted_in_bounded_steps(scene: Scene) {
     }
 }
 
-/// Checks that many readers behind a writer are all granted, a bounded number in each step.
-pub async fn readers_are_granted_in_bounded_steps(scene: Scene) {
+/// Checks that many readers behind a writer are all granted, a bounded number in each transaction.
+pub async fn readers_are_granted_in_bounded_transactions(scene: Scene) {
     let ada = scene.agent("ada").await;
     let held = ada.hold(&["a"]).await;
 
@@ -451,8 +451,8 @@ pub async fn revoking_a_path_leaves_the_others(scene: Scene) {
     assert_eq!(ada.release(held.number).await.expect("held").paths, [lock_path("b")]);
 }
 
-/// Checks that revoking a path takes it from every shared holder, in bounded steps. A lock from a later request isn't
-/// affected.
+/// Checks that revoking a path takes it from every shared holder, in bounded transactions. A lock from a later request
+/// isn't affected.
 pub async fn revoke_applies_to_all_shared_holders(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;

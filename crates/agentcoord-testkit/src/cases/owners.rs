@@ -180,8 +180,8 @@ pub async fn locks_of_a_claim_end_with_it(scene: Scene) {
 }
 
 /// Checks that a task's second attempt is a different owner, and that a claim's many locks are released in bounded
-/// steps.
-pub async fn many_locks_of_a_claim_end_in_bounded_steps(scene: Scene) {
+/// transactions.
+pub async fn many_locks_of_a_claim_end_in_bounded_transactions(scene: Scene) {
     let ada = scene.agent("ada").await;
     ada.create_titled("one").await;
     let task = ada.claim().await;
@@ -200,7 +200,7 @@ pub async fn many_locks_of_a_claim_end_in_bounded_steps(scene: Scene) {
     expect_granted(lock_in_lane(&ada, Lane::of_claim(&again.key, again.token), &["0"]).await);
 }
 
-/// Checks that a claim's many waits are cancelled in bounded steps when it ends.
+/// Checks that a claim's many waits are cancelled in bounded transactions when it ends.
 pub async fn many_waits_of_a_claim_end_with_it(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;

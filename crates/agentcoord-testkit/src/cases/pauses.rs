@@ -94,7 +94,7 @@ pub async fn pausing_again_only_updates_the_reason(scene: Scene) {
     assert_invalid(PauseTasks::new(&TaskScope::tag(""), None), "tag");
 }
 
-/// Checks the order of more tasks than one step can move.
+/// Checks the order of more tasks than one transaction can move.
 pub async fn resuming_keeps_the_order(scene: Scene) {
     let ada = scene.agent("ada").await;
     let mut keys = ada.create_copies(prompt(), 40).await;

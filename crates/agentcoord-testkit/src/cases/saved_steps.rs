@@ -226,7 +226,7 @@ pub async fn pruning_keeps_what_a_task_can_still_replay(scene: Scene) {
     assert!(!scene.has_blob(&blob).await);
 }
 
-/// Checks that pruning reaches younger records, even behind more kept approvals than one step can read.
+/// Checks that pruning reaches younger records, even behind more kept approvals than one transaction can read.
 pub async fn pruning_gets_past_any_number_of_kept_approvals(scene: Scene) {
     let kept = limits::PRUNE_READS as u64 + 10;
     let ada = scene.agent("ada").await;

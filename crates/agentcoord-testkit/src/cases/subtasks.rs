@@ -116,7 +116,7 @@ pub async fn subtasks_that_can_never_run_end_the_wait(scene: Scene) {
     assert_eq!(scene.status(far.key()).await, TaskStatus::Pending);
 }
 
-/// Checks a fan-out whose first subtask finishes last, which leaves more to examine than one step can read.
+/// Checks a fan-out whose first subtask finishes last, which leaves more to examine than one transaction can read.
 pub async fn a_large_fan_out_wakes_its_parent_without_a_recheck(scene: Scene) {
     let ada = scene.agent("ada").await;
     let run = ada.start_workflow().await;
@@ -185,7 +185,7 @@ pub async fn a_nested_subtask_only_wakes_its_own_parent(scene: Scene) {
     assert_eq!(scene.status(run.key()).await, TaskStatus::Pending);
 }
 
-/// Checks two levels of subtasks, each with more than one step can cancel. Finished ones keep their outcomes.
+/// Checks two levels of subtasks, each with more than one transaction can cancel. Finished ones keep their outcomes.
 pub async fn cancelling_a_task_cancels_its_request_and_subtasks(scene: Scene) {
     let count = crate::size::pick(2 * limits::WORK_PER_STEP, 2 * limits::WAIT_READS);
     let ada = scene.agent("ada").await;

@@ -64,7 +64,7 @@ pub async fn an_expired_idempotency_key_is_free(scene: Scene) {
 
     scene.advance(limits::KEY_TTL).await;
 
-    // The step deletes only a few expired keys before it checks the last one.
+    // The transaction deletes only a few expired keys before it checks the last one.
     let second = || CreateTasks::new(vec![keyed(limits::CREATE_CHUNK - 1, "second")]);
     let mut response = grace.run(second()).await.expect("different content is accepted");
     let created = response.items.remove(0);

@@ -1,4 +1,4 @@
-//! Turns: finishing several tasks and claiming the next ones in a single step.
+//! Turns: finishing several tasks and claiming the next ones in a single transaction.
 
 use agentcoord_core::error::{Noun, Refusal};
 use agentcoord_core::task::{
@@ -42,9 +42,9 @@ async fn run_turn(client: &TestClient, ends: Vec<EndTask>, claim: Option<NextTas
     client.run(TurnTasks { ends, claim }).await.expect("a live session")
 }
 
-/// Checks that a turn finishes and claims all its tasks in one step, and that repeating it returns the original
+/// Checks that a turn finishes and claims all its tasks in one transaction, and that repeating it returns the original
 /// response.
-pub async fn a_turn_ends_and_claims_tasks_in_one_step(scene: Scene) {
+pub async fn a_turn_ends_and_claims_tasks_in_one_transaction(scene: Scene) {
     let ada = scene.agent("ada").await;
     for title in ["first", "second", "third", "fourth", "fifth"] {
         ada.create_titled(title).await;

@@ -7,7 +7,7 @@ use super::tasks::tagged_task;
 use crate::actor::{Scene, expect_claimed, expect_waiting};
 use crate::assert_err;
 
-/// Checks that creating a task hands it to the longest-waiting agent that matches, in the same step and with one
+/// Checks that creating a task hands it to the longest-waiting agent that matches, in the same transaction and with one
 /// wake-up.
 pub async fn create_hands_off_to_the_longest_waiting_agent(scene: Scene) {
     let ada = scene.agent("ada").await;
@@ -109,7 +109,7 @@ pub async fn waiting_claim_times_out(scene: Scene) {
     assert_eq!(scene.task(&key).await.status, TaskStatus::Pending);
 }
 
-/// Checks that a claim still gets a task that's offered in the same step in which its wait times out.
+/// Checks that a claim still gets a task that's offered in the same transaction in which its wait times out.
 pub async fn claim_gets_a_task_at_its_deadline(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;

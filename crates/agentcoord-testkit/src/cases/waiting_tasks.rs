@@ -31,7 +31,7 @@ pub async fn a_waiting_task_holds_nothing(scene: Scene) {
     assert_eq!(task.wait().expect("waiting").awaited, Awaited::Approval(approval));
 }
 
-/// Checks approval, rejection, cancellation and expiry. Each hands the task to an idle worker in the same step.
+/// Checks approval, rejection, cancellation and expiry. Each hands the task to an idle worker in the same transaction.
 pub async fn any_decision_wakes_the_waiting_task(scene: Scene) {
     let ada = scene.agent("ada").await;
     let eve = scene.human("eve").await;
@@ -103,7 +103,7 @@ pub async fn a_wait_that_is_already_over_requeues_the_task(scene: Scene) {
     }
 }
 
-/// Checks the pauses between rechecks, with more tasks due at once than one step can process.
+/// Checks the pauses between rechecks, with more tasks due at once than one transaction can process.
 pub async fn rechecks_back_off_and_leave_the_task_waiting(scene: Scene) {
     let ada = scene.agent("ada").await;
     let mut tasks = Vec::new();

@@ -53,7 +53,7 @@ impl Comparison {
     }
 
     /// Compares what the last operation changed: the shared state and the events, which it passes to `observe`.
-    pub(super) async fn compare_step(&mut self, mut observe: impl FnMut(&Event)) -> Result<(), String> {
+    pub(super) async fn compare_changes(&mut self, mut observe: impl FnMut(&Event)) -> Result<(), String> {
         let (expected, _) = check_read(self.oracle.state().await)?;
         let (actual, _) = check_read(self.engine.state().await)?;
         check_equal("the shared state", &expected, &actual)?;

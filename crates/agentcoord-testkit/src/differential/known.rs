@@ -112,7 +112,7 @@ pub(super) struct Known {
 }
 
 impl Known {
-    /// Learns what a response doesn't say from the records that its step has changed.
+    /// Learns what a response doesn't say from the records that its transaction has changed.
     pub(super) fn observe(&mut self, event: &Event) {
         self.workflows.observe(event);
 

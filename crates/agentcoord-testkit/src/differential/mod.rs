@@ -171,7 +171,7 @@ where
                 match send_to_both(&comparison, *encoded, &mut generator).await {
                     Ok(is_accepted) => {
                         *verbs.entry(verb).or_default() += usize::from(is_accepted);
-                        comparison.compare_step(|event| generator.known.observe(event)).await
+                        comparison.compare_changes(|event| generator.known.observe(event)).await
                     }
                     Err(what) => Err(what),
                 }

@@ -282,7 +282,7 @@ impl Generator {
     }
 
     fn spawn(&mut self, handler: Handler, wait: StartedWait) -> Request {
-        // A large batch takes more than one step to cancel.
+        // A large batch takes more than one transaction to cancel.
         let count = if self.random.one_in(15) {
             100
         } else {

@@ -71,7 +71,7 @@ async fn replay(harness: &impl Harness, scenario: &Scenario, mut choose: impl Fn
         }
         for (call, expected) in world.apply(scenario, action).calls {
             let verb = call.verb;
-            let response = engine.step(call).await.expect("the backend responds to a step");
+            let response = engine.step(call).await.expect("the backend responds to a request");
             let parse = |bytes: &[u8]| decode::<Value>(bytes, verb).expect("an answer");
             // The model doesn't track clients, but a tick's response depends on when they expire.
             assert!(

@@ -391,8 +391,8 @@ impl World {
             rows: &mut self.rows,
             disabled: scenario.disabled,
         };
-        let stepped = machine::run(&mut rows, &call, &self.reading).expect("in-memory rows never fail");
-        let response = stepped.answer;
+        let output = machine::run(&mut rows, &call, &self.reading).expect("in-memory rows never fail");
+        let response = output.answer;
 
         // Every request is new, so the replay records make no difference.
         let is_replay_table = |table| matches!(table, Table::Ring | Table::Client);

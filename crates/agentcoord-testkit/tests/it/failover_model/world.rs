@@ -92,7 +92,7 @@ enum Touched {
     Nothing,
 }
 
-/// The records that a step changed, in their new form, and the shared state after it.
+/// The records that a transaction changed, in their new form, and the shared state after it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Event {
     client: u8,
