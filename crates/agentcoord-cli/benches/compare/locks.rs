@@ -50,7 +50,7 @@ async fn acquire_and_release(client: &CoordinationClient) -> Outcome<()> {
     Ok(client.lock_file(FILE).await?.release().await?)
 }
 
-/// The Redis commands that one step runs, with values of a realistic size, but none of its logic.
+/// The Redis commands that one transaction runs, with values of a realistic size, but none of its logic.
 const COMMANDS: &str = "
 local value, longer = string.rep('x', 100), string.rep('x', 500)
 redis.call('HMGET', 'meta', 'epoch', 'instance', 'closed', 'freeze_wall')

@@ -210,7 +210,7 @@ fn describe_revocation(event: &Event, who: &str) -> Option<String> {
     (!losses.is_empty()).then(|| format!("{who} revoked {}", losses.join(", ")))
 }
 
-/// Describes the step in which a worker reports the tasks that it has finished, and claims the next ones.
+/// Describes the transaction in which a worker reports the tasks that it has finished, and claims the next ones.
 fn describe_worker_batch(event: &Event, who: &str) -> Option<String> {
     let batch = reply::<TurnTasks>(event)?;
     let tasks: Vec<Keyed<TaskRecord>> = written_records(event).collect();

@@ -1,7 +1,7 @@
 //! Works out which tasks and agents an event is about.
 //!
-//! That isn't obvious, because an event contains every record that its step wrote, in no useful order. These include
-//! bystanders, such as dependent tasks and sessions whose heartbeat was due for a check.
+//! That isn't obvious, because an event contains every record that its transaction wrote, in no useful order. These
+//! include bystanders, such as dependent tasks and sessions whose heartbeat was due for a check.
 
 use agentcoord::core::approval::CastVote;
 use agentcoord::core::lock::RevokeLock;
@@ -159,7 +159,7 @@ fn is_aimed_at_agent(event: &Event, name: &str) -> bool {
     }
 }
 
-/// Whether the step also ended the agent's session, or offered it a lock or a task that it was waiting for.
+/// Whether the transaction also ended the agent's session, or offered it a lock or a task that it was waiting for.
 fn has_side_effect_on_agent(event: &Event, name: &str) -> bool {
     let has_ended = |session: Keyed<SessionRecord>| session.name == name && session.ended_at.is_some();
     let is_offered_lock = |lock: Keyed<LockRecord>| lock.name == name && lock.offer.is_some();

@@ -53,7 +53,7 @@ impl Sessions {
         for written in written_records::<SessionRecord>(event) {
             let id = written.key.as_str();
             if written.ended_at.is_some() {
-                // Releasing what an ended session held can take several steps, each of which writes it again.
+                // Releasing what an ended session held can take several transactions, each of which writes it again.
                 if written.ended_at == Some(event.at) {
                     let ending = if actor == Some(id) {
                         Ending::Left
@@ -85,7 +85,7 @@ impl Sessions {
         session.record = Some(record);
     }
 
-    /// Accounts for the sessions that have gone silent, but that no step has ended yet.
+    /// Accounts for the sessions that have gone silent, but that no transaction has ended yet.
     pub(super) fn mark_silent(&self, spans: &mut Spans, now: WallMs) {
         for (id, session) in &self.by_id {
             let Some(record) = session.live_record() else { continue };

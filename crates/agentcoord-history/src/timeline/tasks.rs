@@ -1,7 +1,7 @@
 //! Follows claims, and waits for a task.
 //!
-//! It looks at the records that an event wrote rather than at its verb, because any step can end a claim: a worker's
-//! batch does, and so does a step that finds an expired lease along the way.
+//! It looks at the records that an event wrote rather than at its verb, because any transaction can end a claim: a
+//! worker's batch does, and so does a transaction that finds an expired lease along the way.
 
 use std::collections::HashSet;
 
@@ -116,7 +116,7 @@ fn follow_claim(
         }
     }
 
-    // One step can end a claim and hand the task to the next agent.
+    // One transaction can end a claim and hand the task to the next agent.
     if let Some(holder) = holder {
         spans.note_progress(&holder, at);
         open_claim(spans, task);

@@ -75,8 +75,8 @@ impl<'a> Unread<'a> {
             return Vec::new();
         };
 
-        // Hooks can run at the same time, so the messages are chosen and recorded in one step. If they can't be recorded,
-        // they'd be repeated forever.
+        // Hooks can run at the same time, so the messages are chosen and recorded atomically. If they can't be
+        // recorded, they'd be repeated forever.
         let update = self.agent.file.update_and_hold(|session| {
             let shown = &mut session.shown_messages;
             shown.retain(|id| self.mails.iter().any(|mail| mail.message.id == *id));

@@ -1,4 +1,4 @@
-//! Replaces a user's file in one step, keeping its mode, its owner and any symlinks to it.
+//! Replaces a user's file atomically, keeping its mode, its owner and any symlinks to it.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind, Write};

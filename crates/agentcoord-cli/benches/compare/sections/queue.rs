@@ -11,7 +11,8 @@ use crate::{counts, tasks};
 const BULLMQ: Table = Table::new("bullmq", ["Measurement", "AgentCoord", "BullMQ"]).with_peers();
 const PLAINJOB: Table = Table::new("plainjob", ["Measurement", "AgentCoord", "plainjob"]).with_peers();
 
-/// Records and index entries take less than half of a step's time, so a faster encoding wouldn't change these rows much.
+/// Records and index entries take less than half of a transaction's time, so a faster encoding wouldn't change these
+/// rows much.
 const BOOKKEEPING: &str = "AgentCoord does extra bookkeeping for every write: it logs an event, and saves the \
                            write's result so that the request can be retried safely.";
 const ONE_SLOT: &str = "Each task needs a call of its own, which logs an event and saves its result so that it can be \

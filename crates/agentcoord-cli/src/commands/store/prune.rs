@@ -42,7 +42,7 @@ pub(crate) struct Args {
     events: bool,
 }
 
-/// Prunes in bounded steps, until nothing is left to delete.
+/// Prunes in bounded transactions, until nothing is left to delete.
 ///
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell.
@@ -67,7 +67,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let mut pruned = Pruned::default();
     loop {
         pruned.add(&connection.run(&actor, body).await?);
-        // Each step is bounded, so that agents can work in between.
+        // Each transaction is bounded, so that agents can work in between.
         if !pruned.more {
             break;
         }
