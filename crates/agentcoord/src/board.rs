@@ -225,7 +225,7 @@ impl ReplyBuilder<'_> {
         self
     }
 
-    /// Changes the thread's status in the same step.
+    /// Changes the thread's status in the same transaction.
     pub fn status(mut self, status: ThreadStatus) -> Self {
         self.request.status = Some(status);
         self

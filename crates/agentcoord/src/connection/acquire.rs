@@ -82,8 +82,8 @@ impl Connection {
         detail.map(Some)
     }
 
-    /// Finishes tasks and claims the next ones in a single step. Returns the outcome for each finished task, and the
-    /// new claims.
+    /// Finishes tasks and claims the next ones in a single transaction. Returns the outcome for each finished task, and
+    /// the new claims.
     ///
     /// # Errors
     /// The same as for [`Connection::run`].

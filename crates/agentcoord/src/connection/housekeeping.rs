@@ -101,11 +101,11 @@ impl Connection {
         Ok(())
     }
 
-    /// Cancels the subtasks that didn't fit in the step that cancelled or restarted their parent.
+    /// Cancels the subtasks that didn't fit in the transaction that cancelled or restarted their parent.
     #[doc(hidden)]
     pub async fn finish_cancelling(&self) {
         if let Err(error) = self.process_overdue_work().await {
-            // They're on record, so the next steps of any process will continue.
+            // They're on record, so the next transactions of any process will continue.
             tracing::debug!(%error, "could not cancel the remaining subtasks yet");
         }
     }

@@ -119,8 +119,8 @@ impl QueuedReply for Claim {
 
 /// Sends a request and waits until it's granted, refused or out of time.
 ///
-/// A refusal may be out of date: the leader may not have noticed a dead process yet, and a step only processes a few
-/// of the things that are due. So the caller only gets one from a backend that has caught up.
+/// A refusal may be out of date: the leader may not have noticed a dead process yet, and a transaction only processes a
+/// few of the things that are due. So the caller only gets one from a backend that has caught up.
 #[boxed]
 pub(super) async fn send_and_wait<V: QueuedRequest>(
     connection: &Connection,

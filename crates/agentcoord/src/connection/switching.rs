@@ -160,7 +160,8 @@ impl Connection {
         Ok(switched)
     }
 
-    /// Writes a failback to the audit log. A failover writes its own entry, in the step that completes it.
+    /// Writes a failback to the audit log. A failover writes its own entry, in the SQLite transaction that completes
+    /// it.
     #[boxed]
     async fn log_failback(&self, switched: &Switched, by: &str, reason: &str) {
         let Switched {

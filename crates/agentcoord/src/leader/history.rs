@@ -1,5 +1,5 @@
-//! Prunes and seals in the background: one step at a time for the leader, and on the side for hooks and servers, which
-//! have no session of their own and so never become the leader.
+//! Prunes and seals in the background: one transaction at a time for the leader, and on the side for hooks and servers,
+//! which have no session of their own and so never become the leader.
 
 use std::time::{Duration, Instant};
 
@@ -20,7 +20,7 @@ use crate::state_file::CacheFile;
 const MAX_PRUNE_INTERVAL: Duration = Duration::from_secs(60);
 /// The time between two rounds of upkeep when there's no leader.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
-/// After this long, a round starts no further prune steps. Somebody may be waiting for the hook's response.
+/// After this long, a round starts no further prune transactions. Somebody may be waiting for the hook's response.
 const UPKEEP_BUDGET: Duration = Duration::from_millis(50);
 /// After this long, a round is abandoned.
 const UPKEEP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -34,8 +34,8 @@ pub(super) fn prune_interval(connection: &Connection) -> Duration {
     retention.clamp(UPKEEP_INTERVAL, MAX_PRUNE_INTERVAL)
 }
 
-/// Runs one step of a prune. Returns whether there's more to delete.
-pub(super) async fn prune_step(connection: &Connection) -> Result<bool> {
+/// Runs one transaction of a prune. Returns whether there's more to delete.
+pub(super) async fn prune_batch(connection: &Connection) -> Result<bool> {
     let retention = retention::longest_limits(connection)?;
     Ok(connection.run(&Actor::System, retention).await?.more)
 }
@@ -110,7 +110,7 @@ async fn stand_in_for_leader(connection: &Connection) -> Result<()> {
     opened.make_room(connection.host(), Occasion::Routine).await;
 
     let started = Instant::now();
-    while prune_step(connection).await? {
+    while prune_batch(connection).await? {
         if started.elapsed() >= UPKEEP_BUDGET {
             // Make the prune due again, so that the next call carries on.
             schedule_file.update(|last| last.pruned_at = 0);

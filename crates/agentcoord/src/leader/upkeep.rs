@@ -20,15 +20,15 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::CHECK_INTERVAL;
-use super::history::{prune_interval, prune_step, seal_batch};
+use super::history::{prune_batch, prune_interval, seal_batch};
 use crate::connection::Connection;
 use crate::engine::Opened;
 use crate::engine::room::Occasion;
 
 /// The delay when there's more work due than one check can handle.
 const BUSY_DELAY: Duration = Duration::from_millis(5);
-/// The delay between the steps of a prune.
-const PRUNE_STEP_DELAY: Duration = Duration::from_millis(50);
+/// The delay between the transactions of a prune.
+const PRUNE_BATCH_DELAY: Duration = Duration::from_millis(50);
 /// The maximum number of ticks per check.
 const MAX_TICKS: usize = 16;
 /// How often the sessions on a shared server are read again if there's no sign that they've changed.
@@ -255,12 +255,12 @@ impl Leader<'_> {
     /// Deletes a batch of outdated records, if that's due. Returns the delay until the next batch.
     async fn prune(&mut self) -> Duration {
         if self.prune_at <= Instant::now() {
-            let has_more = prune_step(self.connection).await.unwrap_or_else(|error| {
+            let has_more = prune_batch(self.connection).await.unwrap_or_else(|error| {
                 tracing::debug!(%error, "could not delete old records");
                 false
             });
             let delay = if has_more {
-                PRUNE_STEP_DELAY
+                PRUNE_BATCH_DELAY
             } else {
                 prune_interval(self.connection)
             };

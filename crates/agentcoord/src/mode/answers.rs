@@ -319,14 +319,14 @@ impl Decision<'_> {
     }
 }
 
-/// Builds the audit entry for a failover, which is written in the step that completes it.
+/// Builds the audit entry for a failover, which is written in the SQLite transaction that completes it.
 fn failover_entry(row: &ModeRow) -> Result<String> {
     let person = row
         .reported_by
         .as_deref()
         .filter(|name| reporting_process(name).is_none());
     let cause = row.reason.as_deref().unwrap_or("Redis was not reachable");
-    // `{carried}` is a placeholder. The step that applies the journals replaces it with the number of changes.
+    // `{carried}` is a placeholder. The transaction that applies the journals replaces it with the number of changes.
     let reason = format!("{cause}; {{carried}} changes came from journals");
 
     Entry::switch(person.unwrap_or("system"), FAILOVER, row.epoch, reason).encode()

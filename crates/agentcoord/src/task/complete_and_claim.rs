@@ -31,7 +31,7 @@ pub(crate) enum EndRequest<'a> {
 }
 
 impl Task {
-    /// Completes this task and claims the next one in a single step.
+    /// Completes this task and claims the next one in a single transaction.
     ///
     /// Pass `()` if there's no result. The next task must have at least one of `tags`, or can be any task if `tags` is
     /// empty. If none is ready and you've set a wait, this falls back to an ordinary claim.

@@ -77,7 +77,7 @@ impl Connection {
     pub async fn resume_tasks(&self, actor: &Actor, scope: &TaskScope) -> Result<bool> {
         let resumed = self.run(actor, ResumeTasks::new(scope)?).await?;
 
-        // The pause is over, and later steps normally move the remaining tasks.
+        // The pause is over, and later transactions normally move the remaining tasks.
         if let Err(error) = self.finish_sweep(scope, resumed).await {
             tracing::warn!(%error, "resumed {scope}, but some aren't queued yet; if they stay paused, resume again");
         }
@@ -94,7 +94,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Moves the tasks that didn't fit in the step that paused or resumed them.
+    /// Moves the tasks that didn't fit in the transaction that paused or resumed them.
     #[boxed]
     async fn finish_sweep(&self, scope: &TaskScope, mut swept: Swept) -> Result<()> {
         while swept.has_more {

@@ -127,7 +127,7 @@ impl CoordinationClient {
         self.store().await?.tasks().show(&id).await
     }
 
-    /// Changes some fields of a task in one atomic step, and leaves the others as they are.
+    /// Changes some fields of a task in one transaction, and leaves the others as they are.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]

@@ -1,8 +1,8 @@
 //! Decides when a worker's slots may claim tasks, and knows when the worker has nothing left to wait for.
 //!
 //! A slot needs a [`ClaimPermit`] to claim a task, and keeps it while it runs that task and any that it claims in the
-//! same step as recording an outcome. Three things can withhold a permit: the worker's limit on tasks, a [`Backoff`]
-//! after many failures, and the [`Isolation`] of a task that may have killed a worker.
+//! same transaction as recording an outcome. Three things can withhold a permit: the worker's limit on tasks, a
+//! [`Backoff`] after many failures, and the [`Isolation`] of a task that may have killed a worker.
 
 use std::sync::Arc;
 use std::time::Duration;

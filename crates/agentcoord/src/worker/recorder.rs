@@ -40,7 +40,7 @@ impl Recorder {
         }
     }
 
-    /// Returns what became of the claim, and the next task if it was claimed in the same step.
+    /// Returns what became of the claim, and the next task if it was claimed in the same transaction.
     #[boxed]
     pub(super) async fn record(
         &self,

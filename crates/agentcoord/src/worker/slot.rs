@@ -289,7 +289,7 @@ impl Slots {
         self.client().connection().stalled().await;
     }
 
-    /// Runs the handler and records the result. Returns the next task if it was claimed in the same step.
+    /// Runs the handler and records the result. Returns the next task if it was claimed in the same transaction.
     async fn run_task(
         self: &Arc<Self>,
         guard: Arc<ClaimGuard>,

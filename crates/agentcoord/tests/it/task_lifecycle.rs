@@ -133,7 +133,7 @@ async fn dependent_task_runs_after_all_its_dependencies(env: &TestEnv) {
     };
     assert!(
         matches!(one.create_task(unknown).await, Err(Error::NotFound { .. })),
-        "even when it takes more than one step to look them up"
+        "even when it takes more than one transaction to look them up"
     );
 
     for _ in &keys {

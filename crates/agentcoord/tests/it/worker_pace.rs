@@ -137,7 +137,7 @@ async fn until_empty_finds_its_task_behind_a_backlog_of_deadlines(env: &TestEnv)
     for batch in tasks.chunks(500) {
         agent.create_tasks(batch.to_vec()).await.unwrap();
     }
-    // One step only unblocks a few of its dependents, and the rest are due at once.
+    // One transaction only unblocks a few of its dependents, and the rest are due at once.
     let first = agent.claim_task_by_id(&first).await.unwrap();
     first.complete(()).await.unwrap();
 

@@ -238,7 +238,7 @@ fn find_lost(dependencies: &[Dependency]) -> Option<&Dependency> {
     dependencies.iter().find(is_lost)
 }
 
-/// Goes by the task itself while it exists, since updating many dependents can take several steps.
+/// Goes by the task itself while it exists, since updating many dependents can take several transactions.
 fn dependency_state(dependency: &Dependency) -> DependencyState {
     dependency.status.map_or(dependency.state, DependencyState::of)
 }
