@@ -80,148 +80,30 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod approval;
-pub mod approver;
 pub mod audit;
-mod audit_entry;
-mod board;
-mod checkout;
-mod config;
-mod connection;
-mod engine;
-mod erase;
-mod events;
-mod failover;
-mod host;
-mod leader;
-mod limiter;
+mod backend;
+mod compat;
+mod flow;
 mod lock;
-mod lock_paths;
-mod mode;
-mod path_like;
-mod real_path;
-mod schedule;
-mod semaphore;
+mod messaging;
+mod paths;
 mod session;
-mod spelling;
 mod task;
-mod temporary;
 mod testing;
-mod trim;
-mod updates;
 mod worker;
-mod workspace;
-mod writes;
+mod workflow;
 
 // Shared with the CLI and the Python package, which depend on this exact version. They aren't part of the stable API.
 #[doc(hidden)]
-pub mod activity;
-#[doc(hidden)]
-pub mod attention;
-#[doc(hidden)]
-pub mod expired;
-#[doc(hidden)]
-pub mod location;
-#[doc(hidden)]
-pub mod outage;
-#[doc(hidden)]
-pub mod outcome;
+pub mod monitoring;
 #[doc(hidden)]
 pub mod settings;
-#[doc(hidden)]
-pub mod state_file;
-#[doc(hidden)]
-pub mod task_state;
 
 pub use agentcoord_core as core;
-pub use agentcoord_core::task::{NewTask, TaskScope, TaskSpec};
-pub use agentcoord_core::{Disposition, Error, Noun, Result, Store};
-#[doc(hidden)]
-pub use agentcoord_redis::is_out_of_memory;
-pub use approval::{Approval, ApprovalBuilder, Decision};
-pub use approver::Approvers;
-pub use board::{ReplyBuilder, ThreadBuilder};
-pub use config::{BackendChoice, Config, Durability};
-#[doc(hidden)]
-pub use connection::Advisory;
-pub use connection::{Ballot, Connection};
-pub use engine::ProcessLifetime;
-pub use events::{EventStream, StreamItem};
-pub use limiter::{Limiter, Reservation, TakeBuilder};
-pub use lock::{FileLock, LockBuilder};
-pub use path_like::PathLike;
-pub use schedule::ScheduleBuilder;
-#[doc(hidden)]
-pub use schedule::Scheduler;
-pub use semaphore::{Permit, PermitBuilder, Semaphore};
-#[doc(hidden)]
-pub use session::ReopeningClient;
-pub use session::{CoordinationClient, SessionBuilder};
-pub use task::{
-    ApprovalOutcome, ClaimBuilder, CompleteAndClaimBuilder, Failure, FailureCause, IntoFailure, OutcomeKind,
-    ReceiveBuilder, SendBuilder, SubtasksBuilder, Tags, Task, TaskApprovalBuilder, TaskOutcome, TaskWatch,
-    WaitTaskBuilder, WaitTasksBuilder, WorkflowError,
-};
-#[doc(hidden)]
-pub use task::{Fate, StepReplay, WorkflowCall, WorkflowCaller};
-pub use temporary::TempWorkspace;
-#[doc(hidden)]
-pub use testing::TestDriver;
-pub use testing::WorkflowTest;
-pub use updates::Updates;
-#[doc(hidden)]
-pub use worker::{ClaimLost, HandlerResult};
-pub use worker::{Worker, WorkerSummary};
+pub use agentcoord_core::{Disposition, Error, Noun, Result};
 
-// Old names, which have to keep compiling. The enums are re-exported, because variants can't be imported through a
-// deprecated type alias.
-#[allow(deprecated)]
-pub use worker::Worked;
-#[cfg_attr(not(document_internals), doc(hidden))]
-pub use {engine::ProcessLifetime as Style, events::StreamItem as Live};
-
-// The components, and the values that they take and return.
-#[doc(no_inline)]
-#[rustfmt::skip]
-pub use agentcoord_core::{
-    agent::{Agent, AgentRegistry, AgentState, Suspect, Suspicion},
-    approval::{Approval as ApprovalInfo, ApprovalDetail, ApprovalStatus, ApprovalWorkflow},
-    audit::{AuditEntry, AuditLog},
-    board::{Board, Inbox, Mail, Message, Search, Thread, ThreadFilter, ThreadPriority, ThreadStatus},
-    engine::EngineKind,
-    ids::{Csn, IdPrefix, Token},
-    lock::{FileLocks, LockMode, LockPath, PathState},
-    owner::Owner,
-    page::Page,
-    record::Event,
-    schedule::Schedule,
-    store::Backend,
-    task::{Backoff, CreatedTask, Dependency, Task as TaskInfo, TaskDetail, TaskFilter, TaskQueue, TaskStatus},
-    task::{Hold, Pause, StepWait, TaskFacts, WaitCause},
-    workflow::{Awaited, SavedStep, StepKind, Wait},
-};
-
-// Internals that have been released, and so have to keep compiling. The `semver` stage reveals them to check that.
-#[cfg_attr(not(document_internals), doc(hidden))]
-#[rustfmt::skip]
-pub use {
-    agentcoord_fs::{file_owner::accept_caller, is_disk_full, notes, process},
-    agentcoord_redis::{Risk, names::by_system as addresses_by_system},
-    approver::read_named,
-    checkout::checkout,
-    connection::Asked,
-    engine::{Condition, Opened, RedisNow, Serving, Switched},
-    host::machine_name,
-    lock_paths::{lock_path, lock_paths},
-    session::Standing,
-    spelling::Spelling,
-    workspace::Workspace,
-};
-
-/// Deletes a namespace and all of its data.
-#[cfg_attr(not(document_internals), doc(hidden))]
-pub mod purge {
-    pub use crate::engine::{Extent, Purge, Purged};
-}
+pub use self::compat::*;
+pub use self::session::CoordinationClient;
 
 /// Runs the code in the guide.
 #[cfg(doctest)]

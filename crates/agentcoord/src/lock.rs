@@ -18,9 +18,9 @@ use futures_util::future::join;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::connection::{Cancellation, RECHECK_INTERVAL, TicketWatcher};
-use crate::lock_paths::lock_paths;
-use crate::path_like::{PathLike, paths_to_strings};
+use crate::backend::connection::{Cancellation, RECHECK_INTERVAL, TicketWatcher};
+use crate::paths::lock_paths::lock_paths;
+use crate::paths::path_like::{PathLike, paths_to_strings};
 use crate::session::{
     BuilderFuture, CallSite, CoordinationClient, HeldLockEntry, Mark, MarkGuard, Standing, timeout_millis,
 };

@@ -63,7 +63,7 @@ const LIMITS: &str = "
 /// How long a coding agent can go without an edit or a command before the timeline treats it as interrupted.
 -history/src/timeline/sessions.rs MAX_TURN_SILENCE; // ms
 /// Number of recent events copied from SQLite when a workspace switches back to Redis.
-/src/failover/failback/mod.rs COPIED_EVENTS;
+/src/backend/failover/failback/mod.rs COPIED_EVENTS;
 /// Maximum rows per section in the text output of `report`.
 -cli/src/commands/report/layout.rs MAX_ROWS;
 
@@ -136,13 +136,13 @@ const LIMITS: &str = "
 /// hash chain.
 -cli/src/commands/audit/view.rs MAX_SEAL_BATCH;
 /// Maximum failed tasks listed one by one in the inbox. Older ones are only counted, unless they block other tasks.
-/src/attention/tasks.rs MAX_FAILED_TASKS;
+/src/monitoring/attention/tasks.rs MAX_FAILED_TASKS;
 /// Maximum recent failures that the inbox groups by cause.
-/src/attention/failures.rs MAX_READ;
+/src/monitoring/attention/failures.rs MAX_READ;
 /// How often old records are deleted in the background.
-/src/leader/history.rs MAX_PRUNE_INTERVAL; // ms
+/src/session/leader/history.rs MAX_PRUNE_INTERVAL; // ms
 /// How often hooks and servers seal new audit entries, if no other process is doing so.
-/src/leader/history.rs UPKEEP_INTERVAL; // ms
+/src/session/leader/history.rs UPKEEP_INTERVAL; // ms
 
 // HTTP servers
 /// Minimum token length for `serve` and `mcp --http`.
@@ -166,13 +166,13 @@ const LIMITS: &str = "
 
 // Backends
 /// How long a call waits for an unavailable backend, unless a Rust program sets `patience`.
-/src/config.rs DEFAULT_PATIENCE; // ms
+/src/backend/config.rs DEFAULT_PATIENCE; // ms
 /// How long a call waits for a busy SQLite database.
 -fs/src/sqlite/connection.rs BUSY_TIMEOUT; // ms
 /// Maximum time counted toward deadlines when the backend's clock jumps forward but the client's clock doesn't.
 -core/src/time.rs WALL_STEP_LIMIT; // ms
 /// Largest SQLite database that a short-lived command will automatically copy to Redis after an outage.
-/src/failover/failback/timing.rs MAX_COMMAND_COPY_BYTES; // bytes
+/src/backend/failover/failback/timing.rs MAX_COMMAND_COPY_BYTES; // bytes
 /// Maximum length of a namespace name.
 -fs/src/layout.rs MAX_NAMESPACE_BYTES; // bytes
 ";

@@ -10,11 +10,26 @@ use anyhow::Result;
 use super::imports::{self, Edges, Module};
 use super::tree::Tree;
 
+/// Modules that are filed under their subject, but belong to a lower layer than the rest of their folder. Each counts as
+/// a top-level module, so it can't import anything that builds on it, not even its own folder.
+const FOUNDATIONS: [(&str, [&str; 2]); 4] = [
+    // The backend verifies votes, and records its own decisions in the audit log.
+    ("crates/agentcoord", ["approval", "approver"]),
+    ("crates/agentcoord", ["audit", "entry"]),
+    // A task holds the state of its replay, which in turn holds the task's failures.
+    ("crates/agentcoord", ["workflow", "replay"]),
+    ("crates/agentcoord", ["task", "failure"]),
+];
+
 /// Finds cycles among the modules in each directory of every crate.
 pub(super) fn circles(tree: &Tree) -> Result<Vec<String>> {
     let mut problems = Vec::new();
     for (name, edges) in imports::by_crate(tree)? {
-        for (folder, edges) in group_by_folder(&edges) {
+        let edges = edges
+            .iter()
+            .map(|(module, target)| (lift_foundation(name, module), lift_foundation(name, target)));
+
+        for (folder, edges) in group_by_folder(&edges.collect()) {
             let place = [&[name.to_owned()], &folder[..]].concat().join("/");
             for circle in circles_among(&edges) {
                 problems.push(format!("{place}: {} import each other", circle.join(", ")));
@@ -22,6 +37,16 @@ pub(super) fn circles(tree: &Tree) -> Result<Vec<String>> {
         }
     }
     Ok(problems)
+}
+
+/// Moves a module to the top of its crate, if it's part of one of the [`FOUNDATIONS`].
+fn lift_foundation(crate_name: &str, module: &Module) -> Module {
+    match &module[..] {
+        [folder, name, rest @ ..] if FOUNDATIONS.contains(&(crate_name, [folder, name])) => {
+            [&[format!("{folder}/{name}")], rest].concat()
+        }
+        _ => module.clone(),
+    }
 }
 
 /// Lists the imports between the modules in each directory.
@@ -96,5 +121,23 @@ mod tests {
             "pub fn g() {}\n#[cfg(test)]\nmod tests { use crate::a::Thing; }\n",
         );
         assert_eq!(finds(circles, &[lib, a, deep, b, of_tests]), 0);
+    }
+
+    #[test]
+    fn a_foundation_may_be_used_from_below_its_folder_but_may_not_look_up() {
+        let find_with = |name: &str, text: &str| {
+            let backend = format!("use crate::audit::{name}::Entry;\npub fn connect() {{}}\n");
+            let files = [
+                ("crates/agentcoord/src/lib.rs", "mod audit;\nmod backend;\n"),
+                ("crates/agentcoord/src/audit/mod.rs", "use crate::backend::connect;\n"),
+                (&format!("crates/agentcoord/src/audit/{name}.rs"), text),
+                ("crates/agentcoord/src/backend.rs", &backend),
+            ];
+            finds(circles, &files)
+        };
+
+        assert_eq!(find_with("entry", "pub struct Entry;\n"), 0);
+        assert_eq!(find_with("other", "pub struct Entry;\n"), 1);
+        assert_eq!(find_with("entry", "use super::seal;\npub struct Entry;\n"), 1);
     }
 }

@@ -43,9 +43,9 @@ pub(super) fn can_grow(tree: &Tree) -> Result<Vec<String>> {
     Ok(problems)
 }
 
-/// Lists the folders of the modules that a crate's root hides. They have no stable API.
+/// Lists the folders of the modules that a crate's root or a folder's own file hides. They have no stable API.
 fn list_hidden_modules(file: &File) -> Vec<String> {
-    let Some(sources) = file.path.strip_suffix("lib.rs") else {
+    let Some(sources) = file.path.strip_suffix("lib.rs").or(file.path.strip_suffix("mod.rs")) else {
         return Vec::new();
     };
     let declarations = file.text.split("#[doc(hidden)]\npub mod ").skip(1);

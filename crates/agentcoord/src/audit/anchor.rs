@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::seal;
-use crate::connection::Connection;
+use crate::backend::connection::Connection;
 
 /// The first word of every anchor.
 pub const MARK: &str = "agentcoord-audit";

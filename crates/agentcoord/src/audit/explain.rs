@@ -8,7 +8,7 @@ use agentcoord_core::{Error, Result};
 use agentcoord_fs::AuditCheckpoint;
 
 use super::{Entry, seal, verify};
-use crate::connection::Connection;
+use crate::backend::connection::Connection;
 
 /// Records why entries are missing from the log, and returns the new entry. After that, the log passes verification
 /// again, except against anchors for the missing entries.

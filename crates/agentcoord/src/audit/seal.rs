@@ -11,7 +11,7 @@ use agentcoord_core::op::Actor;
 use agentcoord_core::{Error, Result, Store, boxed};
 use agentcoord_fs::AuditCheckpoint;
 
-use crate::connection::Connection;
+use crate::backend::connection::Connection;
 
 /// Seals up to `most` entries. Returns how many entries the log has, and how many of them are now sealed.
 ///

@@ -12,7 +12,7 @@ use serde::Serialize;
 use tokio::sync::mpsc;
 
 use super::seal;
-use crate::connection::Connection;
+use crate::backend::connection::Connection;
 
 /// The number of entries to read at a time.
 const PAGE_SIZE: u64 = 8 * SEAL_RUN;

@@ -22,10 +22,10 @@ use tokio::sync::watch;
 use super::heartbeat::Heartbeats;
 use super::options::ConnectionOptions;
 use super::{BuilderFuture, CoordinationClient, HeldLocks, Session, Standing};
-use crate::approver::Approvers;
-use crate::config::{BackendChoice, Durability};
-use crate::connection::Connection;
-use crate::host::machine_name;
+use crate::approval::approver::Approvers;
+use crate::backend::config::{BackendChoice, Durability};
+use crate::backend::connection::Connection;
+use crate::backend::host::machine_name;
 use crate::settings::Settings;
 
 /// Builds a session. Await it to open the session.

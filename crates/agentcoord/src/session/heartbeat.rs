@@ -19,8 +19,8 @@ use tokio::time::Instant;
 use super::handlers::Handlers;
 use super::lost_releases::LostReleases;
 use super::standing::Standing;
-use crate::connection::Connection;
-use crate::leader;
+use crate::backend::connection::Connection;
+use crate::session::leader;
 
 /// A request to close the session, in the form of a channel for the result.
 type CloseRequest = oneshot::Sender<Result<()>>;

@@ -8,7 +8,7 @@ use agentcoord_core::op::Actor;
 use agentcoord_core::task::ReleaseTask;
 use agentcoord_core::{Result, boxed};
 
-use crate::connection::{Cancellation, Connection};
+use crate::backend::connection::{Cancellation, Connection};
 
 /// How often to check in each new epoch. A last reply from the old server can arrive after the first check.
 const CHECKS_PER_EPOCH: u8 = 2;

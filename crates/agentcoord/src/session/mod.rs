@@ -3,9 +3,12 @@
 mod builder;
 mod close_signal;
 mod closing;
+#[doc(hidden)]
+pub mod expired;
 mod handlers;
 mod heartbeat;
 mod held_locks;
+pub(crate) mod leader;
 mod lost_releases;
 mod options;
 mod reads;
@@ -37,15 +40,17 @@ use heartbeat::Heartbeats;
 use held_locks::HeldLocks;
 pub(crate) use held_locks::{CallSite, HeldLockEntry};
 use parking_lot::Mutex;
+#[doc(hidden)]
 pub use reopening_client::ReopeningClient;
 use running_schedules::RunningSchedules;
+#[cfg_attr(not(document_internals), doc(hidden))]
 pub use standing::Standing;
 use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::audit_entry::Entry;
-use crate::connection::Connection;
+use crate::audit::entry::Entry;
+use crate::backend::connection::Connection;
 
 /// The boxed future that builders return.
 pub(crate) type BuilderFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;

@@ -6,11 +6,11 @@ use std::time::Duration;
 use agentcoord_core::Result;
 use agentcoord_util::environment::Environment;
 
-use crate::approver::Approvers;
-use crate::config::{BackendChoice, Config, Durability};
-use crate::host::naming::refuse_inherited_default;
+use crate::approval::approver::Approvers;
+use crate::backend::config::{BackendChoice, Config, Durability};
+use crate::backend::host::naming::refuse_inherited_default;
+use crate::paths::workspace::Workspace;
 use crate::settings::{Overrides, Settings, find_temporary_state_dir, keys};
-use crate::workspace::Workspace;
 
 /// The options that a program has set explicitly. They always take precedence.
 #[derive(Clone, Default)]
@@ -133,7 +133,7 @@ mod tests {
     use agentcoord_core::Error;
 
     use super::*;
-    use crate::approver::KeyList;
+    use crate::approval::approver::KeyList;
     use crate::settings::testing::Project;
 
     fn options(project: &Project) -> ConnectionOptions {

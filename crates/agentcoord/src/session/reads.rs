@@ -10,7 +10,7 @@ use agentcoord_core::time::millis;
 use agentcoord_fs::process::Liveness;
 
 use super::CoordinationClient;
-use crate::expired::list_expired;
+use crate::session::expired::list_expired;
 
 /// The maximum number of tasks that one call returns.
 const MAX_TASKS: usize = 1_000;

@@ -9,8 +9,8 @@ use agentcoord_core::time::millis;
 use agentcoord_core::{Result, Store, boxed, limits};
 
 use super::CoordinationClient;
-use crate::audit_entry::{EVICTION, Entry};
-use crate::connection::Connection;
+use crate::audit::entry::{EVICTION, Entry};
+use crate::backend::connection::Connection;
 
 impl CoordinationClient {
     /// Opens a new session in place of this one, if it has expired or Redis has lost it. If it's still alive, this

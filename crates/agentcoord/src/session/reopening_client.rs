@@ -7,7 +7,7 @@ use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
 
 use super::CoordinationClient;
-use crate::connection::RECHECK_INTERVAL;
+use crate::backend::connection::RECHECK_INTERVAL;
 
 /// [Reopens](CoordinationClient::reopen) a session in the background whenever it expires, until the last clone is
 /// dropped.

@@ -8,8 +8,8 @@ use std::path::Path;
 use agentcoord_redis::RedisUrl;
 use serde::{Deserialize, Serialize};
 
-use crate::config::BackendChoice;
-use crate::state_file::CacheFile;
+use crate::backend::config::BackendChoice;
+use crate::backend::state_file::CacheFile;
 
 /// The conventional variable that other programs also use. It applies when `AGENTCOORD_REDIS_URL` isn't set.
 pub const GENERIC_REDIS_VARIABLE: &str = "REDIS_URL";

@@ -7,7 +7,7 @@ use super::file::{REPOSITORY_FILE, SettingsFile};
 use super::keys::{CHECK, Key, SETUP, SETUP_INPUTS};
 use super::resolved::Settings;
 use super::trust::Trust;
-use crate::workspace::Workspace;
+use crate::paths::workspace::Workspace;
 
 /// A repository's settings file, as of a particular commit.
 #[derive(Debug)]

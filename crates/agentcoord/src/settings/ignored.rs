@@ -10,8 +10,8 @@ use super::keys;
 use super::resolved::Settings;
 use super::setting::{Origin, Setting};
 use super::sources::Overrides;
-use crate::config::{BackendChoice, Durability};
-use crate::connection::Connection;
+use crate::backend::config::{BackendChoice, Durability};
+use crate::backend::connection::Connection;
 
 /// Lists the settings in `dir` that name a different workspace from the one `connection` uses, or that ask for
 /// approvers or more durability.

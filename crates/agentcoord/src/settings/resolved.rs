@@ -21,10 +21,10 @@ use super::setting::{Origin, Setting};
 use super::sources::{Overrides, Sources};
 use super::temporary_state::find_temporary_state_dir;
 use super::trust::Trust;
-use crate::approver::{Approvers, KeyList};
-use crate::config::{BackendChoice, Config, Durability};
-use crate::host::naming::refuse_inherited_default;
-use crate::workspace::Workspace;
+use crate::approval::approver::{Approvers, KeyList};
+use crate::backend::config::{BackendChoice, Config, Durability};
+use crate::backend::host::naming::refuse_inherited_default;
+use crate::paths::workspace::Workspace;
 
 /// What hooks do about an edit to a file that another agent has locked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,8 +10,8 @@ use super::file::SettingsFile;
 use super::keys::{BACKEND, COLOR, Key, REDIS_URL, Scope};
 use super::setting::{Origin, Setting};
 use super::trust::Trust;
-use crate::config::BackendChoice;
-use crate::workspace::Workspace;
+use crate::backend::config::BackendChoice;
+use crate::paths::workspace::Workspace;
 
 /// Values that a caller gives explicitly. They take precedence over variables and files.
 #[derive(Clone, Debug)]

@@ -10,8 +10,8 @@ use agentcoord_fs::StateDir;
 use agentcoord_system::machine;
 use agentcoord_util::environment::Environment;
 
-use crate::config::BackendChoice;
-use crate::workspace::Workspace;
+use crate::backend::config::BackendChoice;
+use crate::paths::workspace::Workspace;
 
 /// Docker and Kubernetes keep this directory writable even if the root, including `/tmp`, is read-only.
 const SHARED_MEMORY_DIR: &str = "/dev/shm";

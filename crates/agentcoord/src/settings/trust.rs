@@ -17,9 +17,9 @@ use super::error::{NotApproved, SettingsError, TRUST_VARIABLE};
 use super::file::SettingsFile;
 use super::keys::{APPROVERS, CHECK, Key, REVOKED_APPROVERS, SETUP, STATE_DIR};
 use super::setting::Origin;
-use crate::approver::{KeyList, read_named};
-use crate::state_file;
-use crate::workspace::Workspace;
+use crate::approval::approver::{KeyList, read_named};
+use crate::backend::state_file;
+use crate::paths::workspace::Workspace;
 
 /// How many characters of a digest are used as the name of an approvals file.
 const APPROVALS_NAME_LEN: usize = 32;

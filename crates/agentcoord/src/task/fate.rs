@@ -16,7 +16,7 @@ use agentcoord_core::workflow::Wait;
 use agentcoord_core::{Result, boxed, limits};
 
 use super::{Outcome, RetryPolicy, Task};
-use crate::connection::{RECHECK_INTERVAL, TicketWatcher};
+use crate::backend::connection::{RECHECK_INTERVAL, TicketWatcher};
 
 /// The verbs that only a claim's holder can end it with.
 const HOLDER_VERBS: [&str; 5] = [

@@ -10,7 +10,7 @@ use agentcoord_core::table::Counts;
 use agentcoord_core::task::Hold;
 use futures_util::FutureExt;
 
-use crate::connection::Connection;
+use crate::backend::connection::Connection;
 
 /// How long a worker waits before it says what for. Short waits between a pipeline's stages aren't worth a line.
 const NOTICE_DELAY: Duration = Duration::from_secs(2);

@@ -1,17 +1,14 @@
 //! Creating, claiming, working on and finishing tasks.
 
 mod complete_and_claim;
-mod failure;
+pub(crate) mod failure;
 mod fate;
 mod idle;
-mod outcome;
-mod pause;
+pub(crate) mod outcome;
 mod queue;
-mod run;
 mod tags;
 mod wait;
 mod watch;
-mod workflow;
 
 use std::fmt::{self, Display};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -33,25 +30,23 @@ pub(crate) use complete_and_claim::EndRequest;
 pub use failure::{Failure, FailureCause, IntoFailure};
 pub(crate) use failure::{Outcome, RetryPolicy, encode_result};
 pub(crate) use fate::ClaimStatus;
+#[doc(hidden)]
 pub use fate::Fate;
 pub use outcome::{OutcomeKind, TaskOutcome};
 pub use queue::ClaimBuilder;
 pub(crate) use queue::claim;
-pub(crate) use run::Headway;
-pub use run::{ApprovalOutcome, Call as WorkflowCall, Caller as WorkflowCaller, WorkflowError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 pub use tags::Tags;
 pub use wait::{WaitTaskBuilder, WaitTasksBuilder};
 pub use watch::TaskWatch;
-pub(crate) use workflow::WorkerMode;
-pub use workflow::{ReceiveBuilder, Replay as StepReplay, SendBuilder, SubtasksBuilder, TaskApprovalBuilder};
 
-use crate::audit_entry::Entry;
-use crate::connection::UnreadClaim;
+use crate::audit::entry::Entry;
+use crate::backend::connection::UnreadClaim;
 use crate::lock::{FileLock, LockBuilder};
-use crate::path_like::PathLike;
+use crate::paths::path_like::PathLike;
 use crate::session::CoordinationClient;
+use crate::workflow::replay::{Run, WorkerMode};
 
 /// A claimed task.
 ///
@@ -68,9 +63,9 @@ pub struct Task {
     is_completed: AtomicBool,
     releases_on_drop: bool,
     /// Set if a worker is running its handler.
-    worker_mode: OnceLock<WorkerMode>,
+    pub(crate) worker_mode: OnceLock<WorkerMode>,
     /// Set by the first step or wait.
-    run: OnceLock<Arc<run::Run>>,
+    pub(crate) run: OnceLock<Arc<Run>>,
 }
 
 impl fmt::Debug for Task {

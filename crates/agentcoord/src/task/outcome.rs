@@ -8,7 +8,7 @@ use agentcoord_core::{Error, Result, Store, boxed};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::connection::{Connection, TaskState};
+use crate::backend::connection::{Connection, TaskState};
 
 /// What became of a task that you waited for or depend on.
 ///
@@ -24,7 +24,7 @@ pub struct TaskOutcome {
     /// How the task finished, or why it hasn't.
     pub kind: OutcomeKind,
     /// Whether this is a subtask's result that was too large to store whole.
-    pub(super) is_cut: bool,
+    pub(crate) is_cut: bool,
 }
 
 /// How a task finished, or why it hasn't.
@@ -172,7 +172,7 @@ impl Connection {
 }
 
 /// Reads the tasks' own records, without looking at their dependencies.
-pub(super) async fn read_states(store: &Store, keys: Vec<String>) -> Result<Vec<(String, TaskState)>> {
+pub(crate) async fn read_states(store: &Store, keys: Vec<String>) -> Result<Vec<(String, TaskState)>> {
     let records = store.task_records(&keys).await?;
     let states = records.into_iter().map(|record| record.map(Into::into).into());
     Ok(keys.into_iter().zip(states).collect())
@@ -180,7 +180,7 @@ pub(super) async fn read_states(store: &Store, keys: Vec<String>) -> Result<Vec<
 
 /// Turns states into outcomes, reading the results of the completed tasks.
 #[boxed]
-pub(super) async fn read_outcomes(store: &Store, states: Vec<(String, TaskState)>) -> Result<Vec<TaskOutcome>> {
+pub(crate) async fn read_outcomes(store: &Store, states: Vec<(String, TaskState)>) -> Result<Vec<TaskOutcome>> {
     let ids_with_results: Vec<_> = states
         .iter()
         .filter_map(|(_, state)| match state {

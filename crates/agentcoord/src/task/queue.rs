@@ -14,8 +14,8 @@ use agentcoord_core::workflow::RestartTask;
 use agentcoord_core::{Error, Result, boxed};
 
 use super::{Tags, Task};
-use crate::connection::UnreadClaim;
-use crate::lock_paths::lock_paths;
+use crate::backend::connection::UnreadClaim;
+use crate::paths::lock_paths::lock_paths;
 use crate::session::{BuilderFuture, CoordinationClient, timeout_millis};
 
 impl CoordinationClient {

@@ -12,9 +12,9 @@ use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 
 use super::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
-use crate::connection::{Blockers, Change, Connection, OpenLog, TaskState, ended_tasks};
-use crate::events::StreamItem;
-use crate::leader;
+use crate::backend::connection::{Blockers, Change, Connection, OpenLog, TaskState, ended_tasks};
+use crate::messaging::events::StreamItem;
+use crate::session::leader;
 use crate::session::{BuilderFuture, CloseSignal, CoordinationClient, Handler};
 
 impl CoordinationClient {

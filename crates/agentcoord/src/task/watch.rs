@@ -12,10 +12,10 @@ use agentcoord_core::time::LeaseClock;
 use agentcoord_core::{Result, boxed};
 use futures_util::{Stream, StreamExt};
 
-use crate::connection::Connection;
-use crate::events::{EventStream, StreamItem};
+use crate::backend::connection::Connection;
+use crate::messaging::events::{EventStream, StreamItem};
+use crate::messaging::updates::Updates;
 use crate::session::{CloseSignal, CoordinationClient};
-use crate::updates::Updates;
 
 impl CoordinationClient {
     /// Returns a stream of a task's current state, followed by each progress note and change until it finishes.

@@ -10,7 +10,7 @@ use agentcoord_core::time::millis;
 use agentcoord_util::duration::format_short;
 use tokio::time::Instant;
 
-use crate::task::Headway;
+use crate::workflow::replay::Headway;
 
 /// How many different tasks have to fail in a row before the worker backs off.
 const MIN_FAILED_TASKS: usize = 5;

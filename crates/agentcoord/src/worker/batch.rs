@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::claim_guard::ClaimGuard;
-use crate::connection::{FinishResult, UnreadClaim};
+use crate::backend::connection::{FinishResult, UnreadClaim};
 use crate::session::CoordinationClient;
 
 /// The maximum number of batches in flight per worker. More would mean smaller batches, and a higher cost per task.

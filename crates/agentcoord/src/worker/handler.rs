@@ -11,7 +11,8 @@ use tokio::task::JoinSet;
 use tracing::Instrument;
 
 use super::phase::{Phase, Phases};
-use crate::task::{Failure, Fate, Task, WorkerMode};
+use crate::task::{Failure, Fate, Task};
+use crate::workflow::replay::WorkerMode;
 
 /// How long a slot waits for its handler to be dropped, which can't happen while the handler blocks its thread.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(1);

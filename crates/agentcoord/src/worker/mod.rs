@@ -23,6 +23,7 @@ use agentcoord_core::task::ClaimTask;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
 use futures_util::FutureExt;
+#[doc(hidden)]
 pub use handler::{ClaimLost, HandlerResult};
 use handler::{Handler, RawHandler};
 use phase::{Phase, Phases};
@@ -37,7 +38,8 @@ use tokio::task::JoinSet;
 use tracing::Instrument;
 
 use crate::session::{CoordinationClient, ReopeningClient};
-use crate::task::{Failure, Fate, IntoFailure, Tags, Task, WorkerMode, encode_result};
+use crate::task::{Failure, Fate, IntoFailure, Tags, Task, encode_result};
+use crate::workflow::replay::WorkerMode;
 
 type Signal = Pin<Box<dyn Future<Output = ()> + Send>>;
 

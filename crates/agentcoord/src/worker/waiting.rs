@@ -6,7 +6,7 @@ use std::time::Duration;
 use agentcoord_core::{Error, Result, boxed};
 use parking_lot::Mutex;
 
-use crate::connection::Connection;
+use crate::backend::connection::Connection;
 use crate::task::Fate;
 
 /// How long the worker is idle before it says why it's still there.

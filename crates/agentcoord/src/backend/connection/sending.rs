@@ -1,0 +1,175 @@
+//! Sends a mutation, and resends it under the same number until its outcome is known.
+
+use std::time::Instant;
+
+use agentcoord_core::ids::{Epoch, RequestNo};
+use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
+use agentcoord_core::{Error, Result, boxed};
+use agentcoord_redis::is_out_of_memory;
+
+use super::Connection;
+use crate::backend::engine::absent::is_tidying;
+use crate::backend::engine::room::Occasion;
+
+/// Decodes and keeps the reply to a call. A trait object, so that the retry loop isn't compiled for every verb.
+type DecodeReply<'a> = &'a mut (dyn FnMut(&[u8]) -> Result<()> + Send);
+
+impl Connection {
+    /// Runs one mutation and returns its outcome. Retries the request with the same number while the outcome is
+    /// unknown, and waits out short backend outages.
+    ///
+    /// # Errors
+    /// Any error that the verb can return. `Unavailable` means that the mutation didn't happen, and `OutcomeUnknown`
+    /// means that the retries got no reply in time.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped before the reply arrives, the mutation may or may not happen.
+    pub async fn run<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
+        let request = self.reserve_request_number().await;
+        self.send(request.number, actor, body).await
+    }
+
+    /// Runs a heartbeat or cancellation like [`Connection::run`], but never waits for other requests.
+    pub(crate) async fn run_upkeep<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
+        let request = self.inner.shared.requests.next_for_upkeep().await;
+        self.unfenced().send(request.number, actor, body).await
+    }
+
+    /// Returns a connection that doesn't wait for a full server to have room.
+    pub(crate) fn failing_when_full(&self) -> Self {
+        Self {
+            waits_for_room: false,
+            ..self.clone()
+        }
+    }
+
+    /// Drops the fence, for requests that must succeed even after the lock is gone.
+    pub(crate) fn unfenced(&self) -> Self {
+        Self {
+            fence: None,
+            ..self.clone()
+        }
+    }
+
+    pub(crate) async fn send<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<V::Reply> {
+        let call = self.encode_call(number, actor, body)?;
+        self.send_call::<V>(call).await
+    }
+
+    /// Resends a request that got no reply, with its original number. If it's refused now, the refusal also applies to
+    /// the first copy.
+    pub(crate) async fn resend<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<V::Reply> {
+        let call = Call {
+            again: true,
+            ..self.encode_call(number, actor, body)?
+        };
+        self.send_call::<V>(call).await
+    }
+
+    pub(super) fn encode_call<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<Call> {
+        let fence = if is_fenced(V::NAME) { self.fence } else { None };
+
+        Call::encode(&Op {
+            // Each attempt fills in the current epoch.
+            epoch: Epoch(0),
+            client: self.client().clone(),
+            request: number,
+            actor: actor.clone(),
+            fence,
+            body,
+        })
+    }
+
+    /// Sends an encoded call and decodes its reply.
+    async fn send_call<V: Verb>(&self, call: Call) -> Result<V::Reply> {
+        let mut reply = None;
+        let mut decode = |bytes: &[u8]| -> Result<()> {
+            reply = Some(answer::<V>(bytes)?);
+            Ok(())
+        };
+
+        self.retry_until_reply(call, &mut decode).await?;
+        Ok(reply.expect("a call only succeeds once its reply has been decoded"))
+    }
+
+    /// Retries a call until the backend replies or the retry limit is reached. Once a copy may have run, any failure
+    /// other than a reply means that the outcome is unknown. `call.again` is set from that point on.
+    #[boxed]
+    async fn retry_until_reply<'a>(&'a self, mut call: Call, decode: DecodeReply<'a>) -> Result<()> {
+        let mut retries = self.retry_limit();
+        let mut has_trimmed = false;
+
+        loop {
+            let error = match self.send_once(&call).await {
+                Ok(bytes) => match decode(&bytes) {
+                    // The backend did reply, so the request may have run.
+                    Err(error @ Error::Corrupt { .. }) => {
+                        call.again = true;
+                        error
+                    }
+                    outcome => return outcome,
+                },
+                Err(error) => error,
+            };
+
+            // A copy may still be in flight. To cover it, the backend stores the reply to a retry, even if it's a
+            // refusal.
+            if matches!(error, Error::OutcomeUnknown { .. }) {
+                call.again = true;
+            }
+
+            // The first refusal trims the event log, which may be enough. A private server fails over instead.
+            if !self.waits_for_room && is_out_of_memory(&error) {
+                if has_trimmed && self.opened().await.is_ok_and(|opened| opened.serving.is_redis_only()) {
+                    retries.give_up();
+                }
+                has_trimmed = true;
+            }
+
+            if let Err(error) = retries.wait_or_fail(error).await {
+                if !call.again {
+                    return Err(error);
+                }
+                return Err(Error::OutcomeUnknown {
+                    request: call.request,
+                    source: Some(error.into()),
+                });
+            }
+        }
+    }
+
+    pub(super) async fn send_once(&self, call: &Call) -> Result<Vec<u8>> {
+        if !is_tidying(call.verb) {
+            self.begin_writing().await?;
+        }
+
+        let started = Instant::now();
+        let opened = self.opened().await?;
+        let call = Call {
+            epoch: opened.epoch,
+            ..call.clone()
+        };
+        let verb = call.verb;
+
+        let _in_flight = self.inner.link.progress.begin_call(&opened);
+        let outcome = opened.store.engine().step(call).await;
+        match &outcome {
+            Ok(_) => self.inner.link.report_reply(&opened, verb),
+            Err(error) => {
+                if is_out_of_memory(error) {
+                    opened.make_room(self.host(), Occasion::Refusal).await;
+                }
+                self.report_failure(&opened, error, started).await;
+            }
+        }
+        outcome
+    }
+}
+
+/// Returns whether a verb is refused once its connection's lock is gone.
+fn is_fenced(verb: &str) -> bool {
+    // Even after a lock is gone, releasing it must work and its session must be able to continue.
+    let is_lease_verb = verb.starts_with("lock/") || verb.starts_with("agent/");
+    let is_upkeep = verb.ends_with("/withdraw") || verb == "audit/seal";
+    !is_lease_verb && !is_upkeep
+}

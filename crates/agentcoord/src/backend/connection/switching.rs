@@ -1,0 +1,188 @@
+//! Switches backends, at a person's request or when Redis is healthy again, and records that in the audit log.
+
+use std::time::Duration;
+
+use agentcoord_core::audit::AppendAudit;
+use agentcoord_core::engine::EngineKind;
+use agentcoord_core::op::Actor;
+use agentcoord_core::{Result, boxed};
+use agentcoord_redis::{ProbeResult, is_out_of_memory};
+
+use super::Connection;
+use crate::audit::entry::Entry;
+use crate::backend::engine::{self, Condition, Switched};
+use crate::backend::failover::{condition, failback};
+use crate::backend::host::{clones, run_on_own_thread};
+
+const FULL_PROBE_TIMEOUT: Duration = Duration::from_millis(250);
+
+impl Connection {
+    /// Returns the workspace's status, even while neither backend is active. Returns `None` if no backend has been
+    /// chosen yet.
+    ///
+    /// # Errors
+    /// `Unavailable` if the state directory can't be read.
+    #[cfg_attr(not(document_internals), doc(hidden))]
+    pub async fn condition(&self) -> Result<Option<Condition>> {
+        if let Some(condition) = condition::read_condition(self.host()).await? {
+            return Ok(Some(condition));
+        }
+
+        let opened = self.inner.link.opened.lock().await;
+        let absent = opened.as_ref().filter(|opened| opened.is_absent());
+        Ok(absent.map(|opened| Condition::before_creation(opened.epoch, opened.serving.protected, opened.risks())))
+    }
+
+    /// Returns whether the configured Redis server is out of memory.
+    #[doc(hidden)]
+    pub async fn is_redis_full(&self) -> bool {
+        matches!(self.host().probe().await, Ok(ProbeResult::Unresponsive(error)) if is_out_of_memory(&error))
+    }
+
+    /// Like [`Connection::is_redis_full`], but cheap enough for every refresh of a view. It doesn't wait for a server
+    /// that's down, or ask one that a person has moved the workspace away from.
+    pub(crate) async fn is_held_up_by_full_redis(&self) -> Result<bool> {
+        let opened = self.opened().await?;
+        if opened.serving.degraded && opened.serving.by_hand.is_none() {
+            return Ok(tokio::time::timeout(FULL_PROBE_TIMEOUT, self.is_redis_full()).await == Ok(true));
+        }
+        Ok(opened.is_full().await)
+    }
+
+    /// Moves the workspace and all its data to another backend while agents keep working, and records that in the audit
+    /// log. `by` is the person requesting it, as `human:<name>`. A workspace that's manually moved to SQLite stays
+    /// there until it's moved back.
+    ///
+    /// # Errors
+    /// `Unavailable` if a backend is unreachable, in which case nothing has moved. `Refused` if Redis holds another
+    /// workspace's state, or if the workspace is Redis-only and has a live session.
+    #[cfg_attr(not(document_internals), doc(hidden))]
+    pub async fn switch(&self, to: EngineKind, by: &str) -> Result<Switched> {
+        // A workspace that has never been used gets its first backend as usual, which may be the one that's wanted.
+        if self.host().namespace().mode_row()?.is_none() {
+            self.store().await?;
+            self.begin_writing().await?;
+        }
+        *self.inner.link.opened.lock().await = None;
+
+        let active = self.engine().clone();
+        let person = by.to_owned();
+        let switched =
+            run_on_own_thread(move || async move { engine::switch_backend(&active, to, &person).await }).await?;
+
+        self.host().namespace().make_current()?;
+        self.log_failback(&switched, by, "moved manually").await;
+        Ok(switched)
+    }
+
+    /// Recreates a workspace whose database was lost, with tokens higher than any earlier ones, and records that in the
+    /// audit log. Any data in Redis is reused. `by` is the person requesting it, as `human:<name>`.
+    ///
+    /// # Errors
+    /// `Refused` if nothing was lost. `Unavailable` if Redis was last active and is unreachable.
+    #[cfg_attr(not(document_internals), doc(hidden))]
+    pub async fn recover(&self, by: &str) -> Result<()> {
+        let active = self.engine().clone();
+        let by = by.to_owned();
+        run_on_own_thread(move || async move { engine::recover(&active, &by).await }).await
+    }
+
+    /// Deletes the copies left behind by an upgrade or by data loss in Redis. Returns whether there were any.
+    ///
+    /// # Errors
+    /// `Unavailable` on failure, in which case some of the data may remain.
+    #[cfg_attr(not(document_internals), doc(hidden))]
+    pub async fn forget_earlier(&self) -> Result<bool> {
+        let host = self.host().clone();
+        run_on_own_thread(move || async move { engine::delete_old_copies(&host).await }).await
+    }
+
+    /// Returns the namespace that this repository's clones share in Redis and the host that created it, or `None` if
+    /// there isn't one yet.
+    ///
+    /// # Errors
+    /// `Unavailable` if Redis doesn't respond. `Invalid` if no Redis URL is set.
+    #[cfg_attr(not(document_internals), doc(hidden))]
+    pub async fn of_clones(&self) -> Result<Option<(String, String)>> {
+        let founder = clones::find_founder(self.host()).await?;
+        Ok(founder.map(|founder| (founder.namespace, founder.host)))
+    }
+
+    /// If a different repository created this namespace in Redis, returns that repository's first commit. The two then
+    /// share a name by mistake, for example because of a variable set in a shell profile.
+    ///
+    /// # Errors
+    /// `Unavailable` if Redis doesn't respond.
+    #[cfg_attr(not(document_internals), doc(hidden))]
+    pub async fn other_repository(&self) -> Result<Option<String>> {
+        clones::find_other_repository(self.host()).await
+    }
+
+    /// Makes `namespace` the default for every process that uses this state directory.
+    ///
+    /// # Errors
+    /// `Refused` if the current namespace has a live session.
+    #[cfg_attr(not(document_internals), doc(hidden))]
+    pub async fn join(&self, namespace: &str) -> Result<()> {
+        if let Some(row) = self.host().namespace().mode_row()? {
+            engine::ensure_no_live_sessions(self.engine(), &row).await?;
+        }
+        self.host().state_dir().set_default_namespace(namespace)
+    }
+
+    /// Opens the Redis workspace to other hosts, and records that in the audit log. A shared workspace never fails over
+    /// to SQLite. `by` is the person requesting it, as `human:<name>`.
+    ///
+    /// # Errors
+    /// `Refused` if SQLite is active. `Unavailable` if Redis doesn't respond.
+    #[cfg_attr(not(document_internals), doc(hidden))]
+    pub async fn share(&self, by: &str) -> Result<()> {
+        // A workspace that belongs to another host can't be opened, but it can be shared.
+        if self.host().is_new() && self.opened().await.is_ok_and(|opened| opened.is_absent()) {
+            self.begin_writing().await?;
+        }
+
+        let active = self.engine().clone();
+        let by = by.to_owned();
+        run_on_own_thread(move || async move { engine::share(&active, &by).await }).await
+    }
+
+    /// Moves the workspace and all its data back to Redis, once Redis has been healthy for long enough.
+    ///
+    /// # Errors
+    /// `Unavailable` if the failback fails, in which case SQLite stays active.
+    #[boxed]
+    pub(crate) async fn fail_back(&self) -> Result<Switched> {
+        let host = self.host().clone();
+        let switched = run_on_own_thread(move || async move { failback::fail_back(&host).await }).await?;
+
+        self.log_failback(&switched, "system", "Redis was healthy again").await;
+        Ok(switched)
+    }
+
+    /// Writes a failback to the audit log. A failover writes its own entry, in the SQLite transaction that completes
+    /// it.
+    #[boxed]
+    async fn log_failback(&self, switched: &Switched, by: &str, reason: &str) {
+        let Switched {
+            from,
+            to,
+            epoch,
+            records,
+        } = switched;
+        if from == to || *to != EngineKind::Redis {
+            return;
+        }
+
+        let reason = format!("{reason}, with {records} records");
+        let outcome = match Entry::switch(by, [*from, *to], *epoch, reason).encode() {
+            Ok(entry) => self.run(&Actor::System, AppendAudit { entry }).await.map(drop),
+            Err(error) => Err(error),
+        };
+
+        if let Err(error) = outcome {
+            // The switch itself succeeded, so only warn.
+            tracing::warn!(%error, "could not record the backend switch in the audit log");
+        }
+    }
+}

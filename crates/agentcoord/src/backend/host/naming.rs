@@ -1,0 +1,127 @@
+//! Chooses the namespace when the settings don't name one.
+//!
+//! A state directory normally has a namespace of its own, with a random name. That would keep containers apart, since
+//! they have nothing in common but a URL. So outside git, a shared server's URL means the namespace `default`.
+
+use agentcoord_core::ids::Csn;
+use agentcoord_core::{Error, Result};
+use agentcoord_fs::{ModeEngine, Namespace, StateDir, upgrade};
+use agentcoord_redis::RedisUrl;
+
+use super::servers::remembers;
+use crate::backend::config::{BackendChoice, Config};
+use crate::paths::workspace::is_in_repository;
+
+/// The namespace that programs outside git share.
+pub(crate) const DEFAULT_NAMESPACE: &str = "default";
+
+/// Returns the name of the namespace that `config` selects. `url` is its parsed URL.
+pub(super) fn choose_name(config: &Config, url: Option<&RedisUrl>, state_dir: &StateDir) -> Result<String> {
+    match &config.namespace {
+        Some(name) => Ok(name.clone()),
+        None if uses_default(config, url, state_dir)? => Ok(DEFAULT_NAMESPACE.to_owned()),
+        None => state_dir.default_namespace(None),
+    }
+}
+
+/// Returns whether these settings would mean [`DEFAULT_NAMESPACE`] in a directory that has no workspace yet.
+pub(crate) fn implies_default(config: &Config, url: &RedisUrl) -> bool {
+    let is_shared = match config.backend {
+        BackendChoice::Redis => true,
+        BackendChoice::Auto => !url.is_local(),
+        BackendChoice::Fallback | BackendChoice::Files => false,
+    };
+    let is_named = config.namespace.is_some() || url.namespace().is_some();
+
+    is_shared && !is_named && !is_in_repository(&config.root)
+}
+
+/// Fails if `config` would select [`DEFAULT_NAMESPACE`]. Call this if its URL comes from `REDIS_URL`, which unrelated
+/// programs may inherit without anybody meaning them to share a workspace.
+pub(crate) fn refuse_inherited_default(config: &Config) -> Result<()> {
+    // An invalid URL is reported when connecting.
+    let Some(Ok(url)) = config.redis_url.as_deref().map(RedisUrl::parse) else {
+        return Ok(());
+    };
+    if !implies_default(config, &url) {
+        return Ok(());
+    }
+    if config.state_dir.exists() && !uses_default(config, Some(&url), &StateDir::open(&config.state_dir)?)? {
+        return Ok(());
+    }
+
+    let reason = format!(
+        "REDIS_URL points to {url}, but may be meant for another program; to share a workspace on that server, set \
+         AGENTCOORD_REDIS_URL to the same URL, or set AGENTCOORD_NAMESPACE={DEFAULT_NAMESPACE}; to stay on this \
+         machine, set AGENTCOORD_BACKEND=sqlite"
+    );
+    Err(Error::Refused {
+        policy: "no_namespace",
+        reason,
+    })
+}
+
+/// Returns whether settings that don't name a namespace select [`DEFAULT_NAMESPACE`] in this state directory.
+fn uses_default(config: &Config, url: Option<&RedisUrl>, state_dir: &StateDir) -> Result<bool> {
+    match url {
+        Some(url) if config.backend != BackendChoice::Files => uses_default_on(url, config, state_dir),
+        _ => remembers_default(config, state_dir),
+    }
+}
+
+/// Decides for a process that has been given a Redis URL and may use it.
+fn uses_default_on(url: &RedisUrl, config: &Config, state_dir: &StateDir) -> Result<bool> {
+    if !implies_default(config, url) {
+        return Ok(false);
+    }
+
+    match open_own_if_used(state_dir)? {
+        // The directory has no workspace of its own to keep.
+        None => Ok(true),
+        // The directory's own workspace already uses this server.
+        Some(own) if remembers(&own, url)? => Ok(false),
+        // The directory keeps its own workspace, unless it has also written to `default`. In that case, trying
+        // something out locally mustn't move a service that runs here to a different workspace.
+        Some(_) => Ok(open_default_if_written(state_dir)?.is_some()),
+    }
+}
+
+/// Decides for a process that has no Redis URL to go by. It gets `default` if this directory has written to that
+/// namespace and has no workspace of its own.
+fn remembers_default(config: &Config, state_dir: &StateDir) -> Result<bool> {
+    if is_in_repository(&config.root) {
+        return Ok(false);
+    }
+    let Some(default) = open_default_if_written(state_dir)? else {
+        return Ok(false);
+    };
+
+    let is_in_sqlite = default.mode_row()?.is_some_and(|row| row.engine == ModeEngine::Files);
+    if config.backend == BackendChoice::Files && !is_in_sqlite {
+        return Ok(false);
+    }
+    Ok(open_own_if_used(state_dir)?.is_none())
+}
+
+/// Opens the state directory's own namespace, unless it has only been looked at.
+fn open_own_if_used(state_dir: &StateDir) -> Result<Option<Namespace>> {
+    let Some(name) = state_dir.stored_default_namespace()? else {
+        return Ok(None);
+    };
+    let own = Namespace::open(state_dir, &name)?;
+    upgrade::upgrade(&own)?;
+
+    let is_used = match own.mode_row()? {
+        Some(row) => row.instance.is_some() || own.csn()? > Csn(0),
+        // The database has been lost, which must be reported.
+        None => own.mode_word().is_some(),
+    };
+    Ok(is_used.then_some(own))
+}
+
+fn open_default_if_written(state_dir: &StateDir) -> Result<Option<Namespace>> {
+    if !state_dir.namespaces()?.iter().any(|name| name == DEFAULT_NAMESPACE) {
+        return Ok(None);
+    }
+    Namespace::open(state_dir, DEFAULT_NAMESPACE)?.open_current()
+}

@@ -1,0 +1,333 @@
+//! Answers the questions that a decision asks, by querying Redis or moving data from one backend to the other.
+
+use agentcoord_core::engine::{Engine, EngineKind};
+use agentcoord_core::ids::{Csn, Epoch, Id};
+use agentcoord_core::mode::{Engines, Found, Goal, ModeRow, Probed, Question};
+use agentcoord_core::record::SCHEMA_AFTER_FIRST;
+use agentcoord_core::replica::Gap;
+use agentcoord_core::snapshot::Snapshot;
+use agentcoord_core::{Error, Result, failpoint};
+use agentcoord_fs::journal;
+use agentcoord_redis::{Deadlines, Meta, RedisUrl, ServerInfo, upgrade};
+
+use super::{Decision, errors, probe_until_certain};
+use crate::audit::entry::Entry;
+use crate::backend::host::outage_report::reporting_process;
+use crate::backend::host::{SHARED_OWNER, clones, missing_mode_error, owner_name};
+use crate::backend::outage::describe_outage;
+
+const FAILOVER: [EngineKind; 2] = [EngineKind::Redis, EngineKind::Files];
+
+impl Decision<'_> {
+    /// Does what a question asks for, and records anything that it finds out in `self.known`.
+    pub(super) async fn answer(&mut self, question: &Question) -> Result<()> {
+        match question {
+            Question::Probe => {
+                let (probed, server) = probe_until_certain(self.host, &self.goal, &self.known).await?;
+                self.known.redis = Some(probed);
+                self.record_server(server);
+                Ok(())
+            }
+            Question::Join if self.may_create => clones::register(self.host).await,
+            Question::Join => clones::check(self.host).await,
+            Question::Found(epoch) => self.create_namespace(*epoch).await,
+            Question::Convert => self.upgrade_format().await,
+            Question::Raise(epoch, owner) => self.raise_epoch(*epoch, owner.as_ref()).await,
+            Question::Clear => self.clear_sqlite_if_unused().await,
+            Question::Install => self.activate_sqlite(),
+            Question::Fetch => self.fetch_snapshot().await,
+            Question::InstallPart => self.activate_sqlite_with_loss(),
+            Question::Close => self.close_redis().await,
+            Question::CopyRest => match self.copy_rest.take() {
+                Some(copy_rest) => copy_rest.await,
+                None => Err(Error::unavailable(
+                    "this backend switch has no copy of the state to complete",
+                )),
+            },
+            Question::Open => self.reopen_redis().await,
+        }
+    }
+
+    fn row(&self) -> Result<&ModeRow> {
+        self.known.row.as_ref().ok_or_else(missing_mode_error)
+    }
+
+    /// Returns the namespace's URL and name, and the server info and meta record from the latest reply.
+    fn latest_meta(&self) -> Result<(RedisUrl, &str, &ServerInfo, &Meta)> {
+        let server = self.server.as_ref().ok_or_else(|| errors::changed_error("Redis"))?;
+        let meta = server.meta.as_ref().ok_or_else(|| errors::changed_error("Redis"))?;
+        Ok((self.host.url()?, self.host.namespace().name(), server, meta))
+    }
+
+    fn record_meta(&mut self, meta: Meta) {
+        if let Some(server) = &mut self.server {
+            server.meta = Some(meta);
+            self.known.redis = Some(Probed::There(server.to_found()));
+        }
+    }
+
+    /// Returns the run ID of the server that responded most recently, or an empty one if none has.
+    fn run_id(&self) -> String {
+        self.server
+            .as_ref()
+            .map(|server| server.run_id.clone())
+            .unwrap_or_default()
+    }
+
+    async fn create_namespace(&mut self, epoch: Epoch) -> Result<()> {
+        let host_id = self.known.host.to_string();
+        let owner = if self.known.engines == Engines::Redis {
+            SHARED_OWNER
+        } else {
+            &host_id
+        };
+        let wanted = Meta {
+            run: self.run_id(),
+            ..Meta::new(epoch, &self.known.new_instance, "1", owner)
+        };
+
+        let name = self.host.namespace().name();
+        let meta = agentcoord_redis::create_namespace(&self.host.url()?, name, &wanted, Deadlines::default()).await?;
+        failpoint::reached("mode/founded");
+
+        if meta.instance == wanted.instance {
+            // What's in SQLite belongs to a namespace that no longer exists.
+            self.host.namespace().reset()?;
+            self.host.record_absence();
+            self.known.has_founded = true;
+        }
+        self.record_meta(meta);
+        Ok(())
+    }
+
+    async fn upgrade_format(&mut self) -> Result<()> {
+        let (url, name, server, meta) = self.latest_meta()?;
+        if upgrade::needs_upgrade(&url, name, meta, self.host.deadlines()).await? {
+            let meta = upgrade::upgrade(&url, name, server, self.host.copy_deadlines()).await?;
+            self.record_meta(meta);
+        }
+        Ok(())
+    }
+
+    async fn raise_epoch(&mut self, epoch: Epoch, owner: Option<&Id>) -> Result<()> {
+        let (url, name, server, meta) = self.latest_meta()?;
+        let owner = owner.map_or_else(|| SHARED_OWNER.to_owned(), Id::to_string);
+        let wanted = Meta {
+            epoch,
+            owner,
+            run: server.run_id.clone(),
+            ..meta.clone()
+        };
+
+        // Other processes are waiting while the replica is completed.
+        let is_urgent = matches!(self.goal, Goal::Protect(_));
+        let deadlines = if is_urgent {
+            self.host.deadlines()
+        } else {
+            Deadlines::default()
+        };
+
+        let meta = agentcoord_redis::raise_epoch(&url, name, meta, &wanted, deadlines).await?;
+        self.record_meta(meta);
+        Ok(())
+    }
+
+    /// Empties SQLite if the namespace in Redis has never been written to.
+    async fn clear_sqlite_if_unused(&mut self) -> Result<()> {
+        let Some(Probed::There(Found { meta: Some(meta), .. })) = &self.known.redis else {
+            return Err(errors::changed_error("Redis"));
+        };
+
+        let (state, _) = self.host.redis_engine(&meta.served())?.state().await?;
+        self.known.is_unused = state.csn == Csn(0);
+        if self.known.is_unused {
+            self.host.namespace().reset()?;
+        }
+        Ok(())
+    }
+
+    /// Activates SQLite after applying every journaled change that it lacks. If the journals have a gap, this only
+    /// records the gap, because taking over would lose an acknowledged change.
+    fn activate_sqlite(&mut self) -> Result<()> {
+        let row = self.row()?;
+        let old_epoch = row.epoch_taken_over().ok_or_else(missing_mode_error)?;
+        let journals = journal::read_all(self.host.namespace(), old_epoch)?;
+        failpoint::reached("failover/read");
+
+        let now = self.host.clock().read();
+        let installed = match self.lock.complete_failover(journals, &now, &failover_entry(row)?) {
+            Ok(installed) => installed,
+            Err(error) => {
+                let Some(gap) = Gap::from_error(&error) else {
+                    return Err(error);
+                };
+                self.known.has_gap = true;
+                self.gap = Some(gap);
+                self.failure = Some(error);
+                return Ok(());
+            }
+        };
+
+        tracing::info!(epoch = %installed.row.epoch, carried = installed.replayed_events, "SQLite has taken over");
+        if let Goal::CheckRedis(_) | Goal::Serve = self.goal {
+            let reason = installed.row.reason.as_deref().unwrap_or("not reachable");
+            tracing::warn!("{}", describe_outage(&self.host.redacted_url(), reason));
+        }
+
+        self.known.row = Some(installed.row);
+        Ok(())
+    }
+
+    /// Activates SQLite with only the changes before a gap, and loses the rest. A gap can be left by a power cut, when
+    /// the latest changes hadn't reached the disk.
+    fn activate_sqlite_with_loss(&mut self) -> Result<()> {
+        let row = self.row()?;
+        let (Some(gap), Goal::UseFiles(by)) = (self.gap, &self.goal) else {
+            return Err(missing_mode_error());
+        };
+
+        let old_epoch = row.epoch_taken_over().ok_or_else(missing_mode_error)?;
+        let mut journals = journal::read_all(self.host.namespace(), old_epoch)?;
+        let first = gap.from;
+        let last = journals.last();
+        journals.events.retain(|csn, _| *csn < first);
+
+        let reason =
+            format!("changes {first} to {last} are lost, because neither the journals nor Redis have all of them");
+        tracing::warn!(epoch = %row.epoch, reason, "switching to SQLite, although some changes are lost");
+
+        let entry = Entry::switch(by, FAILOVER, row.epoch, reason).encode()?;
+        let now = self.host.clock().read();
+        let installed = self.lock.complete_failover(journals, &now, &entry)?;
+        self.known.row = Some(installed.row);
+        Ok(())
+    }
+
+    /// Copies the state from Redis into SQLite, provided that Redis has every change this host knows about.
+    async fn fetch_snapshot(&mut self) -> Result<()> {
+        let snapshot = self.fence_and_read_snapshot().await?;
+        self.known.was_fetched = snapshot.is_some();
+
+        if let Some(snapshot) = snapshot {
+            self.host.namespace().write_snapshot(snapshot)?;
+        }
+        Ok(())
+    }
+
+    /// Fences Redis against late writers and returns a snapshot of this workspace. Returns `None` if Redis doesn't have
+    /// the workspace, or lacks changes that this host knows about.
+    async fn fence_and_read_snapshot(&mut self) -> Result<Option<Snapshot>> {
+        let host = self.host;
+        let row = self.row()?;
+        let server = host.probe_primary().await?;
+        let is_ours = |meta: &&Meta| Some(&meta.instance) == row.instance.as_ref();
+        let Some(meta) = server.meta.as_ref().filter(is_ours) else {
+            return Ok(None);
+        };
+
+        let url = host.url()?;
+        let name = host.namespace().name();
+        let deadlines = host.copy_deadlines();
+        let fenced = if meta.epoch >= row.epoch {
+            // An interrupted attempt has already raised the epoch.
+            meta.clone()
+        } else if row.owner.is_some() {
+            let wanted = Meta {
+                epoch: row.epoch,
+                run: server.run_id.clone(),
+                ..meta.clone()
+            };
+            agentcoord_redis::raise_epoch(&url, name, meta, &wanted, deadlines).await?
+        } else {
+            // Other state directories would just carry on in the new epoch, so close the namespace instead.
+            let closing = Meta {
+                epoch: row.epoch,
+                ..meta.clone()
+            };
+            agentcoord_redis::close_namespace(&url, name, &closing, row.attempt, deadlines).await?
+        };
+
+        let snapshot = agentcoord_redis::read_snapshot(&url, name, &fenced.generation, deadlines).await?;
+
+        // If another process has raised the epoch further, or has flushed the data, the snapshot can't be trusted.
+        let is_our_epoch = fenced.epoch == row.epoch;
+        let expected = ServerInfo {
+            meta: Some(fenced),
+            ..server
+        };
+        if !is_our_epoch || host.probe_primary().await? != expected {
+            return Err(errors::changed_error("Redis"));
+        }
+
+        Ok((snapshot.state.csn >= self.last_known_change()?).then_some(snapshot))
+    }
+
+    /// Returns the last change that this host knows about, or 0 if it isn't taking over from Redis.
+    fn last_known_change(&self) -> Result<Csn> {
+        let Some(epoch) = self.row()?.epoch_taken_over() else {
+            return Ok(Csn(0));
+        };
+        let journals = journal::read_all(self.host.namespace(), epoch)?;
+        Ok(journals.last().max(self.host.namespace().csn()?))
+    }
+
+    /// Returns the meta record that Redis must have after a failback.
+    fn failback_meta(&self) -> Result<Meta> {
+        let row = self.row()?;
+        let Goal::UseRedis(_, generation) = &self.goal else {
+            return Err(missing_mode_error());
+        };
+        let instance = row.instance.as_ref().ok_or_else(missing_mode_error)?;
+
+        Ok(Meta {
+            run: self.run_id(),
+            ..Meta::new(row.epoch, instance, generation.to_string(), owner_name(row))
+        })
+    }
+
+    async fn close_redis(&mut self) -> Result<()> {
+        let url = self.host.url()?;
+        let name = self.host.namespace().name();
+        let wanted = self.failback_meta()?;
+
+        let closed =
+            agentcoord_redis::close_namespace(&url, name, &wanted, self.row()?.attempt, self.host.deadlines()).await?;
+        let is_ours = closed.closed && closed.epoch == wanted.epoch && closed.instance == wanted.instance;
+        if !is_ours || closed.schema > SCHEMA_AFTER_FIRST {
+            return Err(errors::foreign_namespace_error(self.host));
+        }
+
+        failpoint::reached("failback/closed");
+        Ok(())
+    }
+
+    async fn reopen_redis(&mut self) -> Result<()> {
+        let url = self.host.url()?;
+        let name = self.host.namespace().name();
+        let wanted = self.failback_meta()?;
+
+        let opened =
+            agentcoord_redis::reopen_namespace(&url, name, &wanted, self.row()?.attempt, self.host.deadlines()).await?;
+        if opened != wanted {
+            return Err(Error::unavailable(
+                "the Redis namespace was changed or flushed during the switch",
+            ));
+        }
+
+        failpoint::reached("failback/opened");
+        Ok(())
+    }
+}
+
+/// Builds the audit entry for a failover, which is written in the SQLite transaction that completes it.
+fn failover_entry(row: &ModeRow) -> Result<String> {
+    let person = row
+        .reported_by
+        .as_deref()
+        .filter(|name| reporting_process(name).is_none());
+    let cause = row.reason.as_deref().unwrap_or("Redis was not reachable");
+    // `{carried}` is a placeholder. The transaction that applies the journals replaces it with the number of changes.
+    let reason = format!("{cause}; {{carried}} changes came from journals");
+
+    Entry::switch(person.unwrap_or("system"), FAILOVER, row.epoch, reason).encode()
+}

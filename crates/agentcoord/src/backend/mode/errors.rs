@@ -1,0 +1,40 @@
+//! Errors from probing Redis and carrying out a decision.
+
+use agentcoord_core::Error;
+use agentcoord_core::mode::ModeRow;
+
+use crate::backend::host::{Host, error_reason};
+
+pub(super) fn changed_error(what: &str) -> Error {
+    Error::unavailable(format!("{what} changed while this operation was in progress"))
+}
+
+pub(crate) fn foreign_namespace_error(host: &Host) -> Error {
+    let reason = format!(
+        "{} holds a different or newer copy of namespace {}, so it will not be overwritten; if another clone has \
+         shared it, run `agentcoord store join` to use that copy; if you've restored a backup, delete that copy \
+         first, as docs/guides/backup.md describes",
+        host.redacted_url(),
+        host.namespace().name()
+    );
+    Error::Refused {
+        policy: "foreign_namespace",
+        reason,
+    }
+}
+
+/// Builds the error for a failure that may still turn out to be a brief interruption.
+pub(super) fn unconfirmed_outage_error(row: &Option<ModeRow>, error: Error) -> Error {
+    let cause = error_reason(&error);
+    let reason = match row {
+        None => format!("{cause}; it is too early to tell whether this is a lasting outage"),
+        Some(_) => format!(
+            "this workspace uses Redis, which is unreachable ({cause}); it is too early to tell whether this is a \
+             lasting outage"
+        ),
+    };
+    Error::Unavailable {
+        reason,
+        source: Some(error.into()),
+    }
+}

@@ -1,0 +1,298 @@
+//! Finds a workspace's worktree root and state directory.
+
+use std::path::{Path, PathBuf};
+
+use agentcoord_core::{Error, Result};
+use agentcoord_fs::file_owner::{foreign_owner, is_safe_directory};
+use agentcoord_fs::{StateDir, relocation};
+use agentcoord_system::files::real;
+
+use crate::paths::checkout::{follow_gitfile, read_small_file};
+use crate::paths::real_path::resolve_parents;
+
+/// The name of the state directory, inside git's common directory or the user's state home.
+const STATE_DIR_NAME: &str = "agentcoord";
+
+/// The name of the metadata directory in every jj workspace.
+const JJ_DIR_NAME: &str = ".jj";
+
+/// A directory in which agents work together.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Workspace {
+    /// The canonical path of the worktree root.
+    pub root: PathBuf,
+    /// The git directory that all of the repository's worktrees share, or `None` outside git.
+    pub git_dir: Option<PathBuf>,
+    /// The state directory, which all of the repository's worktrees share.
+    pub state_dir: PathBuf,
+}
+
+impl Workspace {
+    /// Finds the workspace that a directory belongs to.
+    ///
+    /// Inside a git worktree, the root is the worktree's root, and state is stored in the repository's common directory
+    /// so that all worktrees share it. Similarly, all jj workspaces share the first one's state. Anywhere else, the
+    /// directory itself is the root.
+    ///
+    /// `state_home` is the user's state directory. Outside git, state is stored there under a hash of the directory's
+    /// path. It's also used for repositories that aren't on a local disk.
+    ///
+    /// # Errors
+    /// - `Invalid` if the directory doesn't exist, or if it isn't in a git worktree and there's no `state_home`.
+    /// - `Refused` if another user owns the worktree or its git directory, unless it's listed in git's
+    ///   `safe.directory`.
+    pub fn discover(dir: &Path, state_home: Option<&Path>) -> Result<Self> {
+        let start = real(dir).map_err(|error| {
+            let allowed = format!("a directory that exists ({error})");
+            Error::invalid("dir", dir.display().to_string(), allowed)
+        })?;
+
+        for dir in start.ancestors() {
+            if let Some(nearest) = Worktree::at(dir) {
+                let Worktree { root, git_dir } = nearest.climb_out_of_submodules()?;
+                return Self::new(root, Some(git_dir), root, state_home);
+            }
+
+            if let Some(first) = first_jj_workspace(dir) {
+                let git_dir = git_common_dir(&first.join(".git"));
+                check_owner(dir, [dir, &dir.join(JJ_DIR_NAME), git_dir.as_deref().unwrap_or(&first)])?;
+                return Self::new(dir, git_dir, &first, state_home);
+            }
+        }
+        Self::new(&start, None, &start, state_home)
+    }
+
+    /// Builds a workspace whose state belongs to the repository if there is one, and to `directory` otherwise.
+    fn new(root: &Path, git_dir: Option<PathBuf>, directory: &Path, state_home: Option<&Path>) -> Result<Self> {
+        let state_dir = match (&git_dir, state_home) {
+            (Some(git), home) => match home.filter(|home| home.is_absolute()) {
+                Some(home) => relocation::locate_state_dir(&git.join(STATE_DIR_NAME), &home.join(STATE_DIR_NAME)),
+                None => git.join(STATE_DIR_NAME),
+            },
+            (None, Some(home)) => {
+                let hash = agentcoord_core::op::sha256(directory.as_os_str().as_encoded_bytes());
+                home.join(STATE_DIR_NAME).join(&hash[..16])
+            }
+            (None, None) => {
+                let allowed = "a directory, because this is not a git worktree";
+                return Err(Error::missing("state-dir", allowed));
+            }
+        };
+
+        Ok(Self {
+            root: root.to_owned(),
+            git_dir,
+            state_dir,
+        })
+    }
+
+    /// Returns whether the state directory is writable, or can be created.
+    #[must_use]
+    pub fn can_keep_state(&self) -> bool {
+        StateDir::is_usable_path(&self.state_dir)
+    }
+
+    /// Resolves all symlinks in a path, which doesn't have to exist yet. Returns `None` if the result is outside both
+    /// the worktree and its git directory.
+    #[must_use]
+    pub fn within(&self, path: &Path) -> Option<PathBuf> {
+        let resolved = real(path).ok().or_else(|| resolve_parents(path))?;
+        let is_in_git_dir = self.git_dir.as_ref().is_some_and(|git| resolved.starts_with(git));
+
+        (resolved.starts_with(&self.root) || is_in_git_dir).then_some(resolved)
+    }
+}
+
+/// A git worktree, and the common directory of its repository.
+struct Worktree<'a> {
+    root: &'a Path,
+    git_dir: PathBuf,
+}
+
+impl<'a> Worktree<'a> {
+    /// Returns the worktree whose root is exactly `root`, if there is one.
+    fn at(root: &'a Path) -> Option<Self> {
+        let git_dir = git_common_dir(&root.join(".git"))?;
+        Some(Self { root, git_dir })
+    }
+
+    /// Returns the outermost superproject, or this worktree if it isn't a submodule. A submodule belongs to the same
+    /// workspace as its superproject. This fails if another user owns any of the worktrees on the way.
+    fn climb_out_of_submodules(self) -> Result<Self> {
+        check_owner(self.root, [self.root, &self.root.join(".git"), &self.git_dir])?;
+
+        match self.find_superproject() {
+            Some(superproject) => superproject.climb_out_of_submodules(),
+            None => Ok(self),
+        }
+    }
+
+    /// Git stores a submodule's repository inside its superproject's, as in `shop/.git/modules/vendor`.
+    fn find_superproject(&self) -> Option<Self> {
+        let may_be_submodule = self.git_dir.components().any(|part| part.as_os_str() == "modules");
+        if !may_be_submodule {
+            return None;
+        }
+
+        let mut enclosing = self.root.ancestors().skip(1).filter_map(Self::at);
+        enclosing.find(|outer| self.git_dir.starts_with(&outer.git_dir))
+    }
+}
+
+/// If `state_dir` is the relocated state directory of a repository that isn't on a local disk, creates it. Returns its
+/// path, along with the path that it would normally have in the git directory.
+pub(crate) fn create_relocated_state_dir(root: &Path, state_dir: &Path) -> Result<Option<(PathBuf, PathBuf)>> {
+    let Some(home) = state_dir.parent().filter(|home| home.ends_with(STATE_DIR_NAME)) else {
+        return Ok(None);
+    };
+    let Some(git_dir) = find_git_dir(root) else {
+        return Ok(None);
+    };
+
+    let default_dir = git_dir.join(STATE_DIR_NAME);
+    if relocation::locate_state_dir(&default_dir, home) != state_dir {
+        return Ok(None);
+    }
+
+    let relocated_dir = relocation::prepare_state_dir(&default_dir, home)?;
+    Ok(Some((relocated_dir, default_dir)))
+}
+
+/// Returns whether a directory is anywhere inside a git worktree or a jj workspace.
+pub(crate) fn is_in_repository(dir: &Path) -> bool {
+    // A directory that doesn't exist can still be inside a repository.
+    let dir = real(dir).unwrap_or_else(|_| dir.to_owned());
+    dir.ancestors()
+        .any(|root| git_common_dir(&root.join(".git")).is_some() || first_jj_workspace(root).is_some())
+}
+
+/// Returns the common git directory of the git worktree or jj workspace at `root`.
+fn find_git_dir(root: &Path) -> Option<PathBuf> {
+    git_common_dir(&root.join(".git")).or_else(|| git_common_dir(&first_jj_workspace(root)?.join(".git")))
+}
+
+/// Given the root of any workspace in a jj repository, returns the root of the first one. The other workspaces have a
+/// file that points to the repository.
+fn first_jj_workspace(root: &Path) -> Option<PathBuf> {
+    let jj_dir = root.join(JJ_DIR_NAME);
+    let link = read_small_file(&jj_dir.join("repo"));
+    let repository = real(&jj_dir.join(link.as_deref().map_or("repo", str::trim))).ok()?;
+
+    let first_jj_dir = repository.parent()?;
+    if !repository.join("store").is_dir() || first_jj_dir.file_name()? != JJ_DIR_NAME {
+        return None;
+    }
+    first_jj_dir.parent().map(Path::to_owned)
+}
+
+/// Returns the common directory of the repository that a `.git` entry belongs to, or `None` if it doesn't lead to one.
+fn git_common_dir(dot_git: &Path) -> Option<PathBuf> {
+    let private = if dot_git.is_dir() {
+        dot_git.to_owned()
+    } else {
+        follow_gitfile(dot_git)?
+    };
+
+    // A linked worktree's private directory points to the common one.
+    let common = match read_small_file(&private.join("commondir")) {
+        Some(link) => private.join(link.trim()),
+        None => private.clone(),
+    };
+
+    // Git checks for the same entries. HEAD can be a symlink to a branch that doesn't exist yet.
+    let is_repository = private.join("HEAD").symlink_metadata().is_ok()
+        && common.join("objects").is_dir()
+        && common.join("refs").is_dir();
+    if is_repository { real(&common).ok() } else { None }
+}
+
+/// Refuses a repository if another user owns any part of it, since that user would control its configuration and state
+/// (CVE-2022-24765).
+fn check_owner(root: &Path, parts: [&Path; 3]) -> Result<()> {
+    for part in parts {
+        let owner = foreign_owner(part).map_err(|error| {
+            let allowed = format!("a readable repository ({error})");
+            Error::invalid("dir", part.display().to_string(), allowed)
+        })?;
+
+        if let Some(uid) = owner
+            && !is_safe_directory(root)
+        {
+            let reason = format!(
+                "{} belongs to another user (uid {uid}); to trust this repository, run: git config --global --add \
+                 safe.directory {}",
+                part.display(),
+                root.display()
+            );
+            return Err(Error::Refused {
+                policy: "foreign_repository",
+                reason,
+            });
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn worktrees_of_one_repository_share_their_state() {
+        let dir = tempfile::tempdir().unwrap();
+        let main = dir.path().join("main");
+        let linked = dir.path().join("linked");
+        std::fs::create_dir_all(main.join(".git/worktrees/linked")).unwrap();
+        std::fs::create_dir_all(linked.join("src")).unwrap();
+        for dir in ["objects", "refs"] {
+            std::fs::create_dir(main.join(".git").join(dir)).unwrap();
+        }
+        for head in [".git/HEAD", ".git/worktrees/linked/HEAD"] {
+            std::fs::write(main.join(head), "ref: refs/heads/main\n").unwrap();
+        }
+        std::fs::write(main.join(".git/worktrees/linked/commondir"), "../..\n").unwrap();
+        let gitdir = format!("gitdir: {}\n", main.join(".git/worktrees/linked").display());
+        std::fs::write(linked.join(".git"), gitdir).unwrap();
+
+        let one = Workspace::discover(&main, None).unwrap();
+        let two = Workspace::discover(&linked.join("src"), None).unwrap();
+
+        assert_eq!(one.state_dir, two.state_dir);
+        assert_eq!(two.root, linked.canonicalize().unwrap());
+    }
+
+    #[test]
+    fn workspaces_of_one_jj_repository_share_their_state() {
+        let dir = tempfile::tempdir().unwrap();
+        let home = Path::new("/home");
+        let [first, second] = ["first", "second"].map(|name| dir.path().canonicalize().unwrap().join(name));
+        std::fs::create_dir_all(first.join(".jj/repo/store")).unwrap();
+        std::fs::create_dir_all(second.join(".jj")).unwrap();
+        std::fs::create_dir_all(second.join("src")).unwrap();
+        std::fs::write(second.join(".jj/repo"), "../../first/.jj/repo").unwrap();
+
+        let find = |dir: &Path| Workspace::discover(dir, Some(home)).unwrap();
+        for is_in_git in [false, true] {
+            if is_in_git {
+                std::fs::create_dir_all(first.join(".git/objects")).unwrap();
+                std::fs::create_dir_all(first.join(".git/refs")).unwrap();
+                std::fs::write(first.join(".git/HEAD"), "ref: refs/heads/main\n").unwrap();
+            }
+
+            let one = find(&first);
+            let two = find(&second.join("src"));
+            assert_eq!((&one.state_dir, &one.git_dir), (&two.state_dir, &two.git_dir));
+            assert_eq!(
+                (one.state_dir.starts_with(&first), one.root, two.root),
+                (is_in_git, first.clone(), second.clone())
+            );
+        }
+
+        let state = first.join(".git/agentcoord");
+        assert_ne!(
+            crate::checkout(&first, &state).unwrap(),
+            crate::checkout(&second, &state).unwrap()
+        );
+    }
+}

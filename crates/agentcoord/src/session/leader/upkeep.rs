@@ -1,0 +1,300 @@
+//! The leader's upkeep: it evicts the sessions of dead processes, processes deadlines that are due, deletes old
+//! records, and seals the audit log.
+//!
+//! Every container of a service is a leader, so a check that finds nothing to do only reads the state.
+
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use agentcoord_core::agent::{ProcessIdentity, Tick};
+use agentcoord_core::engine::{Channel, LEADER, NEW_SESSION};
+use agentcoord_core::ids::{Csn, Id};
+use agentcoord_core::op::Actor;
+use agentcoord_core::record::{SessionRecord, State};
+use agentcoord_core::{Result, boxed, limits};
+use agentcoord_fs::process::{self, Liveness, Sight, own_identity};
+use agentcoord_fs::sessions;
+use agentcoord_system::processes::{self, End};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+use super::CHECK_INTERVAL;
+use super::history::{prune_batch, prune_interval, seal_batch};
+use crate::backend::connection::Connection;
+use crate::backend::engine::Opened;
+use crate::backend::engine::room::Occasion;
+
+/// The delay when there's more work due than one check can handle.
+const BUSY_DELAY: Duration = Duration::from_millis(5);
+/// The delay between the transactions of a prune.
+const PRUNE_BATCH_DELAY: Duration = Duration::from_millis(50);
+/// The maximum number of ticks per check.
+const MAX_TICKS: usize = 16;
+/// How often the sessions on a shared server are read again if there's no sign that they've changed.
+const SHARED_REREAD_INTERVAL: Duration = Duration::from_secs(15 * 60);
+/// Redis's memory is checked after this many events, and before each prune.
+const EVENTS_PER_MEMORY_CHECK: u64 = 256;
+
+/// A process that is being watched, which takes a file descriptor. Dropping this stops the watch.
+struct WatchedProcess {
+    sessions: HashSet<Id>,
+    task: JoinHandle<()>,
+}
+
+impl Drop for WatchedProcess {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+struct Leader<'a> {
+    connection: &'a Connection,
+    watched: HashMap<ProcessIdentity, WatchedProcess>,
+    exits: mpsc::UnboundedSender<ProcessIdentity>,
+    /// The serial number of the opened backend on which wake-ups are subscribed.
+    subscribed: Option<u64>,
+    /// When to next check for outdated records.
+    prune_at: Instant,
+    /// When to next read all the sessions. Every session has deadlines, so reading them all at each deadline would take
+    /// quadratic time.
+    sessions_at: Instant,
+    /// The number of live sessions when they were last read.
+    session_count: i64,
+    /// The processes that can't be watched, by session.
+    polled: HashMap<Id, ProcessIdentity>,
+    /// When to next check on those.
+    poll_at: Instant,
+    /// The newest event when Redis's memory was last checked.
+    memory_checked_at: Csn,
+    has_removed_stale_lock_files: bool,
+}
+
+#[boxed(?Send)]
+pub(super) async fn run(connection: &Connection, mut candidacy_count: watch::Receiver<usize>) {
+    let (exit_sender, mut exits) = mpsc::unbounded_channel();
+    let mut wake_ups = connection.notifications().subscribe(LEADER);
+    let mut new_sessions = connection.notifications().subscribe(NEW_SESSION);
+    let now = Instant::now();
+    let mut leader = Leader {
+        connection,
+        watched: HashMap::new(),
+        exits: exit_sender,
+        subscribed: None,
+        prune_at: now,
+        sessions_at: now,
+        session_count: 0,
+        polled: HashMap::new(),
+        poll_at: now,
+        memory_checked_at: Csn(0),
+        has_removed_stale_lock_files: false,
+    };
+
+    loop {
+        let pause = leader.check().await.unwrap_or_else(|error| {
+            tracing::debug!(%error, "the leader's check failed");
+            CHECK_INTERVAL
+        });
+        let pause = pause.min(leader.prune().await);
+
+        tokio::select! {
+            _ = candidacy_count.wait_for(|n| *n == 0) => return,
+            () = new_sessions.changed() => leader.sessions_at = Instant::now(),
+            // A session of an earlier release only shows in the count.
+            () = wake_ups.changed() => leader.poll_at = Instant::now(),
+            Some(process) = exits.recv() => {
+                leader.evict_sessions(&process).await;
+                while let Ok(process) = exits.try_recv() {
+                    leader.evict_sessions(&process).await;
+                }
+            }
+            () = tokio::time::sleep(pause) => {}
+        }
+    }
+}
+
+impl Leader<'_> {
+    /// Watches new sessions, evicts those whose process has died, and processes deadlines that are due. Returns the
+    /// delay until the next check.
+    async fn check(&mut self) -> Result<Duration> {
+        let opened = self.connection.opened().await?;
+
+        // Subscribe before reading the sessions, so that the backend announces any that start later.
+        if self.subscribed != Some(opened.serial) {
+            opened.wakes.subscribe(&Channel::Leader).await?;
+            self.subscribed = Some(opened.serial);
+            self.sessions_at = Instant::now();
+        }
+
+        let mut state = self.connection.store().await?.state().await?;
+        if self.poll_at <= Instant::now() {
+            self.poll_at = Instant::now() + CHECK_INTERVAL;
+            // Ended sessions aren't announced, and an announcement can be lost.
+            if state.counts.sessions != self.session_count {
+                self.sessions_at = Instant::now();
+            }
+            for (session, process) in std::mem::take(&mut self.polled) {
+                self.watch(&session, &process).await;
+            }
+        }
+        if self.sessions_at <= Instant::now() {
+            self.read_sessions(&opened).await?;
+            self.session_count = state.counts.sessions;
+            // An eviction may have left work to do.
+            state = opened.store.state().await?;
+        }
+
+        let has_log_grown = state.csn.0.abs_diff(self.memory_checked_at.0) >= EVENTS_PER_MEMORY_CHECK;
+        if has_log_grown || self.prune_at <= Instant::now() {
+            self.memory_checked_at = state.csn;
+            if opened.make_room(self.connection.host(), Occasion::Routine).await {
+                // There may not be room for another minute's worth of outdated records.
+                self.prune_at = Instant::now();
+            }
+        }
+
+        let delay = self.process_deadlines(state).await?;
+        Ok(delay.min(self.poll_at.saturating_duration_since(Instant::now())))
+    }
+
+    /// Reads the live sessions, and watches their processes.
+    async fn read_sessions(&mut self, opened: &Opened) -> Result<()> {
+        let sessions: HashMap<Id, SessionRecord> = opened.store.bound_sessions().await?.into_iter().collect();
+        self.sessions_at = if opened.serving.is_redis_only() {
+            Instant::now() + SHARED_REREAD_INTERVAL
+        } else {
+            self.poll_at
+        };
+
+        self.polled.clear();
+        self.watched.retain(|_, watched| {
+            watched.sessions.retain(|session| sessions.contains_key(session));
+            !watched.sessions.is_empty()
+        });
+
+        let own = own_identity();
+        for (session, record) in &sessions {
+            // When this process exits, the next leader will notice.
+            if let Some(process) = record.process.as_ref().filter(|process| **process != own) {
+                self.watch(session, process).await;
+            }
+        }
+
+        if !self.has_removed_stale_lock_files {
+            self.remove_stale_lock_files(&sessions);
+            self.has_removed_stale_lock_files = true;
+        }
+        Ok(())
+    }
+
+    /// Evicts the sessions of a watched process that has exited.
+    async fn evict_sessions(&mut self, process: &ProcessIdentity) {
+        let Some(watched) = self.watched.remove(process) else {
+            return;
+        };
+        for session in &watched.sessions {
+            self.evict(session, process).await;
+        }
+    }
+
+    async fn evict(&mut self, session: &Id, process: &ProcessIdentity) {
+        if let Err(error) = self.connection.evict(session, process.pid).await {
+            tracing::warn!(%error, "could not evict a session");
+            self.poll_later(session, process);
+        }
+    }
+
+    fn poll_later(&mut self, session: &Id, process: &ProcessIdentity) {
+        self.polled.insert(session.clone(), process.clone());
+    }
+
+    /// Arranges to evict a session when its process exits, or evicts it now if that has happened.
+    async fn watch(&mut self, session: &Id, process: &ProcessIdentity) {
+        if let Some(watched) = self.watched.get_mut(process) {
+            watched.sessions.insert(session.clone());
+            return;
+        }
+
+        match process::watch(process) {
+            Sight::Watched(exit) => self.watch_exit(session, process, exit),
+            Sight::Ended => self.evict(session, process).await,
+            // It may be in another container. Its lock file shows whether it's alive, but has to be polled.
+            Sight::Unseen => match sessions::liveness(self.connection.host().namespace(), session) {
+                Liveness::Dead => self.evict(session, process).await,
+                Liveness::Alive | Liveness::Unknown => self.poll_later(session, process),
+            },
+        }
+    }
+
+    fn watch_exit(&mut self, session: &Id, process: &ProcessIdentity, exit: End) {
+        let Ok(exited) = processes::ended(exit) else {
+            return self.poll_later(session, process);
+        };
+
+        let exits = self.exits.clone();
+        let identity = process.clone();
+        let task = tokio::spawn(async move {
+            exited.await;
+            drop(exits.send(identity));
+        });
+
+        let sessions = HashSet::from([session.clone()]);
+        self.watched.insert(process.clone(), WatchedProcess { sessions, task });
+    }
+
+    /// Removes the lock files of processes that exited while there was no leader.
+    fn remove_stale_lock_files(&self, live: &HashMap<Id, SessionRecord>) {
+        let namespace = self.connection.host().namespace();
+        for session in sessions::locked_sessions(namespace) {
+            if !live.contains_key(&session) && sessions::liveness(namespace, &session) == Liveness::Dead {
+                sessions::remove_lock_file(namespace, &session);
+            }
+        }
+    }
+
+    /// Deletes a batch of outdated records, if that's due. Returns the delay until the next batch.
+    async fn prune(&mut self) -> Duration {
+        if self.prune_at <= Instant::now() {
+            let has_more = prune_batch(self.connection).await.unwrap_or_else(|error| {
+                tracing::debug!(%error, "could not delete old records");
+                false
+            });
+            let delay = if has_more {
+                PRUNE_BATCH_DELAY
+            } else {
+                prune_interval(self.connection)
+            };
+            self.prune_at = Instant::now() + delay;
+        }
+        self.prune_at.saturating_duration_since(Instant::now())
+    }
+
+    /// Processes the deadlines that are due, and then seals the audit log. Returns the delay until there's more to do.
+    async fn process_deadlines(&self, mut state: State) -> Result<Duration> {
+        let store = self.connection.store().await?;
+
+        // The loop is bounded so that process exits are noticed in between.
+        for _ in 0..MAX_TICKS {
+            if state.next_due > state.clock.now && state.next_calendar > state.clock.wall {
+                if state.sealed < state.audit && seal_batch(self.connection).await {
+                    return Ok(BUSY_DELAY);
+                }
+
+                let until_lease = state.next_due - state.clock.now;
+                let until_calendar = state.next_calendar - state.clock.wall;
+                return Ok(Duration::from_millis(until_lease.min(until_calendar)).min(CHECK_INTERVAL));
+            }
+
+            let tick = Tick {
+                most: limits::WORK_PER_STEP as u64,
+            };
+            let ticked = self.connection.run(&Actor::System, tick).await?;
+            match ticked.next_in {
+                // The reply only covers the lease clock.
+                Some(delay) if state.next_calendar > state.clock.wall => state.next_due = state.clock.now + delay,
+                _ => state = store.state().await?,
+            }
+        }
+        Ok(BUSY_DELAY)
+    }
+}

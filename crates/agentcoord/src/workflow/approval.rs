@@ -1,0 +1,327 @@
+//! Asks people once, and waits for their decision.
+
+use std::fmt;
+use std::time::Duration;
+
+use agentcoord_core::approval::{ApprovalDetail, ApprovalStatus, Consumed, RequestApproval};
+use agentcoord_core::ids::IdPrefix;
+use agentcoord_core::task::WaitCause;
+use agentcoord_core::time::millis;
+use agentcoord_core::workflow::{AskApproval, Origin, SavedStep, StepKind};
+use agentcoord_core::{Error, Result, Store, boxed, json};
+use futures_util::future::BoxFuture;
+use serde::Serialize;
+use tokio::time::Instant;
+
+use crate::backend::connection::Asked;
+use crate::task::Task;
+use crate::task::failure::{Failure, FailureCause};
+use crate::workflow::replay::{ApprovalOutcome, Call, History, WorkflowError};
+
+impl Task {
+    /// Asks people to approve an action, and waits for their decision, in the way that [`Task::sleep`] describes.
+    ///
+    /// The task only asks once, however often its handler runs. `name` is also the request's kind of action. Make the
+    /// payload in a [step](Task::step), because it has to be the same on every run. Several approvals can be awaited at
+    /// once, and are asked for in turn.
+    ///
+    /// ```no_run
+    /// # async fn write_draft() -> std::io::Result<String> { Ok(String::new()) }
+    /// # async fn handle(task: agentcoord::Task) -> Result<(), agentcoord::Failure> {
+    /// let draft = task.step("draft", write_draft).await?;
+    /// let outcome = task.approval("publish", "Publish the report").payload(&draft).await?;
+    /// println!("Approved, with the note {:?}", outcome.note());
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    /// - `Denied` if the request is rejected, expires or is cancelled.
+    /// - `Fatal` if the payload, diff or voting policy differs from what people were asked, or if approvers are
+    ///   configured and the votes' signatures aren't valid.
+    /// - Otherwise, the same as [`Task::sleep`].
+    pub fn approval(&self, name: impl Into<String>, description: impl Into<String>) -> TaskApprovalBuilder<'_> {
+        TaskApprovalBuilder {
+            task: self,
+            request: RequestApproval::new(name, description),
+            payload: None,
+        }
+    }
+
+    /// Carries out [`Task::approval`], but returns a denial like any other outcome.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn run_approval(&self, call: &Call, request: RequestApproval) -> Result<ApprovalOutcome, WorkflowError> {
+        let decision = self.within_session(self.ask_once(call, request));
+        decision.await.map_err(|error| call.escalate(error))
+    }
+
+    async fn ask_once(&self, call: &Call, request: RequestApproval) -> Result<ApprovalOutcome, WorkflowError> {
+        let client = self.patient_client();
+        let saved = self.prepare_wait(call).await?;
+        let standing = match saved {
+            Some(saved) => self.find_standing_request(call, saved, &request).await?,
+            None => None,
+        };
+        let is_replay = standing.is_some() && saved.is_some_and(|saved| saved.value.is_some());
+
+        let decision = match standing {
+            Some((_, decision)) if decision.status != ApprovalStatus::Pending => decision,
+            Some((asked, _)) => self.wait_for_votes(call, &asked).await?,
+            None => self.wait_for_votes(call, &self.ask(request).await?).await?,
+        };
+
+        let is_approved = decision.status == ApprovalStatus::Approved;
+        self.run().history().record_verdict(call.name(), is_approved);
+        if decision.status == ApprovalStatus::Rejected {
+            call.record_rejection();
+        }
+        if !is_approved {
+            call.record_bad_outcome(&decision.key);
+            call.let_earlier_calls_end().await;
+        }
+
+        // This only records that the task has moved on. Each replay verifies the votes again.
+        if !is_replay {
+            let status = json::encode("status", &decision.status)?;
+            client.run(self.finish_request(self.save_request(call), status)).await?;
+        }
+        Ok(ApprovalOutcome {
+            id: decision.key,
+            status: decision.status,
+            votes: decision.votes,
+        })
+    }
+
+    async fn ask(&self, mut request: RequestApproval) -> Result<Asked> {
+        let client = self.creating_client();
+        request.signed |= client.connection().config().approvers.is_some();
+        let approval = request.seal();
+        let digest = approval.digest.clone();
+        let origin = self.origin_key(&approval.action_type);
+
+        let reply = client
+            .run(AskApproval {
+                key: self.id().to_owned(),
+                token: self.token(),
+                approval,
+            })
+            .await?;
+        Ok(Asked::with_key(reply.key, origin, digest))
+    }
+
+    fn origin_key(&self, step: &str) -> String {
+        Origin { task: self.id(), step }.to_key()
+    }
+
+    #[boxed]
+    async fn wait_for_votes(&self, call: &Call, asked: &Asked) -> Result<Consumed, WorkflowError> {
+        self.run().history().record_saved(call.name());
+        let awaited = WaitCause::Approval(asked.id());
+        self.wait_for(call, awaited, self.read_verdict(asked, None)).await
+    }
+
+    /// Uses the approval if it has been granted. An earlier run may have done so already, which counts just the same.
+    #[boxed]
+    async fn read_verdict(&self, asked: &Asked, deadline: Option<Instant>) -> Result<Consumed> {
+        let client = self.patient_client();
+        client.connection().verdict(client.actor(), asked, deadline).await
+    }
+
+    /// Returns the request that an earlier run made, with its current verdict. Returns `None` if the task should ask
+    /// again, because the request went badly and someone has retried the task since.
+    async fn find_standing_request(
+        &self,
+        call: &Call,
+        saved: &SavedStep,
+        request: &RequestApproval,
+    ) -> Result<Option<(Asked, Consumed)>, WorkflowError> {
+        let check = async {
+            let stored = self.read_request(saved).await?;
+            if was_denied_before_retry(saved, &stored) {
+                return Ok(None);
+            }
+            require_same_action(&stored, request)?;
+            self.check_description(call, &stored, request)?;
+
+            let asked = Asked::with_key(
+                stored.approval.key.clone(),
+                self.origin_key(&saved.name),
+                stored.digest(),
+            );
+            let decision = self.read_verdict(&asked, Some(Instant::now())).await?;
+            Ok(Some((asked, decision)))
+        };
+
+        match check.await {
+            Err(WorkflowError::Backend(Error::NotFound { .. } | Error::Refused { .. }))
+                if saved.retried_at.is_some() =>
+            {
+                Ok(None)
+            }
+            standing => standing,
+        }
+    }
+
+    /// Without a payload or a diff, the description is all that people saw.
+    fn check_description(
+        &self,
+        call: &Call,
+        stored: &ApprovalDetail,
+        request: &RequestApproval,
+    ) -> Result<(), WorkflowError> {
+        if request.payload.is_some() || request.diff.is_some() || request.description == stored.approval.description {
+            return Ok(());
+        }
+        let mistake = format!(
+            "its description differs from the one that people saw in approval {}; make the details in a step, and pass \
+             them as the payload. To ask again, run {}",
+            stored.approval.key,
+            self.redo_command(call.name())
+        );
+        self.report_mistake(call, &mistake)
+    }
+
+    async fn read_request(&self, saved: &SavedStep) -> Result<ApprovalDetail> {
+        let id = IdPrefix::parse("approval", &saved.targets.concat())?;
+        self.patient_client().store().await?.approvals().show(&id).await
+    }
+}
+
+/// Finds out which approvals haven't been granted. A failure is replayed before the handler gets to the answer.
+pub(super) async fn read_verdicts(store: &Store, steps: &[SavedStep], history: &mut History) -> Result<()> {
+    for step in steps.iter().filter(|step| step.kind == StepKind::Approval) {
+        let status = match &step.value {
+            Some(status) => serde_json::from_str(status).ok(),
+            None if !history.has_failures() => continue,
+            None => match store
+                .approvals()
+                .find(&IdPrefix::parse("approval", &step.targets.concat())?)
+                .await
+            {
+                Err(Error::NotFound { .. }) => None,
+                approval => Some(approval?.status),
+            },
+        };
+        history.record_verdict(&step.name, status == Some(ApprovalStatus::Approved));
+    }
+    Ok(())
+}
+
+/// A request that was still open at the time of the retry stands, however it's decided afterwards.
+fn was_denied_before_retry(saved: &SavedStep, stored: &ApprovalDetail) -> bool {
+    let (Some(retried_at), Some(decided_at)) = (saved.retried_at, stored.approval.decided_at) else {
+        return false;
+    };
+    let was_seen = saved.value.is_some();
+    stored.approval.status != ApprovalStatus::Approved && (was_seen || decided_at <= retried_at)
+}
+
+/// Fails unless people were asked about the same thing. A deploy may reword the description, or change the expiry.
+fn require_same_action(stored: &ApprovalDetail, request: &RequestApproval) -> Result<()> {
+    let approval = &stored.approval;
+    let has_same_payload = match (&stored.payload, &request.payload) {
+        (Some(shown), Some(given)) => json::is_same(shown, given),
+        (shown, given) => shown == given,
+    };
+    let has_same_policy = approval.quorum == request.quorum
+        && approval.rejections == request.rejections
+        && approval.eligible == request.eligible;
+
+    let difference = if !has_same_payload {
+        "payload"
+    } else if stored.diff != request.diff {
+        "diff"
+    } else if !has_same_policy {
+        "voting policy"
+    } else {
+        return Ok(());
+    };
+    Err(Error::Refused {
+        policy: "digest_mismatch",
+        reason: format!(
+            "its {difference} differs from the one in approval {}; make it in a step so that it's the same on every \
+             run, and retry the task to ask again",
+            approval.key
+        ),
+    })
+}
+
+/// Builds a task's request for approval. Await it to ask, and to wait for the decision.
+#[must_use = "an approval is requested when it is awaited"]
+pub struct TaskApprovalBuilder<'a> {
+    task: &'a Task,
+    request: RequestApproval,
+    /// If the payload couldn't be encoded, the error is returned when the request is awaited.
+    payload: Option<Result<String>>,
+}
+
+impl fmt::Debug for TaskApprovalBuilder<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TaskApprovalBuilder")
+            .field("task", &self.task.id())
+            .finish_non_exhaustive()
+    }
+}
+
+impl TaskApprovalBuilder<'_> {
+    /// Sets the exact action to approve, which is encoded as JSON and shown to the voters.
+    pub fn payload(mut self, payload: impl Serialize) -> Self {
+        self.payload = Some(json::encode("payload", &payload));
+        self
+    }
+
+    /// Attaches a diff for the voters to review.
+    pub fn diff(mut self, diff: impl Into<String>) -> Self {
+        self.request.diff = Some(diff.into());
+        self
+    }
+
+    /// Sets how many people must approve. Defaults to one.
+    pub fn quorum(mut self, quorum: u32) -> Self {
+        self.request.quorum = quorum;
+        self
+    }
+
+    /// Sets how many people must vote against the request to reject it. Defaults to one.
+    pub fn rejections(mut self, rejections: u32) -> Self {
+        self.request.rejections = rejections;
+        self
+    }
+
+    /// Adds a person to the list of eligible voters. By default, any person can vote.
+    pub fn eligible(mut self, name: impl Into<String>) -> Self {
+        self.request.eligible.push(name.into());
+        self
+    }
+
+    /// Sets how long the request stays open. Defaults to an hour.
+    pub fn expires_in(mut self, expiry: Duration) -> Self {
+        self.request.expires_in = millis(expiry);
+        self
+    }
+}
+
+impl<'a> IntoFuture for TaskApprovalBuilder<'a> {
+    type Output = Result<ApprovalOutcome, WorkflowError>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        let Self {
+            task,
+            mut request,
+            payload,
+        } = self;
+
+        Box::pin(async move {
+            let call = task.open_in_rust(StepKind::Approval, &request.action_type)?;
+            request.payload = payload.transpose().map_err(|error| call.fail_task(error))?;
+
+            let outcome = task.run_approval(&call, request).await?;
+            if outcome.status == ApprovalStatus::Approved {
+                return Ok(outcome);
+            }
+            let source = FailureCause(Failure::fatal(&outcome).with_cause_ids(vec![outcome.id.clone()]));
+            Err(WorkflowError::Denied { outcome, source })
+        })
+    }
+}

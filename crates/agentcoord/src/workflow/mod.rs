@@ -1,0 +1,213 @@
+//! Lets a handler save its steps, and wait without holding a worker.
+//!
+//! Each method opens a [`Call`] in the task's current run, looks for what an earlier run has saved under the same name, and
+//! only does what's left. The halves that take a `Call` are shared with Python.
+
+mod approval;
+mod ending;
+mod messages;
+mod redo;
+pub(crate) mod replay;
+mod sleep;
+pub(crate) mod step;
+mod subtasks;
+mod wait;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use agentcoord_core::ids::Id;
+use agentcoord_core::workflow::{KnownSteps, SaveCallLog, SaveStep, SavedStep, StepKind};
+use agentcoord_core::{Error, Noun, Result, Store, boxed, limits};
+use agentcoord_system::quote::shell_quote;
+pub use approval::TaskApprovalBuilder;
+pub use messages::{ReceiveBuilder, SendBuilder};
+pub use replay::{ApprovalOutcome, WorkflowError};
+pub use subtasks::SubtasksBuilder;
+
+use self::replay::{Call, Caller, History, Run, WorkerMode};
+use crate::session::CoordinationClient;
+use crate::task::Task;
+
+impl Task {
+    /// Opens a call.
+    #[doc(hidden)]
+    pub fn open_call(&self, kind: StepKind, name: &str, caller: Caller) -> Result<Call, WorkflowError> {
+        Call::open(self.run(), self.id(), kind, name, caller)
+    }
+
+    fn run(&self) -> &Arc<Run> {
+        self.run.get_or_init(Arc::default)
+    }
+
+    /// Makes the task's waits end its handler instead of blocking.
+    pub(crate) fn enter_worker(&self, mode: WorkerMode) {
+        self.worker_mode.get_or_init(|| mode);
+    }
+
+    fn is_in_worker(&self) -> bool {
+        self.worker_mode.get().is_some()
+    }
+
+    fn is_strict(&self) -> bool {
+        self.worker_mode.get().is_some_and(|mode| mode.is_strict)
+    }
+
+    /// Logs a warning, and adds it to the task, unless an earlier run has.
+    fn warn(&self, warning: &str) {
+        let is_new = self.run().history().warn(warning);
+        if is_new {
+            tracing::warn!("task {}: {warning}", self.id());
+        }
+    }
+
+    /// Reports a likely mistake. In a strict worker, that fails the task.
+    fn report_mistake(&self, call: &Call, mistake: &str) -> Result<(), WorkflowError> {
+        if self.is_strict() {
+            return Err(call.fail_task(mistake));
+        }
+        self.warn(&format!("step `{}`: {mistake}", call.name()));
+        Ok(())
+    }
+
+    /// Returns the command that retries the task from a step.
+    fn redo_command(&self, step: &str) -> String {
+        format!(
+            "`agentcoord tasks retry {} --from-step {}`",
+            self.id(),
+            shell_quote(step)
+        )
+    }
+
+    /// Returns a client that waits out an outage, because giving up would drop a result that has been paid for.
+    fn patient_client(&self) -> CoordinationClient {
+        self.client().retrying_forever()
+    }
+
+    /// Returns the client that creates a wait's approval or subtasks. A worker mustn't wait for a full server, because
+    /// it needs the slot for the tasks that can still finish.
+    fn creating_client(&self) -> CoordinationClient {
+        let client = self.patient_client();
+        if self.is_in_worker() {
+            client.failing_when_full()
+        } else {
+            client
+        }
+    }
+
+    /// Runs part of a call for as long as the session lasts.
+    async fn within_session<T>(
+        &self,
+        work: impl Future<Output = Result<T, WorkflowError>>,
+    ) -> Result<T, WorkflowError> {
+        tokio::select! {
+            biased;
+            () = self.client().lost() => Err(self.client().stale_session_error().into()),
+            outcome = work => outcome,
+        }
+    }
+
+    /// Returns what earlier runs have saved. The first call reads it all.
+    #[boxed]
+    async fn load<'a>(&'a self, client: CoordinationClient) -> Result<&'a HashMap<String, SavedStep>> {
+        let read = async {
+            let store = client.store().await?;
+            let id = &self.detail().task.id;
+            let known = self.worker_mode.get().map(|worker| worker.steps.lock().take(id));
+            let (steps, mut history, known) = read_history(&store, id, known.unwrap_or_default()).await?;
+            *self.run().known.lock() = known;
+
+            history.begin_attempt(self.attempt());
+            approval::read_verdicts(&store, &steps, &mut history).await?;
+            Ok((steps, history))
+        };
+        self.run().load(read).await
+    }
+
+    /// Leaves this run's steps with the worker, in case it gets the task again.
+    fn cache_steps(&self) {
+        if let (Some(worker), Some(run)) = (self.worker_mode.get(), self.run.get()) {
+            let known = std::mem::take(&mut *run.known.lock());
+            worker.steps.lock().put(&self.detail().task.id, known);
+        }
+    }
+
+    /// Returns what an earlier run has saved for a call.
+    async fn find_saved(&self, call: &Call) -> Result<Option<&SavedStep>, WorkflowError> {
+        call.find_in(self.load(self.patient_client()).await?)
+    }
+
+    /// Returns whether an earlier run got further than this one has.
+    pub(crate) async fn is_replaying(&self) -> Result<bool> {
+        self.load(self.client().clone()).await?;
+        Ok(self.run().is_replaying())
+    }
+
+    /// Lets a call act, once the failures that have led the handler to it are safely stored.
+    async fn start_call(&self, call: &Call) -> Result<(), WorkflowError> {
+        call.start()?;
+        self.run()
+            .known
+            .lock()
+            .expect_step(&self.detail().task.id, call.kind(), call.name());
+        self.store_log().await.map_err(|error| call.escalate(error.into()))
+    }
+
+    /// Stores the call log, if it has changed.
+    #[boxed]
+    async fn store_log(&self) -> Result<()> {
+        let run = self.run();
+        let _storing = run.storing.lock().await;
+        let Some(draft) = run.history().draft()? else {
+            return Ok(());
+        };
+        if draft.entries.len() > limits::STEP_BYTES {
+            let allowed = format!(
+                "at most {} MiB; catch these errors inside their steps",
+                limits::STEP_BYTES >> 20
+            );
+            return Err(Error::invalid(
+                "saved failures",
+                format!("{} bytes", draft.entries.len()),
+                allowed,
+            ));
+        }
+
+        let request = SaveCallLog::new(self.detail().task.id.clone(), self.token(), draft.record, draft.entries);
+        self.patient_client().run(request).await?;
+        run.history().mark_stored(draft.changes);
+        Ok(())
+    }
+
+    fn save_request(&self, call: &Call) -> SaveStep {
+        SaveStep::new(
+            self.detail().task.id.clone(),
+            self.token(),
+            call.kind(),
+            call.name().to_owned(),
+        )
+    }
+
+    /// Makes a request finish its step with a JSON value, which the next run won't have to read back.
+    fn finish_request(&self, request: SaveStep, value: String) -> SaveStep {
+        let request = request.with_value(value);
+        self.run().known.lock().expect_value(&request);
+        request
+    }
+
+    fn stale_claim_error(&self) -> Error {
+        Error::Stale {
+            noun: Noun::Task,
+            id: self.id().to_owned(),
+            owner: None,
+            current: None,
+        }
+    }
+}
+
+async fn read_history(store: &Store, task: &Id, known: KnownSteps) -> Result<(Vec<SavedStep>, History, KnownSteps)> {
+    let ((steps, known), (record, entries)) =
+        tokio::try_join!(store.reread_steps(task, known), store.call_log_with_entries(task))?;
+    let history = History::new(&steps, record, entries.as_deref())?;
+    Ok((steps, history, known))
+}

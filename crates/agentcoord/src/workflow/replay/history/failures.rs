@@ -1,0 +1,219 @@
+//! Which failures are replayed, and which are forgotten, so that their steps run again.
+//!
+//! A failure is *settled* once a call that started after it, other than a sleep, has succeeded or begun to wait. It has
+//! *escaped* if it's the cause of the error or the snooze that ended the handler.
+
+use super::History;
+use crate::workflow::replay::log::{Entry, FailedTry, Fault, Role};
+
+impl History {
+    /// Returns the failures, with their places in the log.
+    pub(super) fn failures(&self) -> impl DoubleEndedIterator<Item = (usize, &FailedTry)> {
+        let entries = self.log.entries.iter().enumerate();
+        entries.filter_map(|(index, entry)| Some((index, entry.as_failure()?)))
+    }
+
+    fn failures_mut(&mut self) -> impl Iterator<Item = &mut FailedTry> {
+        self.log.entries.iter_mut().filter_map(|entry| match entry {
+            Entry::Failed(tried) => Some(tried),
+            Entry::Started { .. } => None,
+        })
+    }
+
+    pub(in crate::workflow) fn has_failures(&self) -> bool {
+        self.failures().next().is_some()
+    }
+
+    fn find_failure(&self, call: &str) -> Option<(usize, &FailedTry)> {
+        self.failures()
+            .find(|(_, tried)| tried.calls.iter().any(|id| id == call))
+    }
+
+    /// Returns the calls that have settled the failure at `index`, with their places in the log.
+    fn settlers(&self, index: usize) -> impl Iterator<Item = (usize, &String, Role)> {
+        let later = self.log.entries.iter().enumerate().skip(index);
+        later.filter_map(|(index, entry)| match entry {
+            Entry::Started { name, role } if self.is_saved(name) => Some((index, name, *role)),
+            _ => None,
+        })
+    }
+
+    fn first_settler(&self, index: usize) -> Option<usize> {
+        self.settlers(index).next().map(|(index, ..)| index)
+    }
+
+    fn is_before_answer(&self, index: usize) -> bool {
+        self.settlers(index)
+            .any(|(_, name, _)| self.denied.contains(name) || self.answered.contains(name))
+    }
+
+    /// Returns a step that has settled a failure, and so may have undone something.
+    fn find_undo(&self, index: usize, tried: &FailedTry) -> Option<&String> {
+        let may_undo = |role| role == Role::Step || (role == Role::SideStep && !tried.is_side_branch);
+        let undo = self
+            .settlers(index)
+            .find(|(_, name, role)| may_undo(*role) && **name != tried.step);
+        undo.map(|(_, name, _)| name)
+    }
+
+    /// Logs a call that's about to act, behind the failures that the handler had seen when it made the call.
+    pub(in crate::workflow::replay) fn record_start(&mut self, name: &str, role: Role, opened_at: u64) {
+        let was_seen = |tried: &FailedTry| tried.seen_at.is_some_and(|at| at < opened_at);
+        let Some((index, tried)) = self.failures().rfind(|(_, tried)| was_seen(tried)) else {
+            return;
+        };
+        // One more step would say nothing new, so it doesn't cost a write.
+        let is_redundant = role != Role::Wait && self.find_undo(index, tried).is_some();
+        let later = &self.log.entries[index + 1..];
+        if is_redundant || later.iter().any(|entry| entry.is_start_of(name)) {
+            return;
+        }
+
+        let place = index + 1 + later.iter().take_while(|entry| entry.as_failure().is_none()).count();
+        let name = name.to_owned();
+        self.log.entries.insert(place, Entry::Started { name, role });
+        self.changes += 1;
+    }
+
+    /// Logs a failure. For any steps inside the one that failed, this is the end of a try, with these `causes`.
+    pub(in crate::workflow::replay) fn record_failure(&mut self, mut tried: FailedTry, causes: &[String]) {
+        self.log.entries.retain(|entry| !entry.is_start_of(&tried.step));
+        self.forget(|history, index, inner| {
+            let is_inside = inner.enclosing.as_ref() == Some(&tried.step);
+            is_inside && (inner.is_among(causes) || history.first_settler(index).is_none())
+        });
+
+        tried.saved_before = self.saved.len();
+        match self.log.entries.last_mut() {
+            Some(Entry::Failed(last))
+                if (&last.step, &last.fault, last.saved_before) == (&tried.step, &tried.fault, tried.saved_before) =>
+            {
+                last.count += 1;
+                last.calls.append(&mut tried.calls);
+            }
+            _ => self.log.entries.push(Entry::Failed(tried)),
+        }
+        self.changes += 1;
+    }
+
+    /// Gives a call the next failure of its step that this run hasn't replayed, or the one that it already has.
+    pub(in crate::workflow) fn replay_failure(&mut self, step: &str, call: &str) -> Option<Fault> {
+        if let Some((_, tried)) = self.find_failure(call) {
+            return Some(tried.fault.clone());
+        }
+        let tried = self
+            .failures_mut()
+            .find(|tried| tried.step == step && tried.calls.len() < tried.count)?;
+        tried.calls.push(call.to_owned());
+        Some(tried.fault.clone())
+    }
+
+    /// Records when the handler received a call's failure, if it had one.
+    pub(in crate::workflow::replay) fn mark_seen(&mut self, call: &str, now: u64) {
+        if let Some(tried) = self
+            .failures_mut()
+            .find(|tried| tried.calls.last().is_some_and(|id| id == call))
+        {
+            tried.seen_at = Some(now);
+        }
+    }
+
+    /// Returns the calls that had ended before this one failed, if they may have been running beside it.
+    pub(in crate::workflow::replay) fn ended_before(&self, call: &str) -> Vec<String> {
+        let Some((index, tried)) = self.find_failure(call).filter(|(_, tried)| tried.is_concurrent) else {
+            return Vec::new();
+        };
+        let errors = self
+            .failures()
+            .filter(|(at, other)| *at < index && !other.is_cancellation());
+        let names = self
+            .saved
+            .iter()
+            .take(tried.saved_before)
+            .chain(errors.map(|(_, other)| &other.step));
+        names
+            .filter(|name| **name != tried.step && !self.log.unreached.contains(*name))
+            .cloned()
+            .collect()
+    }
+
+    pub(in crate::workflow) fn why_unusable(&self, step: &str) -> Option<String> {
+        self.log.unusable.get(step).cloned()
+    }
+
+    pub(in crate::workflow) fn mark_unusable(&mut self, step: &str, reason: &str) {
+        self.log.unusable.insert(step.to_owned(), reason.to_owned());
+        self.changes += 1;
+    }
+
+    /// Forgets the failure that a call has been given, and returns `true`, unless a denial has followed it.
+    pub(in crate::workflow) fn discard_failure(&mut self, call: &str) -> bool {
+        let found = self.find_failure(call).map(|(index, _)| index);
+        if found.is_some_and(|index| self.is_before_answer(index)) {
+            return false;
+        }
+        self.forget(|_, index, _| Some(index) == found);
+        true
+    }
+
+    /// Returns the steps whose failures have escaped.
+    pub(in crate::workflow) fn escaped_steps(&self, causes: &[String]) -> Vec<String> {
+        let escaped = self.failures().filter(|(_, tried)| tried.is_among(causes));
+        escaped.map(|(_, tried)| tried.step.clone()).collect()
+    }
+
+    /// Returns a step whose failure has escaped and would be forgotten, and a later step that may have undone something.
+    pub(in crate::workflow) fn find_undone(&self, causes: &[String]) -> Option<(String, String)> {
+        self.failures()
+            .filter(|(index, tried)| tried.is_among(causes) && !self.is_before_answer(*index))
+            .find_map(|(index, tried)| Some((tried.step.clone(), self.find_undo(index, tried)?.clone())))
+    }
+
+    /// Forgets the failures that have escaped, unless a denial has followed them, and the cancellations next to those.
+    pub(in crate::workflow) fn forget_escaped(&mut self, causes: &[String]) {
+        let has_escaped =
+            |history: &Self, index, tried: &FailedTry| tried.is_among(causes) && !history.is_before_answer(index);
+        let escaped = self
+            .failures()
+            .filter(|(index, tried)| has_escaped(self, *index, tried));
+        // An earlier timeout that the handler has dealt with was settled by another call.
+        let settlers: Vec<_> = escaped.map(|(index, _)| self.first_settler(index)).collect();
+
+        self.forget(|history, index, tried| {
+            has_escaped(history, index, tried)
+                || (tried.is_cancellation() && settlers.contains(&history.first_settler(index)))
+        });
+    }
+
+    /// Forgets the failures that haven't been settled, and returns the step of the last one.
+    pub(in crate::workflow) fn forget_unsettled(&mut self) -> Option<String> {
+        self.forget(|history, index, _| history.first_settler(index).is_none())
+    }
+
+    fn forget(&mut self, matches: impl Fn(&Self, usize, &FailedTry) -> bool) -> Option<String> {
+        let found = self.failures().filter(|(index, tried)| matches(self, *index, tried));
+        let found: Vec<_> = found
+            .map(|(index, tried)| (index, tried.step.clone(), tried.saved_before))
+            .collect();
+
+        for (index, step, saved_before) in found.iter().rev() {
+            self.log.entries.remove(*index);
+            let place = self.log.forgotten.entry(step.clone()).or_insert(*saved_before);
+            *place = (*place).min(*saved_before);
+            self.changes += 1;
+        }
+        found.into_iter().next_back().map(|(_, step, _)| step)
+    }
+
+    /// Returns the last step whose failure this run has replayed, and the next run will too, and the steps saved since.
+    pub(in crate::workflow) fn last_replayed(&self) -> Option<(String, Vec<String>)> {
+        let is_replayed = |tried: &FailedTry| !tried.is_new && !tried.calls.is_empty();
+        let (_, tried) = self
+            .failures()
+            .rfind(|(_, tried)| is_replayed(tried) && !self.is_saved(&tried.step))?;
+        Some((
+            tried.step.clone(),
+            self.saved.iter().skip(tried.saved_before).cloned().collect(),
+        ))
+    }
+}

@@ -1,0 +1,141 @@
+//! The entries of a task's call log, as they're stored. [`super::history`] has the rules.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use agentcoord_core::time::millis;
+use serde::{Deserialize, Serialize};
+
+use crate::task::failure::{Failure, RetryPolicy};
+
+/// What a replay needs besides the saved steps.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct CallLog {
+    /// The failures, and the calls that followed them, in order.
+    pub(super) entries: Vec<Entry>,
+    /// The step that each failed attempt was spent on, by the attempt's number.
+    pub(super) charges: BTreeMap<u32, String>,
+    /// How many steps had been saved when each forgotten failure first happened, for a retry from that step.
+    pub(super) forgotten: BTreeMap<String, usize>,
+    /// The steps whose failures can't be rebuilt, and why.
+    pub(super) unusable: BTreeMap<String, String>,
+    /// The saved steps that a replay doesn't reach, such as those inside another step.
+    pub(super) unreached: BTreeSet<String>,
+    /// A digest of each list of subtasks, by the call's name.
+    pub(super) subtask_lists: BTreeMap<String, String>,
+    /// The original place of each wait that a retry has reopened. Saving it again has moved it behind later steps.
+    pub(super) places: BTreeMap<usize, String>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Entry {
+    Failed(FailedTry),
+    /// This is logged before the call acts. Whether it then succeeded shows in the saved steps, even after a crash.
+    Started {
+        name: String,
+        role: Role,
+    },
+}
+
+impl Entry {
+    pub(super) fn as_failure(&self) -> Option<&FailedTry> {
+        match self {
+            Self::Failed(tried) => Some(tried),
+            Self::Started { .. } => None,
+        }
+    }
+
+    pub(super) fn is_start_of(&self, call: &str) -> bool {
+        matches!(self, Self::Started { name, .. } if name == call)
+    }
+}
+
+/// What kind of call has followed a failure.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Role {
+    Step,
+    /// A step in a [side branch](super::Caller::is_side_branch).
+    SideStep,
+    Wait,
+}
+
+/// One or more consecutive tries of a step that failed in the same way.
+#[derive(Serialize, Deserialize)]
+pub(super) struct FailedTry {
+    pub(super) step: String,
+    /// The step whose function called this one.
+    pub(super) enclosing: Option<String>,
+    pub(super) count: usize,
+    /// How many steps the task had saved by then.
+    pub(super) saved_before: usize,
+    /// Whether the handler had been making calls side by side.
+    pub(super) is_concurrent: bool,
+    pub(super) is_side_branch: bool,
+    pub(super) fault: Fault,
+    /// The IDs of this run's calls that have had this outcome.
+    #[serde(skip)]
+    pub(super) calls: Vec<String>,
+    /// When the handler last received it, on this run's clock.
+    #[serde(skip)]
+    pub(super) seen_at: Option<u64>,
+    #[serde(skip)]
+    pub(super) is_new: bool,
+}
+
+impl FailedTry {
+    pub(super) fn is_cancellation(&self) -> bool {
+        matches!(self.fault, Fault::Cancelled { .. })
+    }
+
+    pub(super) fn is_among(&self, causes: &[String]) -> bool {
+        self.calls.iter().any(|call| causes.contains(call))
+    }
+}
+
+/// How a try failed.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(in crate::workflow) enum Fault {
+    /// A [`Failure`] of a Rust function.
+    Error { reason: String, policy: SavedPolicy },
+    /// An exception, as the Python package encodes it.
+    Exception(String),
+    /// The handler cancelled the step, this long after the run's first call.
+    Cancelled { after_ms: u64 },
+}
+
+impl From<&Failure> for Fault {
+    fn from(failure: &Failure) -> Self {
+        let policy = match failure.policy() {
+            RetryPolicy::Retry => SavedPolicy::Retry,
+            RetryPolicy::Fatal => SavedPolicy::Fatal,
+            RetryPolicy::Snooze(delay) => SavedPolicy::SnoozeMs(millis(*delay)),
+            RetryPolicy::PutBack | RetryPolicy::Wait(_) => SavedPolicy::PutBack,
+        };
+        let reason = failure.reason().to_owned();
+        Self::Error { reason, policy }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(in crate::workflow) enum SavedPolicy {
+    Retry,
+    Fatal,
+    PutBack,
+    SnoozeMs(u64),
+}
+
+impl SavedPolicy {
+    pub(in crate::workflow) fn to_failure(self, reason: &str) -> Failure {
+        match self {
+            Self::Retry => Failure::retry(reason),
+            Self::Fatal => Failure::fatal(reason),
+            Self::PutBack => Failure::put_back(reason),
+            Self::SnoozeMs(delay) => Failure::snooze(Duration::from_millis(delay), reason),
+        }
+    }
+}

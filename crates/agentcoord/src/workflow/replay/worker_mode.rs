@@ -1,0 +1,14 @@
+//! What a worker adds to the runs of its handlers.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use super::cache::StepCache;
+
+/// What a task gets from the worker that's running its handler.
+#[derive(Clone, Default)]
+pub(crate) struct WorkerMode {
+    pub(crate) is_strict: bool,
+    pub(in crate::workflow) steps: Arc<Mutex<StepCache>>,
+}

@@ -1,0 +1,66 @@
+//! Waits for some time to pass.
+
+use std::time::Duration;
+
+use agentcoord_core::boxed;
+use agentcoord_core::task::WaitCause;
+use agentcoord_core::time::millis;
+use agentcoord_core::workflow::{SaveStep, StepKind};
+use futures_util::FutureExt;
+
+use crate::task::Task;
+use crate::workflow::replay::{Call, WorkflowError};
+
+impl Task {
+    /// Waits until `duration` has passed since the task first made this call.
+    ///
+    /// In a worker, a wait ends the handler and frees its slot, without using an attempt. The handler runs again when
+    /// the wait is over, and this call then returns at once. With a task that you've claimed yourself, it simply blocks.
+    ///
+    /// # Errors
+    /// - `Suspended` if the handler has to return.
+    /// - `Fatal` if this run has already used the name, or if the wait is inside a step, beside another wait, or under
+    ///   one of the task's locks.
+    /// - `Backend` if the claim has been lost.
+    pub async fn sleep(&self, name: impl AsRef<str>, duration: Duration) -> Result<(), WorkflowError> {
+        let call = self.open_in_rust(StepKind::Sleep, name.as_ref())?;
+        self.run_sleep(&call, duration).await
+    }
+
+    /// Carries out [`Task::sleep`].
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn run_sleep(&self, call: &Call, duration: Duration) -> Result<(), WorkflowError> {
+        let sleep = self.within_session(self.sleep_once(call, duration));
+        sleep.await.map_err(|error| call.escalate(error))
+    }
+
+    async fn sleep_once(&self, call: &Call, duration: Duration) -> Result<(), WorkflowError> {
+        let client = self.patient_client();
+        let left = match self.prepare_wait(call).await? {
+            Some(saved) if saved.value.is_some() => return Ok(()),
+            Some(saved) => self.time_left(saved.deadline).await?,
+            None => {
+                let timeout = Some(millis(duration));
+                client
+                    .run(SaveStep {
+                        timeout,
+                        ..self.save_request(call)
+                    })
+                    .await?;
+                duration
+            }
+        };
+        self.run().history().record_saved(call.name());
+
+        if !left.is_zero() {
+            self.wait_for(call, WaitCause::Sleep, tokio::time::sleep(left).map(Ok))
+                .await?;
+        }
+
+        client
+            .run(self.finish_request(self.save_request(call), "null".to_owned()))
+            .await?;
+        Ok(())
+    }
+}

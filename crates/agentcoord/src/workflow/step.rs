@@ -1,0 +1,269 @@
+//! Runs a function once, and saves its result or its failure.
+
+use std::time::Duration;
+
+use agentcoord_core::ids::Token;
+use agentcoord_core::workflow::{SaveTimedStep, StepKind};
+use agentcoord_core::{Result, boxed, json};
+use agentcoord_util::duration::millis;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tracing::{Instrument, info_span};
+
+use crate::session::Mark;
+use crate::task::Task;
+use crate::task::failure::{Failure, FailureCause, IntoFailure};
+use crate::workflow::replay::{Call, Caller, Fault, WorkflowError};
+
+tokio::task_local! {
+    /// The claim and the name of the step whose function is running.
+    static ENCLOSING_STEP: (Token, String);
+}
+
+/// A replay expects a cancellation within twice the time that it first took, plus this.
+const CANCELLATION_MARGIN: Duration = Duration::from_secs(5);
+
+/// What an earlier run has saved for a try of a step.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Replay {
+    /// Its result, as JSON text.
+    Result(String),
+    /// The failure of a Rust function.
+    Error(Failure),
+    /// An exception, as the Python package encodes it.
+    Exception(String),
+}
+
+/// Records a cancellation if a step's future is dropped before this is disarmed.
+struct CancelOnDrop<'a>(Option<&'a Call>);
+
+impl Drop for CancelOnDrop<'_> {
+    fn drop(&mut self) {
+        if let Some(call) = self.0 {
+            call.record_cancellation();
+        }
+    }
+}
+
+impl Task {
+    /// Calls `function` and saves its result, unless the task has already saved a step with this name.
+    ///
+    /// After a wait, a retry or a crash, the handler starts from the top, and saved steps return at once. The result is
+    /// stored as JSON, and is always decoded from that, so every run gets the same value. A step that was running
+    /// during a crash runs again.
+    ///
+    /// If the step fails and the handler carries on, later runs get the same error. If the handler returns the error,
+    /// the next attempt calls `function` again, and the task gets its attempts back once that succeeds.
+    ///
+    /// ```
+    /// # async fn ask_model(prompt: &str) -> std::io::Result<String> { Ok(format!("About {prompt}")) }
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # coord.create_task("Tides").await?;
+    /// let worker = coord.worker([]).until_empty().run(async |task| {
+    ///     let outline = task.step("outline", || ask_model(task.title())).await?;
+    ///     let draft = task.step("draft", async || ask_model(&outline).await).await?;
+    ///     Ok(draft)
+    /// });
+    /// # assert_eq!(worker.await?.completed, 1);
+    /// # Ok(coord.close().await?) }
+    /// ```
+    ///
+    /// # Errors
+    /// - `Failed` if `function` fails. You can then try the step again under the same name.
+    /// - `Fatal` if this run has already used the name, if the result isn't JSON or exceeds 8 MiB, if the saved result
+    ///   isn't a `T`, or if the task has more than 1,000 steps.
+    /// - `Backend` if the claim has been lost. That's checked before `function` is called.
+    ///
+    /// # Cancel safety
+    /// If you drop the future, the result may not be saved. `try_join!` does that to the other steps when one fails, so
+    /// use `join!` for steps that cost money. If the handler carries on, as after a timeout, the step stays pending in
+    /// later runs until it's dropped again.
+    pub async fn step<T, E, F>(&self, name: impl AsRef<str>, function: impl FnOnce() -> F) -> Result<T, WorkflowError>
+    where
+        F: IntoFuture<Output = Result<T, E>>,
+        T: Serialize + DeserializeOwned,
+        E: IntoFailure,
+    {
+        let call = self.open_in_rust(StepKind::Step, name.as_ref())?;
+        let run = async {
+            if let Some(saved) = self.replay_in_rust(&call).await? {
+                return Ok(saved);
+            }
+
+            let span = info_span!("step", name = call.name(), task = self.id());
+            let running = span.in_scope(function).into_future().instrument(span);
+            let running = ENCLOSING_STEP.scope((self.token(), call.name().to_owned()), running);
+            let json = match running.await {
+                Ok(value) => json::encode("result", &value).map_err(|error| call.fail_task(error))?,
+                Err(error) => {
+                    let failure = error.into_failure();
+                    call.record_fault(Fault::from(&failure), failure.causes());
+                    return Err(step_error(&call, failure));
+                }
+            };
+            self.save_step(&call, json.clone()).await?;
+            Ok(json)
+        };
+
+        let mut cancellation = CancelOnDrop(Some(&call));
+        let json = run.await;
+        cancellation.0 = None;
+        decode_result(&call, &json?)
+    }
+
+    async fn replay_in_rust(&self, call: &Call) -> Result<Option<String>, WorkflowError> {
+        loop {
+            match self.replay_step(call).await? {
+                None => return Ok(None),
+                Some(Replay::Result(json)) => return Ok(Some(json)),
+                Some(Replay::Error(failure)) => return Err(step_error(call, failure)),
+                Some(Replay::Exception(_)) => self.discard_failure(call, "it's a Python exception")?,
+            }
+        }
+    }
+
+    /// Returns the saved outcome of this try of a step. If there's none, the function may be called.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn replay_step(&self, call: &Call) -> Result<Option<Replay>, WorkflowError> {
+        let replay = async {
+            let saved = self.find_saved(call).await?;
+            if let Some(failure) = self.replay_failure(call).await? {
+                call.let_earlier_calls_end().await;
+                return Ok(Some(failure));
+            }
+            if let Some(saved) = saved {
+                call.keep_name();
+                return Ok(saved.value.clone().map(Replay::Result));
+            }
+
+            self.start_call(call).await?;
+            self.require_claim().await?;
+            call.mark
+                .get_or_init(|| self.client().mark(Mark::Step(call.name().to_owned())));
+            Ok(None)
+        };
+        self.within_session(replay).await
+    }
+
+    async fn replay_failure(&self, call: &Call) -> Result<Option<Replay>, WorkflowError> {
+        let run = self.run();
+        loop {
+            let fault = run.history().replay_failure(call.name(), call.id());
+            let unusable = run.history().why_unusable(call.name());
+
+            let reason = match (fault, unusable) {
+                (None, _) => return Ok(None),
+                (Some(Fault::Error { reason, policy }), _) => {
+                    return Ok(Some(Replay::Error(policy.to_failure(&reason))));
+                }
+                (Some(Fault::Exception(exception)), None) => return Ok(Some(Replay::Exception(exception))),
+                (Some(Fault::Exception(_)), Some(reason)) => reason,
+                (Some(Fault::Cancelled { after_ms }), _) => {
+                    let limit = 2 * Duration::from_millis(after_ms) + CANCELLATION_MARGIN;
+                    if tokio::time::timeout(limit, run.draining()).await.is_ok() {
+                        return Err(WorkflowError::Suspended);
+                    }
+                    "an earlier run cancelled the step, but this one hasn't".to_owned()
+                }
+            };
+            self.discard_failure(call, &reason)?;
+        }
+    }
+
+    /// Gives up on the failure that [`Task::replay_step`] has returned, so that the step runs again. If that isn't
+    /// allowed, this fails the task.
+    #[doc(hidden)]
+    pub fn discard_failure(&self, call: &Call, reason: &str) -> Result<(), WorkflowError> {
+        let problem = format!("its earlier failure can't be rebuilt ({reason})");
+        if self.is_strict() || !self.run().history().discard_failure(call.id()) {
+            return Err(call.fail_task(format!(
+                "{problem}; catch that error inside the step. To then repeat the step and everything after it, run {}",
+                self.redo_command(call.name())
+            )));
+        }
+        self.warn(&format!(
+            "step `{}` runs again, because {problem}; catch that error inside the step",
+            call.name()
+        ));
+        Ok(())
+    }
+
+    /// Ends the run, because the handler needs part of a replayed exception that wasn't saved. The next run
+    /// [discards](Task::discard_failure) it.
+    #[doc(hidden)]
+    pub fn start_over(&self, step: &str, reason: &str) -> WorkflowError {
+        self.run().history().mark_unusable(step, reason);
+        let halt = Failure::put_back(format!(
+            "the failure of step `{step}` can't be rebuilt ({reason}); release the task"
+        ));
+        let error = self.run().halt_with(halt);
+        if self.is_in_worker() {
+            WorkflowError::Suspended
+        } else {
+            error
+        }
+    }
+
+    /// Saves a step's result, which is JSON text.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn save_step(&self, call: &Call, result: String) -> Result<(), WorkflowError> {
+        call.keep_name();
+        let request = SaveTimedStep::new(
+            self.finish_request(self.save_request(call), result),
+            millis(call.elapsed()),
+        );
+        let save = async { Ok(self.patient_client().run(request).await.map(drop)?) };
+        self.within_session(save).await.map_err(|error| call.escalate(error))?;
+
+        self.run().history().record_saved(call.name());
+        self.run().headway().has_saved_step = true;
+        Ok(())
+    }
+
+    /// Fails if the claim is over. Unlike [`Task::check_claim`], this usually takes a single read.
+    pub(crate) async fn require_claim(&self) -> Result<()> {
+        let store = self.patient_client().store().await?;
+        let record = store.task_records(&[self.id().to_owned()]).await?.pop().flatten();
+
+        let is_held = match record {
+            Some(record) if record.token == Some(self.token()) => match record.deadline {
+                Some(deadline) => store.state().await?.clock.now < deadline,
+                None => true,
+            },
+            _ => false,
+        };
+        if is_held { Ok(()) } else { Err(self.stale_claim_error()) }
+    }
+
+    pub(super) fn open_in_rust(&self, kind: StepKind, name: &str) -> Result<Call, WorkflowError> {
+        let enclosing = ENCLOSING_STEP.try_with(Clone::clone).ok();
+        let caller = Caller {
+            enclosing: enclosing
+                .filter(|(token, _)| *token == self.token())
+                .map(|(_, step)| step),
+            is_side_branch: false,
+        };
+        self.open_call(kind, name, caller)
+    }
+}
+
+fn step_error(call: &Call, failure: Failure) -> WorkflowError {
+    WorkflowError::Failed {
+        step: call.name().to_owned(),
+        source: FailureCause(failure.with_cause_ids(vec![call.id().to_owned()])),
+    }
+}
+
+fn decode_result<T: DeserializeOwned>(call: &Call, json: &str) -> Result<T, WorkflowError> {
+    serde_json::from_str(json).map_err(|error| {
+        let expected = std::any::type_name::<T>();
+        call.fail_task(format!(
+            "its saved result isn't a `{expected}` ({error}); to run it again, retry the task with `--from-step`"
+        ))
+    })
+}

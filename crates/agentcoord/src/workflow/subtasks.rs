@@ -1,0 +1,427 @@
+//! Creates subtasks once, and waits for their outcomes.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fmt;
+use std::time::Duration;
+
+use agentcoord_core::op::Verb;
+use agentcoord_core::task::WaitCause;
+use agentcoord_core::task::{CreateTaskBatch, TaskSpec};
+use agentcoord_core::time::Deadline;
+use agentcoord_core::workflow::{SaveStep, SavedStep, SpawnBatch, SpawnSubtasks, StepKind};
+use agentcoord_core::{Error, Noun, Result, boxed, json, limits};
+use futures_util::future::BoxFuture;
+
+use crate::session::timeout_millis;
+use crate::task::Task;
+use crate::task::failure::is_truncated;
+use crate::task::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
+use crate::workflow::replay::{Call, WorkflowError};
+
+/// The subtasks that hadn't completed when the wait ended, by short ID. This is the step's saved value, because those
+/// can still change. A completed task can't, so its result is read again on each replay.
+type Incomplete = BTreeMap<String, OutcomeKind>;
+
+impl Task {
+    /// Creates subtasks, and waits until each one has finished or can never run, in the way that [`Task::sleep`]
+    /// describes. Returns their outcomes in the same order, including any failures.
+    ///
+    /// The subtasks are only created once, and every later run gets the same outcomes. Cancelling this task cancels
+    /// them too.
+    ///
+    /// ```
+    /// use agentcoord::NewTask;
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let sum = coord.create_task(NewTask::titled("Add up the squares").tag("sum")).await?;
+    /// tokio::spawn(coord.worker("square").run(async |task| Ok(task.payload::<u32>()?.pow(2))));
+    ///
+    /// let worker = coord.worker("sum").until_empty().run(async |task| {
+    ///     let square = |n: u32| NewTask::titled("Square a number").tag("square").payload(n);
+    ///     let squares = task.subtasks("squares", [square(3)?, square(4)?]).await?;
+    ///     Ok(squares[0].result::<u32>()? + squares[1].result::<u32>()?)
+    /// });
+    /// # worker.await?;
+    /// # assert_eq!(coord.wait_task(&sum).await?.result::<u32>()?, 25);
+    /// # Ok(coord.close().await?) }
+    /// ```
+    ///
+    /// # Errors
+    /// `Fatal` if a subtask is invalid, has an idempotency key, or would wait for this task or one above it to leave a
+    /// [group](crate::NewTask::group). Otherwise, the same as [`Task::sleep`].
+    pub fn subtasks(
+        &self,
+        name: impl Into<String>,
+        tasks: impl IntoIterator<Item = impl Into<TaskSpec>>,
+    ) -> SubtasksBuilder<'_> {
+        SubtasksBuilder {
+            task: self,
+            name: name.into(),
+            tasks: tasks.into_iter().map(Into::into).collect(),
+            timeout: Duration::MAX,
+        }
+    }
+
+    /// Carries out [`Task::subtasks`].
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn run_subtasks(
+        &self,
+        call: &Call,
+        tasks: Vec<TaskSpec>,
+        timeout: Duration,
+    ) -> Result<Vec<TaskOutcome>, WorkflowError> {
+        let outcomes = self.within_session(self.fan_out_once(call, tasks, timeout));
+        let mut outcomes = outcomes.await.map_err(|error| call.escalate(error))?;
+
+        for outcome in &mut outcomes {
+            match &outcome.kind {
+                OutcomeKind::Completed { result } => outcome.is_cut = result.as_deref().is_some_and(is_truncated),
+                _ => call.record_bad_outcome(&outcome.id),
+            }
+        }
+        if !outcomes.iter().all(TaskOutcome::is_completed) {
+            call.let_earlier_calls_end().await;
+        }
+        Ok(outcomes)
+    }
+
+    /// Records a new list of subtasks, or compares it with the one that the subtasks were created from.
+    async fn check_list(&self, call: &Call, tasks: &[TaskSpec]) -> Result<(), WorkflowError> {
+        let digest = digest_list(tasks);
+        let saved = self.find_saved(call).await?;
+        let Some(saved) = saved.filter(|saved| saved.value.is_some() || !saved.targets.is_empty()) else {
+            self.run().history().record_subtask_list(call.name(), digest);
+            return Ok(());
+        };
+
+        // An earlier release has only saved the length.
+        let earlier = self.run().history().subtask_list(call.name());
+        if saved.total == count(tasks.len()) && earlier.is_none_or(|earlier| earlier == digest) {
+            return Ok(());
+        }
+        let mistake = format!(
+            "its list of subtasks has changed, so the outcomes belong to the earlier one; make the list in a step. To \
+             use the new list, run {}",
+            self.redo_command(call.name())
+        );
+        self.report_mistake(call, &mistake)
+    }
+
+    async fn fan_out_once(
+        &self,
+        call: &Call,
+        tasks: Vec<TaskSpec>,
+        timeout: Duration,
+    ) -> Result<Vec<TaskOutcome>, WorkflowError> {
+        self.check_list(call, &tasks).await?;
+        let saved = self.prepare_wait(call).await?;
+        if let Some(saved) = saved
+            && let Some(value) = &saved.value
+        {
+            let incomplete: Incomplete =
+                serde_json::from_str(value).map_err(|error| Error::corrupt(&saved.name, error))?;
+            if incomplete.is_empty() || saved.retried_at.is_none() {
+                return Ok(self.replay_outcomes(saved, incomplete).await?);
+            }
+        }
+
+        let (keys, until) = self.start_subtasks(call, saved, tasks, timeout).await?;
+        let client = self.patient_client();
+        let left = self.time_left(until).await?;
+        let mut outcomes = client.wait_tasks(&keys).timeout(Duration::ZERO).await?;
+        if !left.is_zero() && !outcomes.iter().all(TaskOutcome::is_finished) {
+            let block = client.wait_tasks(&keys).timeout(left).into_future();
+            outcomes = self.wait_for(call, WaitCause::Subtasks(keys.len()), block).await?;
+        }
+
+        require_all_stored(&outcomes)?;
+        let request = SaveStep {
+            total: count(keys.len()),
+            ..self.save_request(call)
+        };
+        client
+            .run(self.finish_request(request, encode_incomplete(&mut outcomes)?))
+            .await?;
+        Ok(outcomes)
+    }
+
+    /// Creates the subtasks that don't exist yet and, after a manual retry, retries the ones that failed. Returns all
+    /// their IDs, and when the wait times out.
+    #[boxed]
+    async fn start_subtasks<'a>(
+        &'a self,
+        call: &'a Call,
+        saved: Option<&'a SavedStep>,
+        tasks: Vec<TaskSpec>,
+        timeout: Duration,
+    ) -> Result<(Vec<String>, Deadline), WorkflowError> {
+        let client = self.creating_client();
+        let saved = saved.filter(|saved| !saved.targets.is_empty());
+        let mut keys = saved.map(|saved| saved.targets.clone()).unwrap_or_default();
+        let total = saved.map_or(count(tasks.len()), |saved| saved.total);
+
+        let batches = if count(keys.len()) == total {
+            Vec::new()
+        } else if count(tasks.len()) == total {
+            self.refuse_group_deadlock(&tasks).await?;
+            self.plan_batches(call, skip_created(tasks, &keys))?
+        } else {
+            return Err(call.fail_task(format!(
+                "it was interrupted while creating {total} subtasks, but now has {}; make the list in a step",
+                tasks.len()
+            )));
+        };
+
+        let until = match saved {
+            Some(saved) if saved.retried_at.is_none() => saved.deadline,
+            _ => {
+                // Saving the step uses up the retry, so it has to come last.
+                for retry in keys.chunks(limits::WORK_PER_STEP) {
+                    let after = keys.last().cloned();
+                    client
+                        .run(SpawnSubtasks {
+                            after,
+                            retry: retry.to_vec(),
+                            ..self.spawn_request(call)
+                        })
+                        .await?;
+                }
+                let timeout = timeout_millis(timeout);
+                client
+                    .run(SaveStep {
+                        total,
+                        timeout,
+                        ..self.save_request(call)
+                    })
+                    .await?
+                    .until
+                    .into()
+            }
+        };
+        self.run().history().record_saved(call.name());
+
+        for mut batch in batches {
+            batch.spawn.after = keys.last().cloned();
+            let created = client.run(batch).await?;
+            keys.extend(created.items.into_iter().map(|task| task.key));
+        }
+        Ok((keys, until))
+    }
+
+    /// Refuses a subtask that would need the only place in a group, while a task that's waiting for it has that place.
+    #[boxed]
+    async fn refuse_group_deadlock(&self, tasks: &[TaskSpec]) -> Result<()> {
+        if tasks.iter().all(|spec| spec.options.group.is_none()) {
+            return Ok(());
+        }
+
+        let store = self.patient_client().store().await?;
+        let mut next = Some(self.id().to_owned());
+        while let Some(key) = next
+            && let Some(ancestor) = store.task_records(std::slice::from_ref(&key)).await?.pop().flatten()
+        {
+            if let Some(member) = store.membership(&ancestor).await?
+                && tasks.iter().any(|TaskSpec { options, .. }| {
+                    let has_one_place = member.is_ordered() || options.group_limit.unwrap_or(1) == 1;
+                    options.group.as_ref() == Some(&member.group) && has_one_place
+                })
+            {
+                let allowed = format!(
+                    "another group, such as `{}/parts`, or a limit above 1 for both tasks; task {key} is in this group \
+                     and waits for the subtask, so they would deadlock",
+                    member.group
+                );
+                return Err(Error::invalid("group", member.group, allowed));
+            }
+            next = ancestor.facts().origin().map(|origin| origin.task.to_owned());
+        }
+        Ok(())
+    }
+
+    /// Splits new subtasks into requests, and checks all of them before any is sent.
+    fn plan_batches(&self, call: &Call, mut tasks: Vec<TaskSpec>) -> Result<Vec<SpawnBatch>> {
+        self.client().resolve_touches(&mut tasks)?;
+
+        let mut batches = Vec::new();
+        for tasks in CreateTaskBatch::split(tasks) {
+            let batch = SpawnBatch::new(self.spawn_request(call), tasks);
+            batch.validate()?;
+            batches.push(batch);
+        }
+        Ok(batches)
+    }
+
+    fn spawn_request(&self, call: &Call) -> SpawnSubtasks {
+        SpawnSubtasks {
+            key: self.id().to_owned(),
+            token: self.token(),
+            name: call.name().to_owned(),
+            after: None,
+            tasks: Vec::new(),
+            retry: Vec::new(),
+        }
+    }
+
+    async fn replay_outcomes(&self, saved: &SavedStep, mut incomplete: Incomplete) -> Result<Vec<TaskOutcome>> {
+        let store = self.patient_client().store().await?;
+        let states = read_states(&store, saved.targets.clone()).await?;
+
+        let mut outcomes = read_outcomes(&store, states).await?;
+        for outcome in &mut outcomes {
+            if let Some(kind) = incomplete.remove(&outcome.id) {
+                outcome.kind = kind;
+            }
+        }
+        require_all_stored(&outcomes)?;
+        Ok(outcomes)
+    }
+}
+
+/// Identifies the work in a list of subtasks. A deploy may change how they're scheduled.
+fn digest_list(tasks: &[TaskSpec]) -> String {
+    let parts = tasks.iter().flat_map(|TaskSpec { task, .. }| {
+        // The keys of a hash map come in a different order each time.
+        let payload = task.payload.as_deref().unwrap_or_default();
+        let payload = match serde_json::from_str::<serde_json::Value>(payload) {
+            Ok(mut value) => {
+                value.sort_all_objects();
+                value.to_string()
+            }
+            Err(_) => payload.to_owned(),
+        };
+        [
+            task.title.clone(),
+            task.description.clone().unwrap_or_default(),
+            payload,
+        ]
+    });
+    agentcoord_util::digest::digest(parts)
+}
+
+/// Converts a number of subtasks. One that doesn't fit is refused later, along with any other that's over the limit.
+fn count(subtasks: usize) -> u32 {
+    u32::try_from(subtasks).unwrap_or(u32::MAX)
+}
+
+/// Returns the tasks that an interrupted run didn't get to create. This run has given all the tasks new IDs, so a
+/// dependency on an earlier one is pointed at the subtask that exists.
+fn skip_created(mut tasks: Vec<TaskSpec>, created: &[String]) -> Vec<TaskSpec> {
+    let mut rest = tasks.split_off(created.len());
+    let existing: HashMap<&str, &String> = tasks.iter().map(|spec| spec.task.id.as_str()).zip(created).collect();
+
+    for dependency in rest.iter_mut().flat_map(|spec| &mut spec.task.depends_on) {
+        if let Some(key) = existing.get(dependency.as_str()) {
+            dependency.clone_from(key);
+        }
+    }
+    rest
+}
+
+fn require_all_stored(outcomes: &[TaskOutcome]) -> Result<()> {
+    match outcomes.iter().find(|outcome| outcome.kind == OutcomeKind::Pruned) {
+        Some(missing) => Err(Error::not_found(Noun::Task, &missing.id)),
+        None => Ok(()),
+    }
+}
+
+/// Encodes the [`Incomplete`] subtasks. If hundreds have failed at length, this shortens their reasons to fit, in
+/// `outcomes` too, so that the first run sees what later ones will.
+fn encode_incomplete(outcomes: &mut [TaskOutcome]) -> Result<String> {
+    let mut max_chars = limits::NOTE_BYTES;
+    loop {
+        let incomplete = outcomes.iter().filter(|outcome| !outcome.is_completed());
+        let incomplete: BTreeMap<_, _> = incomplete.map(|outcome| (&outcome.id, &outcome.kind)).collect();
+        let json = json::encode("outcomes", &incomplete)?;
+        if json.len() <= limits::BLOB_BYTES || max_chars == 0 {
+            return Ok(json);
+        }
+
+        max_chars /= 2;
+        for outcome in outcomes.iter_mut() {
+            if let OutcomeKind::Failed { reason, .. } | OutcomeKind::Cancelled { reason } = &mut outcome.kind
+                && let Some((end, _)) = reason.char_indices().nth(max_chars)
+            {
+                reason.replace_range(end.., "…");
+            }
+        }
+    }
+}
+
+/// Builds a task's subtasks. Await it to create them, and to wait for their outcomes.
+#[must_use = "subtasks are created when this is awaited"]
+pub struct SubtasksBuilder<'a> {
+    task: &'a Task,
+    name: String,
+    tasks: Vec<TaskSpec>,
+    timeout: Duration,
+}
+
+impl fmt::Debug for SubtasksBuilder<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SubtasksBuilder")
+            .field("task", &self.task.id())
+            .field("name", &self.name)
+            .field("tasks", &self.tasks.len())
+            .finish_non_exhaustive()
+    }
+}
+
+impl SubtasksBuilder<'_> {
+    /// Stops waiting this long after the first call. The remaining subtasks carry on, and are returned as
+    /// [`Unfinished`](OutcomeKind::Unfinished). By default there's no timeout.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+}
+
+impl<'a> IntoFuture for SubtasksBuilder<'a> {
+    type Output = Result<Vec<TaskOutcome>, WorkflowError>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let call = self.task.open_in_rust(StepKind::Subtasks, &self.name)?;
+            self.task.run_subtasks(&call, self.tasks, self.timeout).await
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use agentcoord_core::task::{NewTask, TaskStatus};
+
+    use super::*;
+
+    #[test]
+    fn any_number_of_failures_fits_in_a_step() {
+        let failure = |number| TaskOutcome {
+            id: format!("{number:08x}"),
+            title: None,
+            is_cut: false,
+            kind: OutcomeKind::Failed {
+                status: TaskStatus::Failed,
+                reason: "é".repeat(40),
+            },
+        };
+        let mut outcomes: Vec<_> = (0..limits::SUBTASKS).map(failure).collect();
+
+        let json = encode_incomplete(&mut outcomes).expect("encodes");
+        assert!(json.len() <= limits::BLOB_BYTES);
+        let replayed: Incomplete = serde_json::from_str(&json).expect("decodes");
+        assert!(outcomes.iter().all(|outcome| replayed[&outcome.id] == outcome.kind));
+    }
+
+    #[test]
+    fn remaining_subtasks_depend_on_the_ones_that_exist() {
+        let first = NewTask::titled("first");
+        let second = NewTask::titled("second").depends_on(first.id.as_str());
+
+        let rest = skip_created(vec![first.into(), second.into()], &["0c1ee795".to_owned()]);
+        assert_eq!(rest.len(), 1);
+        assert_eq!(rest[0].task.depends_on, ["0c1ee795"]);
+    }
+}

@@ -1,0 +1,80 @@
+//! What all kinds of wait have in common.
+
+use std::time::Duration;
+
+use agentcoord_core::Result;
+use agentcoord_core::task::WaitCause;
+use agentcoord_core::time::{Deadline, NEVER};
+use agentcoord_core::workflow::SavedStep;
+
+use crate::task::Task;
+use crate::workflow::replay::{Call, WorkflowError};
+
+impl Task {
+    /// Returns what has been saved for a wait. Unless the task has been past it before, this first lets the running
+    /// steps finish, and checks that the task holds no lock.
+    pub(super) async fn prepare_wait<'a>(&'a self, call: &'a Call) -> Result<Option<&'a SavedStep>, WorkflowError> {
+        let saved = self.find_saved(call).await?;
+        if saved.is_some_and(|saved| saved.value.is_some() && saved.retried_at.is_none()) {
+            return Ok(saved);
+        }
+
+        call.wait_for_turn().await?;
+        self.check_locks(call)?;
+        self.run().history().keep_place(call.name());
+        self.start_call(call).await?;
+        Ok(saved)
+    }
+
+    fn check_locks(&self, call: &Call) -> Result<(), WorkflowError> {
+        let locks = self.client().held_locks();
+        let describe = |path| {
+            format!(
+                "a task can't keep its lock on {path} while it waits; release the lock first, and take it again afterwards"
+            )
+        };
+
+        if let Some(path) = locks.find_in_lane(&self.owner().lane) {
+            return Err(call.fail_task(describe(path)));
+        }
+        match locks.find_taken_by(self.token()) {
+            Some(path) if self.is_in_worker() => self.report_mistake(call, &describe(path)),
+            _ => Ok(()),
+        }
+    }
+
+    /// In a worker, ends the handler until the wait is over. Anywhere else, runs `block` for as long as the claim lasts.
+    pub(super) async fn wait_for<T>(
+        &self,
+        call: &Call,
+        cause: WaitCause<'_>,
+        block: impl Future<Output = Result<T>>,
+    ) -> Result<T, WorkflowError> {
+        if self.is_in_worker() {
+            return Err(call.suspend(cause).await);
+        }
+
+        // The task stays claimed, so the heartbeats have to say that it's waiting rather than hung.
+        let _tracked = self.client().handlers().start(self.token());
+        let _call = self.client().begin_call();
+        tokio::select! {
+            outcome = block => Ok(outcome?),
+            () = self.lost() => Err(self.stale_claim_error().into()),
+        }
+    }
+
+    /// Returns how long it is until a deadline.
+    pub(super) async fn time_left(&self, until: Deadline) -> Result<Duration> {
+        if until == NEVER.into() {
+            return Ok(Duration::MAX);
+        }
+        // Usually, the end of the wait is the reason for this claim.
+        if self.detail().task.claimed_at.is_some_and(|at| until.is_reached_at(at)) {
+            return Ok(Duration::ZERO);
+        }
+        let (_, clock) = self.patient_client().store().await?.now().await?;
+        Ok(Duration::from_millis(
+            until.lease_time(&clock).saturating_sub(clock.now),
+        ))
+    }
+}
