@@ -32,7 +32,7 @@ trap 'rm -rf "$work"' EXIT
 for name in $(compgen -e); do
     [ "$name" = PATH ] || export -n "${name?}"
 done
-export HOME="$work/home" AGENTCOORD_BACKEND=files AGENTCOORD_CHECK=true GIT_CONFIG_NOSYSTEM=1
+export HOME="$work/home" LOGNAME=eve AGENTCOORD_BACKEND=files AGENTCOORD_CHECK=true GIT_CONFIG_NOSYSTEM=1
 umask 022
 
 create_repository() {

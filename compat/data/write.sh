@@ -16,7 +16,7 @@ finish() {
     rm -rf "$work"
 }
 trap finish EXIT
-export HOME="$work/home" AGENTCOORD_NAMESPACE=shop
+export HOME="$work/home" LOGNAME=eve AGENTCOORD_NAMESPACE=shop
 unset AGENTCOORD_AGENT AGENTCOORD_REDIS_URL REDIS_URL AGENTCOORD_BACKEND XDG_CONFIG_HOME
 
 as() {
@@ -50,6 +50,14 @@ add_tasks_with_paths() {
     "$program" tasks add "Shorten the tokens" --tag paths --touches src/token.rs
     "$program" tasks add "Round the totals" --tag paths --touches src/cart/total.rs --touches CHANGELOG.md
     "$program" tasks add "Index the products" --tag paths --touches src/search.rs
+}
+
+# The answer is in line behind the greeting, which has an unread message. The newsletter is paused.
+add_held_tasks() {
+    "$program" tasks send "$("$program" -o id tasks add "Greet the customer" --tag chat --group chat/42)" '{"order":42}'
+    "$program" tasks add "Answer the customer" --tag chat --group chat/42 --priority 5
+    "$program" tasks add "Send the newsletter" --tag mail
+    as amber tasks pause --tag mail --reason "the provider is down"
 }
 
 # Imports the output of `gh issue list --json`, then closes #9, which cancels its task.
@@ -87,6 +95,7 @@ scene() {
     "$program" tasks cancel "$("$program" -o id tasks add "Paint the shed")"
     if help_mentions --touches tasks add; then add_tasks_with_paths; fi
     if help_mentions "gh issue list" tasks import; then import_issues; fi
+    if help_mentions --group-limit tasks add; then add_held_tasks; fi
 
     local thread approval
     thread=$(as amber -o id board post "Keys rotate on Friday" "Old keys stay valid until then." --to @heron --priority high \

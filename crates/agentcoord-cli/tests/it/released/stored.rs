@@ -12,9 +12,12 @@ use serde_json::Value;
 use crate::terminal::{Repository, Terminal};
 
 /// The commit of each release.
-const RELEASES: [&str; 8] = [
-    "9d94254", "1863788", "45eb191e", "a40972fd", "27a4bb2c", "868d0451", "5c292506", "6c188831",
+const RELEASES: [&str; 9] = [
+    "9d94254", "1863788", "45eb191e", "a40972fd", "27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2",
 ];
+
+/// The releases that have groups and pauses.
+const RELEASES_WITH_HELD_TASKS: [&str; 1] = ["16cd14c2"];
 
 /// Fields that are computed rather than stored. The times come from the lease clock, which stands still while no program
 /// runs. An agent's branch is read from its checkout, which no longer exists.
@@ -149,6 +152,10 @@ fn resume_work(terminal: &Terminal, release: &str) {
     );
     assert_eq!(terminal.run(&["audit", "verify"]).exit, 0);
 
+    if RELEASES_WITH_HELD_TASKS.contains(&release) {
+        resume_held_tasks(terminal);
+    }
+
     for has_copy in [release == "9d94254", false] {
         assert_eq!(
             terminal.data(&["store", "prune", "--older-than", "1000d"])["earlier_copy"],
@@ -157,6 +164,26 @@ fn resume_work(terminal: &Terminal, release: &str) {
         );
         assert_eq!(terminal.data(&["tasks", "list"])["total"], tasks["total"]);
     }
+}
+
+/// Works through an ordered group, and then ends a pause.
+fn resume_held_tasks(terminal: &Terminal) {
+    let wren = terminal.agent("wren");
+    let claim = |tag: &str| wren.data(&["tasks", "claim", "--tag", tag])["task"].take();
+    let count_pending = |tag: &str| {
+        let pending = terminal.data(&["tasks", "list", "--tag", tag, "--status", "pending"]);
+        pending["items"].as_array().unwrap().len()
+    };
+
+    let greeting = claim("chat");
+    assert_eq!(greeting["title"], "Greet the customer");
+    assert_eq!(count_pending("chat"), 0);
+    wren.data(&["tasks", "done", greeting["id"].as_str().unwrap()]);
+    assert_eq!(claim("chat")["title"], "Answer the customer");
+
+    assert_eq!(count_pending("mail"), 0);
+    terminal.data(&["tasks", "resume", "--tag", "mail"]);
+    assert_eq!(claim("mail")["title"], "Send the newsletter");
 }
 
 /// Starts a new epoch, as a failover does, so that leases don't expire because of the time since the recording.
@@ -253,7 +280,7 @@ fn sqlite_fallback_of_every_release_takes_over_when_redis_is_down() {
 
 #[test]
 fn unnamed_workspace_outside_git_stays_where_it_is() {
-    for release in ["868d0451", "5c292506", "6c188831"] {
+    for release in ["868d0451", "5c292506", "6c188831", "16cd14c2"] {
         open_unnamed_workspace(release);
     }
 }

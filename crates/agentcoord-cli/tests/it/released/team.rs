@@ -11,7 +11,7 @@ use super::repository::{RECORDED_DIR, RECORDED_ROOT, relocate_state, restore_his
 use super::stored::{advance_epoch, fixture_dir, restore_state_dir};
 use crate::terminal::{Repository, Terminal};
 
-const RELEASES: [&str; 4] = ["27a4bb2c", "868d0451", "5c292506", "6c188831"];
+const RELEASES: [&str; 5] = ["27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2"];
 
 /// Appends a line to the task's file, so that the file shows whether saved work was lost or a task was done twice.
 /// It keeps its prompts and a list of its turns next to this script.
@@ -204,6 +204,9 @@ fn a_report_has_everything_that_the_release_reported() {
         ("6c188831", "team"),
         ("6c188831", "team-finished"),
         ("6c188831", "team-reviewed"),
+        ("16cd14c2", "team"),
+        ("16cd14c2", "team-finished"),
+        ("16cd14c2", "team-reviewed"),
     ] {
         let run = Run::restore_fixture(release, name);
         let old = read_released_report(&run, release, name);
@@ -216,7 +219,7 @@ fn a_report_has_everything_that_the_release_reported() {
 
 #[test]
 fn a_finished_run_can_still_be_landed() {
-    for release in ["868d0451", "5c292506", "6c188831"] {
+    for release in ["868d0451", "5c292506", "6c188831", "16cd14c2"] {
         let run = Run::restore_fixture(release, "team-finished");
 
         run.terminal.data(&["land", "team/plan"]);
@@ -233,7 +236,7 @@ fn a_finished_run_can_still_be_landed() {
 
 #[test]
 fn a_waiting_follow_up_is_done_and_a_dropped_task_stays_dropped() {
-    for release in ["5c292506", "6c188831"] {
+    for release in ["5c292506", "6c188831", "16cd14c2"] {
         resume_reviewed_run(release);
     }
 }
