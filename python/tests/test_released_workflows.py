@@ -1,59 +1,22 @@
 """Workflows that a release left waiting resume and finish, without repeating a call or a request."""
 
-import shutil
-import subprocess
-import sys
-from pathlib import Path
-
 import pytest
-from agentcoord import CoordinationClient
-from clients import PATIENCE
-from conftest import free_port
+from recordings import BACKENDS, RELEASES, RELEASES_WITH_ALL_SAMPLES, approve_all, finish, restore
 
-DATA = Path(__file__).parents[2] / "compat/data"
-RELEASES = ["6c188831"]
-
-
-@pytest.fixture(params=["sqlite", "redis"])
-def restored(request, release, home, monkeypatch):
-    recorded = DATA / release / "workflows"
-    monkeypatch.setenv("AGENTCOORD_BACKEND", request.param)
-    monkeypatch.setenv("AGENTCOORD_NAMESPACE", "shop")
-    monkeypatch.setenv("AGENTCOORD_STATE_DIR", str(home / "state"))
-
-    if request.param == "sqlite":
-        for directory in ("state", "state/namespaces", "state/namespaces/shop"):
-            (home / directory).mkdir(mode=0o700)
-        shutil.copy(recorded / "agentcoord.db", home / "state/namespaces/shop")
-        yield
-        return
-
-    # The other tests' server has an append-only file, and would ignore a snapshot.
-    shutil.copy(recorded / "dump.rdb", home)
-    port = free_port()
-    monkeypatch.setenv("AGENTCOORD_REDIS_URL", f"redis://127.0.0.1:{port}")
-    command = ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--dir", home]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
-        assert any("Ready to accept connections" in line for line in server.stdout)
-        yield
-        server.kill()
+pytestmark = pytest.mark.parametrize("backend", BACKENDS)
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_waiting_workflows_finish(restored):
-    with CoordinationClient.session("reviewer") as coord:
+def test_waiting_workflows_finish(release, backend, home, monkeypatch):
+    with restore(release, "workflows", backend, home, monkeypatch) as coord:
         tasks = {task.title: task for task in coord.tasks.list() if task.parent_id is None}
         # The sleep may have ended already.
         waits = {title: task.waiting_for.step for title, task in tasks.items() if title != "remind"}
         assert waits == {"publish": "review", "bill": "credit", "refund": "half", "research": "topics"}
 
-        for request in coord.approvals.list():
-            if request.status == "pending":
-                coord.approvals.vote(request.id, "approve", by="ada")
-        command = [sys.executable, DATA / "waiting_workflows.py", "finish"]
-        calls = subprocess.check_output(command, text=True, timeout=PATIENCE)
+        approve_all(coord)
 
-        assert sorted(calls.split()) == ["publish", "refund", "remind", "ship", "tides"]
+        assert finish("data/waiting_workflows.py") == ["publish", "refund", "remind", "ship", "tides"]
         assert {title: coord.wait_task(task.id).result() for title, task in tasks.items()} == {
             "publish": ["draft at start", "publish at finish"],
             "bill": ["invoice at start", "ship at finish"],
@@ -61,3 +24,25 @@ def test_waiting_workflows_finish(restored):
             "research": ["wind at start", "tides at finish"],
             "remind": ["invite at start", "remind at finish"],
         }
+
+
+@pytest.mark.parametrize("release", RELEASES_WITH_ALL_SAMPLES)
+def test_results_exceptions_and_messages_keep_their_types(release, backend, home, monkeypatch):
+    with restore(release, "typed-workflows", backend, home, monkeypatch) as coord:
+        tasks = {task.title: coord.tasks.get(task.id) for task in coord.tasks.list()}
+        waits = {title: task.waiting_for.step for title, task in tasks.items()}
+        assert waits == {"results": "ship", "failures": "credit", "messages": "continue", "silence": "farewell"}
+
+        order, _invoice = tasks["messages"].unread_messages
+        assert order == {"order": 42}
+        assert not coord.send_to_task(tasks["messages"].id, order, key="order-42")
+
+        approve_all(coord)
+        for title in ("messages", "silence"):
+            coord.send_to_task(tasks[title].id, "Goodbye")
+
+        # The workflows check their own saved values, and only their last steps are new.
+        assert finish("data/typed_workflows.py") == sorted(f"end-{title}" for title in tasks)
+        for title, task in tasks.items():
+            assert coord.wait_task(task.id, timeout=0).result() == title
+        assert len(coord.approvals.list()) == 3

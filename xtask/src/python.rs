@@ -49,7 +49,11 @@ pub(crate) const FRAMEWORKS: Suite = Suite {
         "openai-agents",
         "pydantic-ai-slim[mcp,openai]",
     ],
-    sources: &["examples/frameworks", "python/agentcoord/frameworks"],
+    sources: &[
+        "compat/frameworks",
+        "examples/frameworks",
+        "python/agentcoord/frameworks",
+    ],
     tests: &["python/tests/frameworks"],
 };
 

@@ -1,0 +1,28 @@
+"""Agents that a release left waiting for approval finish, without repeating a model call, a tool call or a request."""
+
+import pytest
+from recordings import BACKENDS, RELEASES_WITH_ALL_SAMPLES, approve_all, finish, restore
+from shop import call
+
+pytest_plugins = ["shop_fixtures"]
+
+FRAMEWORKS = ["openai-agents", "pydantic-ai"]
+
+
+@pytest.mark.parametrize("backend", BACKENDS)
+@pytest.mark.parametrize("release", RELEASES_WITH_ALL_SAMPLES)
+def test_waiting_agents_finish(release, backend, home, monkeypatch, llm):
+    llm.scripts |= {name: [call("look_up", name), call("refund", name)] for name in FRAMEWORKS}
+
+    with restore(release, "agents", backend, home, monkeypatch) as coord:
+        tasks = {task.title: task for task in coord.tasks.list()}
+        payloads = {title: coord.approvals.get(task.waiting_for.approval_id).payload for title, task in tasks.items()}
+        assert payloads == {name: {"order": name} for name in FRAMEWORKS}
+
+        approve_all(coord)
+
+        assert finish("frameworks/waiting_agents.py") == [f"refunded {name}" for name in FRAMEWORKS]
+        for name in FRAMEWORKS:
+            assert coord.wait_task(tasks[name].id, timeout=0).result() == "done"
+            assert llm.results[name] == ["found at start", "refunded at finish"]
+        assert len(llm.requests) == len(coord.approvals.list()) == len(FRAMEWORKS)
