@@ -10,7 +10,7 @@ use agentcoord::core::board::{ThreadPriority, ThreadStatus};
 use agentcoord::core::engine::EngineKind;
 use agentcoord::{
     BackendChoice, Ballot, Config, Connection, CoordinationClient, Decision, Disposition, Error, Failure, NewTask,
-    Noun, Result, Style,
+    Noun, Result, Style, TaskScope,
 };
 use serde_json::json;
 
@@ -137,4 +137,60 @@ async fn programs_without_an_agent_read_and_switch() -> Result<()> {
     let error = connection.switch(EngineKind::Redis, "eve").await.unwrap_err();
     assert_eq!(error.disposition(), Disposition::Permanent, "{error}");
     Ok(())
+}
+
+#[tokio::test]
+async fn groups_and_pauses_hold_tasks_back() -> Result<()> {
+    let dir = tempfile::tempdir().unwrap();
+    let amber = agent("amber", dir.path()).await?;
+    let first = amber.create_task(NewTask::titled("Greet").tag("chat").group("chat/42")).await?;
+    amber.create_task(NewTask::titled("Answer").tag("chat").group("chat/42").group_limit(1)).await?;
+
+    assert!(amber.pause_tasks(TaskScope::tag("chat"), Some("the model is down".to_owned())).await?);
+    assert_eq!(amber.pauses().await?[0].scope(), TaskScope::tag("chat"));
+    assert!(amber.claim_task("chat").await?.is_none());
+    assert!(amber.resume_tasks(TaskScope::tag("chat")).await?);
+
+    let task = amber.claim_task("chat").await?.unwrap();
+    assert_eq!(task.id(), first.key);
+    assert!(amber.claim_task("chat").await?.is_none());
+    task.release().await?;
+    amber.close().await
+}
+
+#[tokio::test]
+async fn schedules_and_limiters_set_the_pace() -> Result<()> {
+    let dir = tempfile::tempdir().unwrap();
+    let amber = agent("amber", dir.path()).await?;
+    let digest = amber.schedule("digest", "0 9 * * 1-5", "Write the digest").zone("Europe/Paris").await?;
+    assert_eq!((digest.name.as_str(), digest.zone.as_str()), ("digest", "Europe/Paris"));
+    assert_eq!(amber.store().await?.schedules().await?.len(), 1);
+    assert!(amber.unschedule("digest").await?);
+
+    let limiter = amber.limiter("model", MINUTE).requests(1_000).tokens(450_000).burst(Duration::from_secs(5));
+    let mut reservation = limiter.take(500).await?;
+    reservation.used(123).await;
+    limiter.pause(60 * MINUTE).await?;
+    match limiter.take(500).wait(Duration::ZERO).await {
+        Err(Error::RateLimited { name, retry_after, .. }) => assert!(name == "model" && retry_after > MINUTE),
+        other => panic!("{other:?}"),
+    }
+    amber.close().await
+}
+
+#[tokio::test]
+async fn workflows_receive_messages_and_save_steps() -> Result<()> {
+    let dir = tempfile::tempdir().unwrap();
+    let amber = agent("amber", dir.path()).await?;
+    let order = amber.create_task("Double it").await?;
+    assert!(amber.send_to_task(&order.key, 21).key("amount").await?);
+
+    let worker = amber.worker([]).until_empty().run(async |task| {
+        let amount: u32 = task.receive("amount").timeout(MINUTE).await?;
+        let doubled = task.step("double", async || Ok::<_, Failure>(2 * amount)).await?;
+        Ok(doubled)
+    });
+    assert_eq!(worker.await?.completed, 1);
+    assert_eq!(amber.wait_task(&order.key).await?.result::<u32>()?, 42);
+    amber.close().await
 }

@@ -13,3 +13,4 @@ use agentcoord::{
     Disposition, Durability, Error, NewTask, Noun, Result, Risk, Store, accept_caller, addresses_by_system, core,
     is_disk_full, notes, process,
 };
+use agentcoord::{Hold, Pause, Schedule, StepWait, TaskFacts, TaskScope, TaskSpec, WaitCause};
