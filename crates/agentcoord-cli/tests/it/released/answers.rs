@@ -167,6 +167,7 @@ fn json_fields_and_exit_codes_are_stable() {
 
     record_ticks(&mut shapes);
     record_report(&mut shapes);
+    record_flow_control(&mut shapes);
     released::check("answers", shapes.0);
 }
 
@@ -197,6 +198,27 @@ fn record_report(shapes: &mut Shapes) {
     let person = project.person("repo");
     assert_eq!(person.agent("bob").run(&["locks", "acquire", "a.rs"]).exit, 4);
     shapes.run(&person, "report", &[]);
+}
+
+/// Pauses a task that has a group and an unread message, then lists and removes a schedule.
+fn record_flow_control(shapes: &mut Shapes) {
+    let repository = Repository::new();
+    let ann = repository.terminal().agent("ann");
+
+    let id = shapes.create(&ann, "tasks add", &["Greet", "--tag", "chat", "--group", "chat/42"]);
+    shapes.run(&ann, "tasks send", &[&id, "42"]);
+    shapes.run(&ann, "tasks pause", &["--tag", "chat", "--reason", "down"]);
+    shapes.run(&ann, "tasks show", &[&id]);
+    shapes.run(&ann, "tasks", &[]);
+    shapes.run(&ann, "tasks claim", &[]);
+    shapes.run(&ann, "status", &[]);
+    shapes.run(&ann, "tasks resume", &["--tag", "chat"]);
+
+    // Dropping this kills the process, which would otherwise take a while to notice the removal.
+    let _scheduler = ann.start(&["tasks", "schedule", "digest", "Digest", "--cron", "@yearly"]);
+    ann.until(&["tasks", "schedules"], |schedules| schedules["total"] == 1);
+    shapes.run(&ann, "tasks schedules", &[]);
+    shapes.run(&ann, "tasks unschedule", &["digest"]);
 }
 
 #[test]
