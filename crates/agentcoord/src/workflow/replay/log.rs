@@ -139,3 +139,48 @@ impl SavedPolicy {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// Checks that reading a log and storing it again keeps every member. The log may gain others.
+    fn assert_survives(stored: &Value) {
+        let log = CallLog::deserialize(stored).expect("a readable log");
+        let written = serde_json::to_value(log).expect("an encodable log");
+
+        for (member, value) in stored.as_object().expect("an object") {
+            assert_eq!(&written[member], value, "`{member}` of {stored}");
+        }
+    }
+
+    #[test]
+    fn released_call_logs_are_read_and_written_whole() {
+        let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat/data/16cd14c2/call-logs.json");
+        let sample = std::fs::read_to_string(sample).expect("the sample");
+        let logs: Vec<Value> = serde_json::from_str(&sample).expect("a list of logs");
+
+        assert!(!logs.is_empty());
+        logs.iter().for_each(assert_survives);
+    }
+
+    /// The sample was recorded from Python, which stores exceptions instead.
+    #[test]
+    fn a_rust_failure_keeps_its_released_json() {
+        let snooze = Failure::snooze(Duration::from_secs(2), "busy");
+        for (failure, policy) in [
+            (Failure::retry("busy"), json!("retry")),
+            (Failure::fatal("busy"), json!("fatal")),
+            (Failure::put_back("busy"), json!("put_back")),
+            (snooze, json!({"snooze_ms": 2000})),
+        ] {
+            let stored = json!({"error": {"reason": "busy", "policy": policy}});
+            let fault = Fault::from(&failure);
+
+            assert_eq!(serde_json::to_value(&fault).expect("an encodable fault"), stored);
+            assert!(Fault::deserialize(&stored).is_ok_and(|read| read == fault), "{stored}");
+        }
+    }
+}
