@@ -7,7 +7,10 @@
 //! $ cargo run -p agentcoord --example basic_usage redis://127.0.0.1:6379
 //! ```
 
-use agentcoord::{Ballot, CoordinationClient, Decision, NewTask, Result, SessionBuilder, ThreadPriority};
+use agentcoord::approval::{Ballot, Decision};
+use agentcoord::messaging::ThreadPriority;
+use agentcoord::session::SessionBuilder;
+use agentcoord::{CoordinationClient, NewTask, Result};
 use serde_json::json;
 
 /// Builds a session in a temporary workspace, so that the example leaves nothing behind.

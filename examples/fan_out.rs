@@ -15,7 +15,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use agentcoord::{CoordinationClient, Decision, Error, Failure, NewTask, Result, Semaphore, Task};
+use agentcoord::approval::Decision;
+use agentcoord::flow::Semaphore;
+use agentcoord::{CoordinationClient, Error, Failure, NewTask, Result, Task};
 
 const REPORT: [&str; 6] = [
     "Revenue grew by a tenth. Most of the growth came from renewals.",

@@ -14,3 +14,9 @@ use agentcoord::{
     is_disk_full, notes, process,
 };
 use agentcoord::{Hold, Pause, Schedule, StepWait, TaskFacts, TaskScope, TaskSpec, WaitCause};
+// The docs have always hidden these, so cargo-semver-checks doesn't look at them.
+use agentcoord::{
+    Advisory, ClaimLost, Fate, HandlerResult, ReopeningClient, Scheduler, StepReplay, TestDriver, WorkflowCall,
+    WorkflowCaller, activity, attention, expired, is_out_of_memory, location, outage, outcome, settings, state_file,
+    task_state,
+};

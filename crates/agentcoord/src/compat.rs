@@ -1,43 +1,30 @@
 //! The paths at the crate's root that have been released, and so have to keep compiling. Don't add to them: a new item
 //! belongs in the module for its subject.
+//!
+//! The published docs hide all of these. The `semver` stage reveals them, to check that they're still there.
 
+#[cfg_attr(not(document_internals), doc(hidden))]
 #[rustfmt::skip]
-pub use agentcoord_core::{
-    Store,
-    agent::{Agent, AgentRegistry, AgentState, Suspect, Suspicion},
-    approval::{Approval as ApprovalInfo, ApprovalDetail, ApprovalStatus, ApprovalWorkflow},
+pub use crate::{
+    approval::approver::{self, Approvers},
+    approval::{Approval, ApprovalBuilder, ApprovalDetail, ApprovalInfo, ApprovalStatus, ApprovalWorkflow},
+    approval::{Ballot, Decision},
     audit::{AuditEntry, AuditLog},
-    board::{Board, Inbox, Mail, Message, Search, Thread, ThreadFilter, ThreadPriority, ThreadStatus},
-    engine::EngineKind,
-    ids::{Csn, IdPrefix, Token},
-    lock::{FileLocks, LockMode, LockPath, PathState},
-    owner::Owner,
-    page::Page,
-    record::Event,
-    schedule::Schedule,
-    store::Backend,
-    task::{Backoff, CreatedTask, Dependency, Task as TaskInfo, TaskDetail, TaskFilter, TaskQueue, TaskStatus},
-    task::{Hold, NewTask, Pause, StepWait, TaskFacts, TaskScope, TaskSpec, WaitCause},
-    workflow::{Awaited, SavedStep, StepKind, Wait},
-};
-
-pub use crate::approval::approver::{self, Approvers};
-pub use crate::approval::{Approval, ApprovalBuilder, Decision};
-pub use crate::backend::connection::Ballot;
-pub use crate::backend::{BackendChoice, Config, Connection, Durability, ProcessLifetime};
-pub use crate::flow::{Limiter, Permit, PermitBuilder, Reservation, ScheduleBuilder, Semaphore, TakeBuilder};
-pub use crate::lock::{FileLock, LockBuilder};
-pub use crate::messaging::{EventStream, ReplyBuilder, StreamItem, ThreadBuilder, Updates};
-pub use crate::paths::path_like::PathLike;
-pub use crate::session::SessionBuilder;
-pub use crate::task::{
-    ClaimBuilder, CompleteAndClaimBuilder, Failure, FailureCause, IntoFailure, OutcomeKind, Tags, Task, TaskOutcome,
-    TaskWatch, WaitTaskBuilder, WaitTasksBuilder,
-};
-pub use crate::testing::{TempWorkspace, WorkflowTest};
-pub use crate::worker::{Worker, WorkerSummary};
-pub use crate::workflow::{
-    ApprovalOutcome, ReceiveBuilder, SendBuilder, SubtasksBuilder, TaskApprovalBuilder, WorkflowError,
+    backend::{Backend, BackendChoice, Config, Connection, Csn, Durability, EngineKind, IdPrefix, Page},
+    backend::{ProcessLifetime, Store},
+    flow::{Hold, Limiter, Pause, Permit, PermitBuilder, Reservation, Schedule, ScheduleBuilder, Semaphore},
+    flow::{TakeBuilder, TaskScope},
+    lock::{FileLock, FileLocks, LockBuilder, LockMode, LockPath, PathLike, PathState, Token},
+    messaging::{Board, Event, EventStream, Inbox, Mail, Message, ReplyBuilder, Search, StreamItem, Thread},
+    messaging::{ThreadBuilder, ThreadFilter, ThreadPriority, ThreadStatus, Updates},
+    session::{Agent, AgentRegistry, AgentState, Owner, SessionBuilder, Suspect, Suspicion},
+    task::{Backoff, ClaimBuilder, CompleteAndClaimBuilder, CreatedTask, Dependency, FailureCause, IntoFailure},
+    task::{OutcomeKind, Tags, TaskDetail, TaskFacts, TaskFilter, TaskInfo, TaskOutcome, TaskQueue, TaskSpec},
+    task::{TaskStatus, TaskWatch, WaitTaskBuilder, WaitTasksBuilder},
+    testing::{TempWorkspace, WorkflowTest},
+    worker::{Worker, WorkerSummary},
+    workflow::{ApprovalOutcome, Awaited, ReceiveBuilder, SavedStep, SendBuilder, StepKind, StepWait},
+    workflow::{SubtasksBuilder, TaskApprovalBuilder, Wait, WaitCause, WorkflowError},
 };
 
 // Old names. The enums are re-exported, because variants can't be imported through a deprecated type alias.
@@ -46,7 +33,7 @@ pub use crate::workflow::{
 #[rustfmt::skip]
 pub use crate::{backend::ProcessLifetime as Style, messaging::StreamItem as Live, worker::Worked};
 
-// Internals that were once documented. The `semver` stage reveals them to check that they're still there.
+// Internals that were once documented.
 #[cfg_attr(not(document_internals), doc(hidden))]
 #[rustfmt::skip]
 pub use {

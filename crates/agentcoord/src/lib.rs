@@ -5,13 +5,14 @@
 //!
 //! The crate runs on [Tokio](https://tokio.rs). Payloads and results can be any type that implements serde's traits.
 //!
-//! # A short tour
+//! # Hand out work
 //!
 //! Everything starts with a session, the [`CoordinationClient`]. Here a planner hands out tasks and collects the
 //! results:
 //!
 //! ```
-//! use agentcoord::{NewTask, TempWorkspace};
+//! use agentcoord::prelude::*;
+//! use agentcoord::testing::TempWorkspace;
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -31,10 +32,46 @@
 //! # }
 //! ```
 //!
+//! # Survive crashes, and wait for people
+//!
+//! A handler becomes a [`workflow`] by saving its steps. If it runs again, after a crash or a wait, each saved step
+//! returns its result instead of being repeated. This one pays for its draft once, although it runs twice:
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use agentcoord::prelude::*;
+//! use agentcoord::testing::TempWorkspace;
+//!
+//! # static CALLS: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
+//! # async fn ask_model(topic: &str) -> std::io::Result<String> {
+//! #     assert_eq!(CALLS.fetch_add(1, std::sync::atomic::Ordering::Relaxed), 0);
+//! #     Ok(format!("All about {topic}"))
+//! # }
+//! async fn publish(task: Arc<Task>) -> Result<String, Failure> {
+//!     let draft = task.step("draft", || ask_model(task.title())).await?;
+//!     // This can take days. The worker is free meanwhile, and you can deploy.
+//!     task.approval("review", "Publish the article").payload(&draft).await?;
+//!     Ok(draft)
+//! }
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! // A test plays both the worker and the reviewer.
+//! let mut test = TempWorkspace::new()?.test("tides", publish).await?;
+//! test.approve().await?;
+//! assert_eq!(test.result::<String>().await?, "All about tides");
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! # Share a code base
+//!
 //! Agents that edit the same code lock their files, and tell each other what they did:
 //!
 //! ```
-//! use agentcoord::{Error, TempWorkspace};
+//! use agentcoord::Error;
+//! use agentcoord::testing::TempWorkspace;
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -55,21 +92,18 @@
 //!
 //! # Where to look next
 //!
-//! You make changes through the session. To list and search, get the [`Store`] from [`CoordinationClient::store`].
+//! | To | See |
+//! |---|---|
+//! | join a workspace, and see who else is there | [`session`] |
+//! | hand out work, and run it | [`task`], [`worker`], [`workflow`] |
+//! | limit, schedule or pause that work | [`flow`] |
+//! | work beside other agents | [`lock`], [`messaging`] |
+//! | keep people in charge | [`approval`], [`audit`] |
+//! | choose between SQLite and Redis | [`backend`] |
+//! | test your program | [`testing`] |
 //!
-//! | To | Start with | Read with |
-//! |---|---|---|
-//! | lock files | [`CoordinationClient::lock_file`], [`FileLock`] | [`FileLocks`] |
-//! | limit concurrency across processes | [`CoordinationClient::semaphore`] | [`Semaphore::holders`] |
-//! | stay within a provider's rate limit | [`CoordinationClient::limiter`] | |
-//! | create tasks on a schedule | [`CoordinationClient::schedule`] | [`Store::schedules`] |
-//! | say what an agent is doing | [`CoordinationClient::working_on`] | [`AgentRegistry`] |
-//! | hand out work and collect results | [`NewTask`], [`Worker`], [`CoordinationClient::wait_tasks`] | [`TaskQueue`] |
-//! | save steps, and wait without a worker | [`Task::step`], [`Task::approval`], [`Task::subtasks`] | [`TaskWatch`] |
-//! | shut a worker down gracefully | [`Worker::until`], [`Worker::grace`] | [`WorkerSummary`] |
-//! | exchange messages | [`CoordinationClient::post_thread`] | [`Board`] |
-//! | ask a person | [`CoordinationClient::request_approval`], [`Connection::vote`] | [`ApprovalWorkflow`] |
-//! | record a decision | [`CoordinationClient::log_decision`] | [`AuditLog`] |
+//! You make changes through the session. To list and search, get the [`Store`] from
+//! [`CoordinationClient::store`].
 //!
 //! A field that holds a date in milliseconds has a method of the same name that returns a `SystemTime`, such as
 //! `task.created_at()`.
@@ -79,19 +113,20 @@
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
-mod approval;
+pub mod approval;
 pub mod audit;
-mod backend;
+pub mod backend;
 mod compat;
-mod flow;
-mod lock;
-mod messaging;
+pub mod flow;
+pub mod lock;
+pub mod messaging;
 mod paths;
-mod session;
-mod task;
-mod testing;
-mod worker;
-mod workflow;
+pub mod prelude;
+pub mod session;
+pub mod task;
+pub mod testing;
+pub mod worker;
+pub mod workflow;
 
 // Shared with the CLI and the Python package, which depend on this exact version. They aren't part of the stable API.
 #[doc(hidden)]
@@ -103,7 +138,11 @@ pub use agentcoord_core as core;
 pub use agentcoord_core::{Disposition, Error, Noun, Result};
 
 pub use self::compat::*;
-pub use self::session::CoordinationClient;
+#[doc(no_inline)]
+pub use self::{
+    session::CoordinationClient,
+    task::{Failure, NewTask, Task},
+};
 
 /// Runs the code in the guide.
 #[cfg(doctest)]

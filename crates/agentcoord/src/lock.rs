@@ -1,4 +1,6 @@
-//! Acquiring, renewing and releasing file locks.
+//! File locks, which keep agents from overwriting each other's edits.
+//!
+//! [`CoordinationClient::lock_file`] returns a [`FileLock`]. To see who holds what, use [`FileLocks`].
 
 use std::fmt;
 use std::future::IntoFuture;
@@ -8,8 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use agentcoord_core::error::Noun;
-use agentcoord_core::ids::Token;
-use agentcoord_core::lock::{Acquire, AcquireLock, Grant, LockMode, LockPath, ReleaseLock, RenewLock};
+use agentcoord_core::lock::{Acquire, AcquireLock, Grant, ReleaseLock, RenewLock};
 use agentcoord_core::op::Verb;
 use agentcoord_core::owner::Lane;
 use agentcoord_core::time::millis;
@@ -20,9 +21,17 @@ use tokio::time::Instant;
 
 use crate::backend::connection::{Cancellation, RECHECK_INTERVAL, TicketWatcher};
 use crate::paths::lock_paths::lock_paths;
-use crate::paths::path_like::{PathLike, paths_to_strings};
+pub use crate::paths::path_like::PathLike;
+use crate::paths::path_like::paths_to_strings;
 use crate::session::{
     BuilderFuture, CallSite, CoordinationClient, HeldLockEntry, Mark, MarkGuard, Standing, timeout_millis,
+};
+
+#[doc(inline)]
+#[rustfmt::skip]
+pub use agentcoord_core::{
+    ids::Token,
+    lock::{FileLocks, LockMode, LockPath, PathState},
 };
 
 impl CoordinationClient {

@@ -1,4 +1,10 @@
-//! Requesting approvals and waiting for the decision.
+//! Approvals: ask a person before you do something risky.
+//!
+//! [`CoordinationClient::request_approval`] returns an [`Approval`], which waits for the [`Decision`]. In a worker's
+//! handler, use [`Task::approval`](crate::Task::approval), which frees the worker meanwhile.
+//!
+//! People vote with the CLI, the dashboard or [`Connection::vote`](crate::backend::Connection::vote). To list requests,
+//! use the [`ApprovalWorkflow`].
 
 pub mod approver;
 
@@ -6,7 +12,7 @@ use std::fmt;
 use std::future::IntoFuture;
 use std::time::Duration;
 
-use agentcoord_core::approval::{ApprovalStatus, CancelApproval, Consumed, RequestApproval};
+use agentcoord_core::approval::{CancelApproval, Consumed, RequestApproval};
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Result, boxed};
@@ -14,6 +20,13 @@ use tokio::time::Instant;
 
 use crate::backend::connection::Asked;
 use crate::session::{BuilderFuture, CoordinationClient};
+
+pub use crate::backend::connection::Ballot;
+#[doc(inline)]
+#[rustfmt::skip]
+pub use agentcoord_core::{
+    approval::{Approval as ApprovalInfo, ApprovalDetail, ApprovalStatus, ApprovalWorkflow},
+};
 
 /// The outcome of an approval request. A timeout is never reported as a rejection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +71,7 @@ impl CoordinationClient {
     /// ```
     /// use std::time::Duration;
     ///
-    /// use agentcoord::Decision;
+    /// use agentcoord::approval::Decision;
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {

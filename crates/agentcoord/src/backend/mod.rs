@@ -1,4 +1,7 @@
-//! Connects to the workspace's active backend, which is SQLite or Redis.
+//! Where a workspace is stored, in SQLite or Redis, and how to read it.
+//!
+//! A session opens its own [`Connection`], which fails over to SQLite while Redis is down. Open one yourself to read a
+//! workspace without joining it as an agent. Either way, listings and searches go through the [`Store`].
 
 // From the top down: `connection` sends requests to the backend that `engine` has opened. `failover` keeps each backend
 // ready to take over from the other, `mode` makes the switch, and `host` knows this machine's files and its Redis server.
@@ -18,3 +21,12 @@ mod trim;
 pub use self::config::{BackendChoice, Config, Durability};
 pub use self::connection::Connection;
 pub use self::engine::ProcessLifetime;
+
+#[doc(inline)]
+#[rustfmt::skip]
+pub use agentcoord_core::{
+    engine::EngineKind,
+    ids::{Csn, IdPrefix},
+    page::Page,
+    store::{Backend, Store},
+};

@@ -12,7 +12,8 @@ impl CoordinationClient {
     /// Returns `false` if this pause was already in effect. It logs a warning if a worker may be too old to obey.
     ///
     /// ```
-    /// use agentcoord::{NewTask, TaskScope};
+    /// use agentcoord::flow::TaskScope;
+    /// use agentcoord::NewTask;
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -75,7 +75,7 @@ impl CoordinationClient {
     /// Returns a stream of the events after number `since`. Pass `None` to receive only new events.
     ///
     /// ```
-    /// use agentcoord::StreamItem;
+    /// use agentcoord::messaging::StreamItem;
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {

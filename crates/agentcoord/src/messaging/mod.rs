@@ -1,4 +1,8 @@
 //! The message board, and streams of messages and events.
+//!
+//! Start a thread with [`post_thread`](crate::CoordinationClient::post_thread), and receive the messages that are
+//! addressed to you with [`mailbox`](crate::CoordinationClient::mailbox). To list and search threads, use the [`Board`].
+//! An [`EventStream`] follows everything that happens in the workspace.
 
 mod board;
 pub(crate) mod events;
@@ -7,3 +11,10 @@ pub(crate) mod updates;
 pub use self::board::{ReplyBuilder, ThreadBuilder};
 pub use self::events::{EventStream, StreamItem};
 pub use self::updates::Updates;
+
+#[doc(inline)]
+#[rustfmt::skip]
+pub use agentcoord_core::{
+    board::{Board, Inbox, Mail, Message, Search, Thread, ThreadFilter, ThreadPriority, ThreadStatus},
+    record::Event,
+};

@@ -1,4 +1,7 @@
-//! The client, which represents an agent's session in a workspace.
+//! An agent's session, and the registry of all agents.
+//!
+//! [`CoordinationClient::session`] opens a session, and every change goes through one. When it's closed or its process
+//! dies, its locks are released and its tasks return to the queue. To see who else is there, use the [`AgentRegistry`].
 
 mod builder;
 mod close_signal;
@@ -29,7 +32,6 @@ use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::limits;
 use agentcoord_core::op::{Actor, Verb};
-use agentcoord_core::owner::Owner;
 use agentcoord_core::principal::Principal;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Noun, Result, Store};
@@ -51,6 +53,13 @@ use tokio::time::Instant;
 
 use crate::audit::entry::Entry;
 use crate::backend::connection::Connection;
+
+#[doc(inline)]
+#[rustfmt::skip]
+pub use agentcoord_core::{
+    agent::{Agent, AgentRegistry, AgentState, Suspect, Suspicion},
+    owner::Owner,
+};
 
 /// The boxed future that builders return.
 pub(crate) type BuilderFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
@@ -149,7 +158,7 @@ impl CoordinationClient {
     /// Returns a handle for listing and searching everything in the workspace.
     ///
     /// ```
-    /// use agentcoord::{TaskFilter, TaskStatus};
+    /// use agentcoord::task::{TaskFilter, TaskStatus};
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -1,4 +1,10 @@
-//! Creating, claiming, working on and finishing tasks.
+//! The task queue: create tasks, claim them, and collect their results.
+//!
+//! Describe a task with [`NewTask`], and pass it to [`CoordinationClient::create_task`]. Whoever claims it gets a
+//! [`Task`], and completes it with a result or a [`Failure`]. That's usually a [worker](crate::worker), but you can also
+//! call [`CoordinationClient::claim_task`] yourself.
+//!
+//! [`CoordinationClient::wait_tasks`] returns each task's [`TaskOutcome`]. To list tasks, use the [`TaskQueue`].
 
 mod complete_and_claim;
 pub(crate) mod failure;
@@ -20,7 +26,6 @@ use agentcoord_core::op::Verb;
 use agentcoord_core::owner::{Lane, Owner};
 use agentcoord_core::task::{
     ClaimRef, CompleteTask, ExtendTask, FailTask, ProgressTask, ReleaseTask, SnoozeTask, StartTask, TaskChanged,
-    TaskDetail, TaskStatus,
 };
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::ParkTask;
@@ -47,6 +52,13 @@ use crate::lock::{FileLock, LockBuilder};
 use crate::paths::path_like::PathLike;
 use crate::session::CoordinationClient;
 use crate::workflow::replay::{Run, WorkerMode};
+
+#[doc(inline)]
+#[rustfmt::skip]
+pub use agentcoord_core::{
+    task::{Backoff, CreatedTask, Dependency, NewTask, TaskSpec},
+    task::{Task as TaskInfo, TaskDetail, TaskFacts, TaskFilter, TaskQueue, TaskStatus},
+};
 
 /// A claimed task.
 ///

@@ -114,7 +114,7 @@ impl CoordinationClient {
     /// let created = coord.create_task("Build the site").await?;
     ///
     /// let task = coord.task(created.id()).await?.task;
-    /// assert_eq!(task.status, agentcoord::TaskStatus::Pending);
+    /// assert_eq!(task.status, agentcoord::task::TaskStatus::Pending);
     /// let created_at: SystemTime = task.created_at();
     /// # assert!(created_at.elapsed()?.as_secs() < 3_600);
     /// # Ok(coord.close().await?) }
@@ -151,7 +151,7 @@ impl CoordinationClient {
     /// [request](Task::approval) and unfinished [subtasks](Task::subtasks) are cancelled too.
     ///
     /// ```
-    /// use agentcoord::TaskStatus;
+    /// use agentcoord::task::TaskStatus;
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -13,7 +13,7 @@ use crate::session::{CoordinationClient, SessionBuilder};
 /// ```
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> agentcoord::Result<()> {
-/// let coord = agentcoord::TempWorkspace::new()?.session("test").await?;
+/// let coord = agentcoord::testing::TempWorkspace::new()?.session("test").await?;
 /// # coord.close().await }
 /// ```
 ///

@@ -30,7 +30,8 @@ type Serve = Box<dyn Fn(Worker) -> BoxFuture<'static, Result<WorkerSummary>> + S
 /// use std::sync::Arc;
 /// use std::time::Duration;
 ///
-/// use agentcoord::{Failure, Task, TempWorkspace};
+/// use agentcoord::testing::TempWorkspace;
+/// use agentcoord::{Failure, Task};
 ///
 /// async fn refund(task: Arc<Task>) -> Result<u32, Failure> {
 ///     let amount: u32 = task.receive("amount").await?;

@@ -1,4 +1,7 @@
-//! Workers claim tasks, pass each one to a handler, and record the results.
+//! Workers claim tasks, pass each one to your handler, and record the results.
+//!
+//! Start with [`CoordinationClient::worker`]. To shut a worker down gracefully, see [`Worker::until`] and
+//! [`Worker::grace`].
 
 mod backoff;
 mod batch;
@@ -30,6 +33,7 @@ use phase::{Phase, Phases};
 use serde::Serialize;
 use slot::{SlotConfig, Slots, Until};
 use succession::Succession;
+#[cfg_attr(not(document_internals), doc(hidden))]
 #[allow(deprecated)]
 pub use summary::Worked;
 pub use summary::WorkerSummary;

@@ -1,8 +1,21 @@
-//! Lets a handler save its steps, and wait without holding a worker.
+//! Handlers that save their steps, and wait without holding a worker.
 //!
-//! Each method opens a [`Call`] in the task's current run, looks for what an earlier run has saved under the same name, and
-//! only does what's left. The halves that take a `Call` are shared with Python.
+//! After a crash or a wait, a handler runs again from the top. Each call that has already finished returns its saved
+//! result, so the handler continues where it left off.
+//!
+//! | To | Call |
+//! |---|---|
+//! | run a function and save its result | [`Task::step`] |
+//! | wait for a person's decision | [`Task::approval`] |
+//! | hand out work, and wait for it | [`Task::subtasks`] |
+//! | wait for a message | [`Task::receive`] |
+//! | wait for some time | [`Task::sleep`] |
+//!
+//! Pass their [`WorkflowError`]s on with `?`, because that's how a wait ends the run. To test a handler, see
+//! [`WorkflowTest`](crate::testing::WorkflowTest).
 
+// Each method opens a `Call` in the task's current run, asks `replay` what an earlier run has saved under the same name,
+// and only does what's left. The halves that take a `Call` are shared with Python.
 mod approval;
 mod ending;
 mod messages;
@@ -17,7 +30,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use agentcoord_core::ids::Id;
-use agentcoord_core::workflow::{KnownSteps, SaveCallLog, SaveStep, SavedStep, StepKind};
+use agentcoord_core::workflow::{KnownSteps, SaveCallLog, SaveStep};
 use agentcoord_core::{Error, Noun, Result, Store, boxed, limits};
 use agentcoord_system::quote::shell_quote;
 pub use approval::TaskApprovalBuilder;
@@ -28,6 +41,13 @@ pub use subtasks::SubtasksBuilder;
 use self::replay::{Call, Caller, History, Run, WorkerMode};
 use crate::session::CoordinationClient;
 use crate::task::Task;
+
+#[doc(inline)]
+#[rustfmt::skip]
+pub use agentcoord_core::{
+    task::{StepWait, WaitCause},
+    workflow::{Awaited, SavedStep, StepKind, Wait},
+};
 
 impl Task {
     /// Opens a call.

@@ -23,17 +23,13 @@ const PLAIN_DATA: &str = "Advisory Anchor ApprovalOutcome BackendChange BackendC
     Caller Replay Scheduler Switched TaskOutcome WorkerSummary WorkflowError Workspace";
 
 /// The parts of `src/` that only the CLI and the Python package use.
-const INTERNAL: [&str; 10] = [
-    "activity.rs",
-    "attention",
-    "expired.rs",
-    "location.rs",
-    "outage.rs",
-    "outcome.rs",
+const INTERNAL: [&str; 6] = [
+    "backend/outage.rs",
+    "backend/state_file.rs",
+    "monitoring",
+    "session/expired.rs",
     "session/reopening_client.rs",
     "settings",
-    "state_file.rs",
-    "task_state.rs",
 ];
 
 /// Lists the structs and enums that the crate defines and exports. A lint rejects `pub` on any others.

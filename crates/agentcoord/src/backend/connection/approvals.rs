@@ -150,7 +150,7 @@ impl Connection {
     /// are written to the audit log too.
     ///
     /// ```
-    /// use agentcoord::{ApprovalStatus, Ballot, Decision};
+    /// use agentcoord::approval::{ApprovalStatus, Ballot, Decision};
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
