@@ -12,10 +12,10 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 from weakref import WeakKeyDictionary
 
-from ._calls import log_warnings
-from ._dispatcher import start
+from ._bridge.calls import log_warnings
+from ._bridge.dispatcher import start
+from ._locks.decorator import lock_around_async
 from ._native import Call
-from ._tools import lock_around_async
 
 if TYPE_CHECKING:
     from ._async.events import EventStream

@@ -8,8 +8,8 @@ import traceback
 from itertools import pairwise
 
 from . import _json
-from . import _parse as parse
-from ._calls import escape_controls, logger
+from ._bridge import parse
+from ._bridge.calls import escape_controls, logger
 from ._failures.causes import find_causes, group_members
 from ._failures.credentials import find_credentials, redact
 from ._failures.location import locate

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from contextvars import Context
 
+from ._bridge.current_task import handled_task
 from ._endings import after_raise, is_interruption
-from ._handling import handled_task
 from ._native import Task
 from .errors import AgentCoordError
 

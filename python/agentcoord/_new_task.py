@@ -6,8 +6,8 @@ from dataclasses import KW_ONLY, dataclass
 from datetime import datetime
 
 from . import _json
-from . import _parse as parse
-from ._parse import Duration, Paths, Priority, Words
+from ._bridge import parse
+from ._bridge.parse import Duration, Paths, Priority, Words
 
 
 @dataclass(frozen=True)

@@ -8,7 +8,7 @@ import sys
 import threading
 
 from . import _native
-from ._calls import logger, run
+from ._bridge.calls import logger, run
 from ._exits import fail_exiting_handlers
 from .errors import AgentCoordError
 

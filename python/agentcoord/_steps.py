@@ -9,7 +9,7 @@ from contextlib import closing, contextmanager
 from contextvars import ContextVar
 
 from . import _native
-from . import _parse as parse
+from ._bridge import parse
 from ._endings import is_interruption
 from ._failures.causes import find_causes, is_cancellation, mark, mark_timeout
 from ._failures.rebuilding import CannotRebuild, rebuild

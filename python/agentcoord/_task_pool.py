@@ -11,10 +11,10 @@ from typing import Generic, TypeVar
 
 from . import _native
 from ._awaiting import run
-from ._calls import log_warnings
+from ._bridge.calls import log_warnings
+from ._bridge.current_task import handling
 from ._endings import after_raise, after_return, is_interruption
 from ._exits import fail_exiting_handlers, on_event_loops
-from ._handling import handling
 from ._telemetry import report_run
 from .records import Worked
 

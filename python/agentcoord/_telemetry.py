@@ -12,7 +12,7 @@ from collections.abc import Callable, Generator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING
 
-from ._calls import logger
+from ._bridge.calls import logger
 from ._endings import is_interruption, unwrap
 from ._failures.causes import is_cancellation
 from .errors import Snooze, Suspended

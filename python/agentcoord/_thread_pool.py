@@ -12,9 +12,9 @@ from collections.abc import Callable
 from typing import Generic, Protocol, TypeVar
 
 from . import _native
-from ._calls import CHECK_INTERVAL, log_warnings, run, run_signal_handlers, wait
+from ._bridge.calls import CHECK_INTERVAL, log_warnings, run, run_signal_handlers, wait
+from ._bridge.current_task import handling
 from ._endings import after_raise, after_return, is_interruption
-from ._handling import handling
 from ._telemetry import report_run
 from .errors import LeaseLost, SessionEnded
 from .records import Worked

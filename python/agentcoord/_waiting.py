@@ -8,8 +8,8 @@ import threading
 from contextvars import ContextVar
 from weakref import WeakKeyDictionary
 
-from ._calls import run as run
-from ._tools import lock_around as lock_around
+from ._bridge.calls import run as run
+from ._locks.decorator import lock_around as lock_around
 
 _numbers = itertools.count(1)
 _threads: WeakKeyDictionary[threading.Thread, int] = WeakKeyDictionary()

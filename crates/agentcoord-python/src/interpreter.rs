@@ -4,7 +4,7 @@
 //! are Rust frames on it. Any line of Python code can be that point, so **this crate never runs Python code**:
 //!
 //! - Its own threads never take the GIL, and it takes no callbacks. Python asks for results and warnings.
-//! - Its arguments are plain strings, numbers and lists, which `python/agentcoord/_parse.py` has converted.
+//! - Its arguments are plain strings, numbers and lists, which `python/agentcoord/_bridge/parse.py` has converted.
 //! - It creates instances the way `pickle` does, without calling `__init__`.
 //! - It creates containers only while the garbage collector is paused. Up to Python 3.11, creating one can start a
 //!   collection, which calls `__del__` methods.
@@ -26,7 +26,12 @@ static IMPORTED: OnceLock<Py<PyDict>> = OnceLock::new();
 /// Imports everything up front, because an import can run Python code.
 pub(crate) fn import(py: Python<'_>) -> PyResult<()> {
     let names = PyDict::new(py);
-    for module in ["gc", "agentcoord._handling", "agentcoord.errors", "agentcoord.records"] {
+    for module in [
+        "gc",
+        "agentcoord._bridge.current_task",
+        "agentcoord.errors",
+        "agentcoord.records",
+    ] {
         names.update(py.import(module)?.dict().as_mapping())?;
     }
     IMPORTED.get_or_init(|| names.unbind());

@@ -6,9 +6,9 @@ import math
 from types import TracebackType
 
 from .. import _native
-from .. import _parse as parse
 from .._awaiting import run
-from .._parse import Timeout
+from .._bridge import parse
+from .._bridge.parse import Timeout
 from ..records import Event, EventGap
 
 

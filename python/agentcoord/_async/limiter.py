@@ -5,9 +5,9 @@ from __future__ import annotations
 import math
 
 from .. import _native
-from .. import _parse as parse
 from .._awaiting import pending, run
-from .._parse import Duration, Timeout
+from .._bridge import parse
+from .._bridge.parse import Duration, Timeout
 
 
 class Reservation:

@@ -7,10 +7,10 @@ import threading
 from types import TracebackType
 
 from .. import _native
-from .. import _parse as parse
 from .._awaiting import lane, pending, run
-from .._parse import Timeout
-from .._unused import WarnsIfUnused
+from .._bridge import parse
+from .._bridge.parse import Timeout
+from .._locks.unused import WarnsIfUnused
 from ..errors import AgentCoordError, LockHeld
 
 

@@ -8,10 +8,10 @@ from dataclasses import replace
 from typing import Literal
 
 from .. import _native
-from .. import _parse as parse
 from .._awaiting import run
+from .._bridge import parse
+from .._bridge.parse import Duration, Words
 from .._json import decode
-from .._parse import Duration, Words
 from ..records import (
     AgentInfo,
     ApprovalDetail,

@@ -6,9 +6,9 @@ from __future__ import annotations
 import math
 
 from .. import _native
-from .. import _parse as parse
 from .._waiting import run
-from .._parse import Duration, Timeout
+from .._bridge import parse
+from .._bridge.parse import Duration, Timeout
 
 
 class Reservation:

@@ -6,10 +6,10 @@ from __future__ import annotations
 from typing import Any, Literal
 
 from .. import _native
-from .. import _parse as parse
 from .._waiting import run
+from .._bridge import parse
+from .._bridge.parse import Duration, Words
 from .._new_task import NewTask
-from .._parse import Duration, Words
 from .._thread_pool import Handler
 from ..blocking import CoordinationClient, Task, TempWorkspace
 from ..records import ApprovalDetail, TaskDetail

@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 
 from .. import _json, _native
-from .. import _parse as parse
 from .._waiting import lane, resolve, run
+from .._bridge import parse
+from .._bridge.parse import Duration, Timeout
 from .._failures.causes import mark
 from .._new_task import NewTask, encode
-from .._parse import Duration, Timeout
 from .._steps import open_step, open_wait, record_failure, replay_failure
 from .._telemetry import report_step
 from ..errors import Denied, NoMessage

@@ -10,7 +10,7 @@ from enum import Enum
 from itertools import chain
 from typing import Any
 
-from .._calls import call_site, logger
+from .._bridge.calls import call_site, logger
 from .._json import SCALARS
 
 _reported: set[tuple[str, str]] = set()

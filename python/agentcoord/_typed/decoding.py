@@ -6,7 +6,6 @@ import base64
 import functools
 from typing import TYPE_CHECKING, Any, get_origin
 
-from .._parse import wrong_type
 from ..errors import InvalidInput
 from . import providers
 from .encoding import BYTES_KEY
@@ -51,7 +50,7 @@ def _get_adapter(cls: Any) -> TypeAdapter[Any]:
 def _build_adapter(cls: Any, description: str) -> TypeAdapter[Any]:
     if isinstance(cls, str | dict):
         # pydantic would take these for a forward reference and a schema.
-        raise wrong_type("cls", cls, "a type, such as a dataclass")
+        raise TypeError(f"cls must be a type, such as a dataclass, not {type(cls).__name__}")
     if not _has_pydantic():
         raise TypeError(f"reading {description} needs pydantic 2.11 or later; run `pip install --upgrade pydantic`")
 

@@ -8,8 +8,8 @@ from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 from typing import Any
 
-from .. import _parse as parse
-from .._parse import Duration
+from .._bridge import parse
+from .._bridge.parse import Duration
 from ..aio import Task
 from ..errors import Denied, Fatal
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
-from .._parse import Duration
+from .._bridge.parse import Duration
 from ..aio import Task
 from ..errors import Fatal, Snooze, Suspended
 from ._steps import AgentSteps

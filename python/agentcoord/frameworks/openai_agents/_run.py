@@ -21,7 +21,7 @@ from agents import (
     UserError,
 )
 
-from ..._parse import Duration
+from ..._bridge.parse import Duration
 from ...aio import Task
 from ...errors import Fatal
 from .._steps import AgentSteps

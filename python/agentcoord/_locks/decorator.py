@@ -10,7 +10,7 @@ from contextlib import aclosing, asynccontextmanager, contextmanager
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, ParamSpec, TypeVar, cast
 
-from ._parse import wrong_type
+from .._bridge.parse import wrong_type
 
 P = ParamSpec("P")
 T = TypeVar("T")

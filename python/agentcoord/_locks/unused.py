@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import warnings
 
-from . import _native
-from .errors import LeaseLost
+from .. import _native
+from ..errors import LeaseLost
 
 
 class WarnsIfUnused:

@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from ._native import Task
+    from .._native import Task
 
 handled_task: ContextVar[Task | None] = ContextVar("agentcoord task", default=None)
 

@@ -11,8 +11,8 @@ from collections import defaultdict
 from contextlib import suppress
 from typing import Any
 
-from . import _native
-from ._calls import wait
+from .. import _native
+from .calls import wait
 
 _numbers = itertools.count()
 # Each process's futures, by the number of their call. A forked child leaves its parent's alone.

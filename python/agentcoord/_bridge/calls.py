@@ -13,7 +13,7 @@ import time
 from types import BuiltinFunctionType
 from typing import Any, TypeVar
 
-from . import _native
+from .. import _native
 
 T = TypeVar("T")
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 from datetime import timedelta
 from typing import Any, TypeVar
 
-from .errors import InvalidInput
+from ..errors import InvalidInput
 
 T = TypeVar("T")
 

@@ -1,0 +1,1 @@
+"""What both clients add to a lock: the `locks` decorator, and checks for a lock that protects nothing."""
