@@ -9,7 +9,7 @@ import threading
 
 from . import _native
 from ._bridge.calls import logger, run
-from ._exits import fail_exiting_handlers
+from ._worker.exits import fail_exiting_handlers
 from .errors import AgentCoordError
 
 

@@ -11,7 +11,7 @@ from datetime import datetime
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, cast
 
-from . import _json, _native, _sigterm
+from . import _json, _native
 from ._async.events import EventStream
 from ._async.limiter import Limiter, Reservation
 from ._async.semaphore import Permit, Semaphore
@@ -21,13 +21,14 @@ from ._awaiting import lane, lock_around, pending, run
 from ._bridge import parse
 from ._bridge.calls import call_site
 from ._bridge.parse import Duration, Path, Paths, Priority, Timeout, Words
-from ._endings import after_block, after_fail, after_snooze
-from ._exits import fail_exiting_handlers
 from ._locks.unused import WarnsIfUnused
 from ._native import Ending, Message
 from ._new_task import NewTask, encode
 from ._session import absolute, create_temporary, delete_temporary, name_crash, no_variable, state_home, variable
-from ._task_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, check_arguments, wait_forever
+from ._worker import sigterm as _sigterm
+from ._worker.asyncio_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, check_arguments, wait_forever
+from ._worker.endings import after_block, after_fail, after_snooze
+from ._worker.exits import fail_exiting_handlers
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed
 from .records import LockInfo, Schedule, TaskInfo, TaskOutcome, Worked
 

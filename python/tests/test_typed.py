@@ -184,7 +184,7 @@ async def test_asynchronous_functions_have_types_too(workspace):
     ],
 )
 def test_json_still_changes_a_plain_result_with_one_warning(coord, caplog, monkeypatch, cls, value, returned, warning):
-    monkeypatch.setattr("agentcoord._typed.changes._reported", set())
+    monkeypatch.setattr("agentcoord._workflow.results.changes._reported", set())
     task = new_task(coord)
     for name in "ab":
         assert repr(task.step(name, returning(cls, value))) == repr(returned)
@@ -204,7 +204,7 @@ def test_a_plain_result_ignores_its_annotation(coord, caplog, cls):
 
 
 def test_a_type_that_is_too_vague_causes_a_warning(coord, caplog, monkeypatch):
-    monkeypatch.setattr("agentcoord._typed.changes._reported", set())
+    monkeypatch.setattr("agentcoord._workflow.results.changes._reported", set())
     assert run_twice(coord, lambda task: task.step_as(Dog, "get", Puppy, "Rex", 9)) == Dog("Rex")
     assert run_twice(coord, lambda task: task.step("get", returning(list, [Cat("Tom")]))) == [{"name": "Tom"}]
     assert "Puppy comes back as Dog" in caplog.text and "Cat comes back as dict" in caplog.text

@@ -18,8 +18,8 @@ import pydantic
 import pytest
 import requests
 from agentcoord import CoordinationClient, Denied, Snooze
-from agentcoord._failures.rebuilding import CannotRebuild, rebuild
-from agentcoord._failures.saving import save
+from agentcoord._workflow.failures.rebuilding import CannotRebuild, rebuild
+from agentcoord._workflow.failures.saving import save
 from journeys import finish
 
 KEY = "testkey-5f1c9a7be2d04c68"

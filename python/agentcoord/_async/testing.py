@@ -9,7 +9,7 @@ from .._awaiting import run
 from .._bridge import parse
 from .._bridge.parse import Duration, Words
 from .._new_task import NewTask
-from .._task_pool import Handler
+from .._worker.asyncio_pool import Handler
 from ..aio import CoordinationClient, Task, TempWorkspace
 from ..records import ApprovalDetail, TaskDetail
 

@@ -9,10 +9,10 @@ from .. import _json, _native
 from .._awaiting import lane, resolve, run
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
-from .._failures.causes import mark
 from .._new_task import NewTask, encode
-from .._steps import open_step, open_wait, record_failure, replay_failure
-from .._telemetry import report_step
+from .._workflow.failures.causes import mark
+from .._workflow.steps import open_step, open_wait, record_failure, replay_failure
+from .._workflow.telemetry import report_step
 from ..errors import Denied, NoMessage
 from ..records import ApprovalOutcome, TaskOutcome
 
@@ -70,7 +70,7 @@ class WorkflowMethods:
     async def _run_step(
         self, cls: object, name: str, function: Callable[..., Any], args: tuple[object, ...], kwargs: dict[str, object]
     ) -> object:
-        from .._typed.results import ResultCodec
+        from .._workflow.results.codec import ResultCodec
 
         with open_step(self._task, name, lane() == self._main_lane) as step:
             codec = ResultCodec(step, name, cls, function, args, kwargs)

@@ -10,7 +10,7 @@ from .._waiting import run
 from .._bridge import parse
 from .._bridge.parse import Duration, Words
 from .._new_task import NewTask
-from .._thread_pool import Handler
+from .._worker.thread_pool import Handler
 from ..blocking import CoordinationClient, Task, TempWorkspace
 from ..records import ApprovalDetail, TaskDetail
 

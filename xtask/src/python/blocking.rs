@@ -25,7 +25,7 @@ const DIFFERENCES: [(&str, &str); 23] = [
     ("._awaiting import", "._waiting import"),
     ("..aio import", "..blocking import"),
     ("._async.", "._sync."),
-    ("._task_pool import", "._thread_pool import"),
+    (".asyncio_pool import", ".thread_pool import"),
     (" pending, run", " run"),
     ("    @pending\n", ""),
     ("import Awaitable, ", "import "),

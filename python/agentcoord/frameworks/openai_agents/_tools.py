@@ -16,7 +16,7 @@ from agents.tool_context import ToolContext
 from pydantic import ValidationError
 from pydantic_core import to_jsonable_python
 
-from ..._endings import unwrap
+from ..._workflow.failures.severity import unwrap
 from ...errors import Fatal, LeaseLost, SessionEnded, Snooze
 from .._steps import AgentSteps
 

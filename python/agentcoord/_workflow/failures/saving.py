@@ -13,7 +13,7 @@ from enum import Enum
 from types import MemberDescriptorType
 from typing import Any
 
-from .._json import ExactFloat
+from ..._json import ExactFloat
 from .causes import MARK, group_members
 from .classes import name_class
 from .credentials import find_credentials, names_credential, redact

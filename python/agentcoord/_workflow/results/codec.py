@@ -14,12 +14,12 @@ from datetime import date, datetime, time, timedelta
 from typing import Any, get_origin
 from uuid import UUID
 
-from .. import _json, _native
-from ..errors import InvalidInput
-from . import providers
+from ... import _json, _native
+from ..._typed import providers
+from ..._typed.decoding import check_type, read_as
+from ...errors import InvalidInput
 from .annotations import find_return_type, list_members
 from .changes import warn_if_changed
-from .decoding import check_type, read_as
 
 # Functions such as `datetime.now` and `uuid4` have no annotations at run time.
 _STANDARD_TYPES = (bytes, date, datetime, time, timedelta, UUID)

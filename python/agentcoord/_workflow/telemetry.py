@@ -12,15 +12,15 @@ from collections.abc import Callable, Generator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING
 
-from ._bridge.calls import logger
-from ._endings import is_interruption, unwrap
-from ._failures.causes import is_cancellation
-from .errors import Snooze, Suspended
+from .._bridge.calls import logger
+from ..errors import Snooze, Suspended
+from .failures.causes import is_cancellation
+from .failures.severity import is_interruption, unwrap
 
 if TYPE_CHECKING:
     from opentelemetry.trace import Tracer
 
-    from ._native import Task
+    from .._native import Task
 
 _Attributes = dict[str, str | int | list[str]]
 

@@ -11,10 +11,11 @@ from collections.abc import Iterator
 from contextlib import suppress
 from contextvars import Context
 
-from ._bridge.current_task import handled_task
-from ._endings import after_raise, is_interruption
-from ._native import Task
-from .errors import AgentCoordError
+from .._bridge.current_task import handled_task
+from .._native import Task
+from .._workflow.failures.severity import is_interruption
+from ..errors import AgentCoordError
+from .endings import after_raise
 
 # How long the backend gets to record a failure. The program is exiting, so it's fine to block the event loop.
 _RECORD_TIMEOUT = 5.0

@@ -1,4 +1,4 @@
-"""Runs a worker's handlers as tasks on the caller's event loop. `_thread_pool` is the blocking counterpart."""
+"""Runs a worker's handlers as tasks on the caller's event loop. `thread_pool` is the blocking counterpart."""
 
 from __future__ import annotations
 
@@ -9,14 +9,15 @@ import os
 from collections.abc import Awaitable, Callable
 from typing import Generic, TypeVar
 
-from . import _native
-from ._awaiting import run
-from ._bridge.calls import log_warnings
-from ._bridge.current_task import handling
-from ._endings import after_raise, after_return, is_interruption
-from ._exits import fail_exiting_handlers, on_event_loops
-from ._telemetry import report_run
-from .records import Worked
+from .. import _native
+from .._awaiting import run
+from .._bridge.calls import log_warnings
+from .._bridge.current_task import handling
+from .._workflow.failures.severity import is_interruption
+from .._workflow.telemetry import report_run
+from ..records import Worked
+from .endings import after_raise, after_return
+from .exits import fail_exiting_handlers, on_event_loops
 
 T = TypeVar("T")
 

@@ -16,7 +16,7 @@ from collections.abc import Callable, Generator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 
-from . import _native
+from .. import _native
 
 # How long the backend gets to take the tasks back. If it's unreachable, they return when the session expires.
 _RELEASE_TIMEOUT = 5.0

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 
-from ..errors import Denied, Fatal, Snooze, TaskFailed
+from ...errors import Denied, Fatal, Snooze, TaskFailed
 
 # The attribute that says which try of a step has raised an exception.
 MARK = "_agentcoord_step"

@@ -10,8 +10,8 @@ from enum import Enum
 from itertools import chain
 from typing import Any
 
-from .._bridge.calls import call_site, logger
-from .._json import SCALARS
+from ..._bridge.calls import call_site, logger
+from ..._json import SCALARS
 
 _reported: set[tuple[str, str]] = set()
 

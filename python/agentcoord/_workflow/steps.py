@@ -8,15 +8,15 @@ from collections.abc import Generator
 from contextlib import closing, contextmanager
 from contextvars import ContextVar
 
-from . import _native
-from ._bridge import parse
-from ._endings import is_interruption
-from ._failures.causes import find_causes, is_cancellation, mark, mark_timeout
-from ._failures.rebuilding import CannotRebuild, rebuild
-from ._failures.saving import save
-from ._telemetry import report_wait
-from .errors import InvalidInput, Suspended
-from .records import StepKind
+from .. import _native
+from .._bridge import parse
+from ..errors import InvalidInput, Suspended
+from ..records import StepKind
+from .failures.causes import find_causes, is_cancellation, mark, mark_timeout
+from .failures.rebuilding import CannotRebuild, rebuild
+from .failures.saving import save
+from .failures.severity import is_interruption
+from .telemetry import report_wait
 
 # The task and the name of the step whose function is running.
 _enclosing: ContextVar[tuple[_native.Task, str] | None] = ContextVar("agentcoord step", default=None)

@@ -1,4 +1,4 @@
-"""Runs a worker's handlers in threads. `_task_pool` is the counterpart for asyncio."""
+"""Runs a worker's handlers in threads. `asyncio_pool` is the counterpart for asyncio."""
 
 from __future__ import annotations
 
@@ -11,13 +11,14 @@ import time
 from collections.abc import Callable
 from typing import Generic, Protocol, TypeVar
 
-from . import _native
-from ._bridge.calls import CHECK_INTERVAL, log_warnings, run, run_signal_handlers, wait
-from ._bridge.current_task import handling
-from ._endings import after_raise, after_return, is_interruption
-from ._telemetry import report_run
-from .errors import LeaseLost, SessionEnded
-from .records import Worked
+from .. import _native
+from .._bridge.calls import CHECK_INTERVAL, log_warnings, run, run_signal_handlers, wait
+from .._bridge.current_task import handling
+from .._workflow.failures.severity import is_interruption
+from .._workflow.telemetry import report_run
+from ..errors import LeaseLost, SessionEnded
+from ..records import Worked
+from .endings import after_raise, after_return
 
 T = TypeVar("T")
 

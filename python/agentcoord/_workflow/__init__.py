@@ -1,0 +1,1 @@
+"""What happens inside a handler: its steps and waits, their saved results and failures, and their telemetry."""
