@@ -42,7 +42,7 @@ SECTIONS = {
     "Views": ["_sync/views.py"],
     "Records": ["records.py", "_native.pyi"],
     "Exceptions": ["errors.py"],
-    "Testing": ["_sync/testing.py"],
+    "Testing": ["testing/_sync.py"],
 }
 
 

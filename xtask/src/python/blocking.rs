@@ -15,9 +15,9 @@ const MODULES: [(&str, &str); 8] = [
     ("_async/events.py", "_sync/events.py"),
     ("_async/limiter.py", "_sync/limiter.py"),
     ("_async/semaphore.py", "_sync/semaphore.py"),
-    ("_async/testing.py", "_sync/testing.py"),
     ("_async/views.py", "_sync/views.py"),
     ("_async/workflow.py", "_sync/workflow.py"),
+    ("testing/_async.py", "testing/_sync.py"),
 ];
 
 /// The replacements, in the order they're applied.

@@ -1,4 +1,4 @@
-# Generated from _async/testing.py by `cargo xtask docs`. Don't edit it.
+# Generated from testing/_async.py by `cargo xtask docs`. Don't edit it.
 """Takes a workflow from one wait to the next, in a unit test."""
 
 from __future__ import annotations
