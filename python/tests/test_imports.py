@@ -1,0 +1,70 @@
+"""The package's modules are layered: no two of them, and no two folders, depend on each other."""
+
+import ast
+from collections import defaultdict
+from graphlib import CycleError, TopologicalSorter
+from importlib.util import resolve_name
+from pathlib import Path
+
+import pytest
+
+PACKAGE = Path(__file__).parents[1] / "agentcoord"
+
+
+def list_imports(node, package):
+    """Yields the full name of everything that's imported at run time, even inside a function."""
+    if isinstance(node, ast.Import):
+        yield from (alias.name for alias in node.names)
+    elif isinstance(node, ast.ImportFrom):
+        module = resolve_name("." * node.level + (node.module or ""), package)
+        yield from (f"{module}.{alias.name}" for alias in node.names)
+
+    is_for_type_checkers = isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING"
+    for child in node.orelse if is_for_type_checkers else ast.iter_child_nodes(node):
+        yield from list_imports(child, package)
+
+
+def find_cycle(root):
+    """Returns the files and folders in a cycle, or an empty set if there's none."""
+    paths = [*root.rglob("*.py"), *root.rglob("*.pyi")]
+    files = {path.relative_to(root.parent).with_suffix("").parts: path for path in paths}
+
+    graph = defaultdict(set)
+    for module, path in files.items():
+        for name in list_imports(ast.parse(path.read_text()), ".".join(module[:-1])):
+            parts = tuple(name.split("."))
+            candidates = [parts, (*parts, "__init__"), parts[:-1], (*parts[:-1], "__init__")]
+            imported = next((candidate for candidate in candidates if candidate in files), module)
+            if imported != module:
+                # An import counts between the two files or folders that are side by side.
+                depth = next(depth for depth, part in enumerate(module) if part != imported[depth]) + 1
+                graph["/".join(module[1:depth])].add("/".join(imported[1:depth]))
+
+    try:
+        TopologicalSorter(graph).prepare()
+    except CycleError as error:
+        return set(error.args[1])
+    return set()
+
+
+def test_modules_and_folders_have_no_import_cycles():
+    assert not find_cycle(PACKAGE), "move what they share into a module below them"
+
+
+@pytest.mark.parametrize(
+    ("sources", "cycle"),
+    [
+        ({"a.py": "from . import b", "b.py": "def f(): from .a import x"}, {"a", "b"}),
+        ({"a.py": "import shop.b.one", "b/one.py": "", "b/two.py": "from ..a import x"}, {"a", "b"}),
+        ({"b/__init__.py": "from .one import x", "b/one.py": "from . import y"}, {"b/__init__", "b/one"}),
+        ({"a.py": "from . import b", "b.py": "if TYPE_CHECKING: from .a import x"}, set()),
+    ],
+    ids=["in a function", "through a folder", "inside a folder", "only for type checkers"],
+)
+def test_a_cycle_is_found_if_it_exists_at_run_time(tmp_path, sources, cycle):
+    for name, source in sources.items():
+        path = tmp_path / "shop" / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(source)
+
+    assert find_cycle(tmp_path / "shop") == cycle
