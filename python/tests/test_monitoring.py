@@ -239,3 +239,14 @@ def test_bulk_change_only_acts_on_what_it_counted(coord, verb):
     on_terminal("tasks", verb, *selection, answer=agree_slowly)
     assert {task.id for task in coord.tasks.list(status="failed")} == set(spared)
     assert coord.tasks.get(counted).status == {"retry": "pending", "cancel": "cancelled"}[verb]
+
+
+def test_task_says_where_it_broke_in_a_program_that_is_installed_like_a_library(coord):
+    path = "/app/site-packages/shop/handlers.py"
+    program = {}
+    exec(compile("def handle(task):\n    task.step('fetch', int, 'one')", path, "exec"), program)
+    task_id = coord.create_task("workflow", max_attempts=1)
+
+    coord.work(program["handle"], until_empty=True)
+
+    assert coord.tasks.get(task_id).error_location == f"{path}:2"

@@ -6,7 +6,7 @@ import pickle
 from decimal import Decimal
 
 import pytest
-from agentcoord import InvalidInput
+from agentcoord import InvalidInput, NewTask
 
 NUMBERS = "[3.10,1e400,1E3,-0.0,0.1234567890123456789012,123456789012345678901234,2.5,7]"
 
@@ -23,6 +23,19 @@ def test_numbers_keep_their_digits_from_the_cli_through_a_handler_and_back(coord
         assert repr(pickle.loads(pickle.dumps(numbers))).replace(" ", "") == NUMBERS
         assert [isinstance(number, float) for number in numbers] == [True] * 5 + [False, True, False]
         assert numbers[0] * 2 == 6.2
+
+
+def test_a_task_that_an_earlier_release_pickled_still_loads():
+    # A pickle names the module of each class, even a private one.
+    saved = (
+        b"ccopy_reg\n_reconstructor\n(cagentcoord._new_task\nNewTask\nc__builtin__\nobject\nNtR"
+        b"(dVtitle\nVPay\nsVpayload\ncagentcoord._json\nExactFloat\n(V1.10\ntRsb."
+    )
+
+    task = pickle.loads(saved)
+
+    assert task == NewTask("Pay", payload=1.1)
+    assert repr(task.payload) == "1.10"
 
 
 @pytest.mark.parametrize("number", [math.nan, -math.inf, Decimal("NaN"), Decimal("Infinity")])
