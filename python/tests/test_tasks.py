@@ -3,6 +3,8 @@
 import asyncio
 import math
 import pickle
+import time
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 
 import pytest
@@ -115,6 +117,20 @@ def test_a_block_completes_its_task_unless_that_has_ended(coord):
     plain, with_result, snoozed = map(coord.tasks.get, ids[:3])
     assert (plain.status, with_result.result) == ("completed", 7)
     assert (snoozed.status, snoozed.note) == ("scheduled", "later")
+
+
+def test_a_block_knows_that_its_task_has_ended_however_long_it_took(coord):
+    def complete(number):
+        with coord.claim_task() as task:
+            # A claim is watched from its 20th millisecond, and some of these complete at just that moment.
+            time.sleep(0.012 + number % 15 / 1000)
+            task.complete(number)
+
+    ids = coord.create_tasks(["job"] * 300)
+    with ThreadPoolExecutor(30) as pool:
+        list(pool.map(complete, range(len(ids))))
+
+    assert sorted(outcome.result() for outcome in coord.wait_tasks(ids)) == list(range(len(ids)))
 
 
 @async_test

@@ -28,9 +28,11 @@ const WATCH_DELAY: Duration = Duration::from_millis(20);
 /// A claim, and what this process knows about how it ended.
 pub(crate) struct Claim {
     task: Arc<agentcoord::Task>,
-    /// Whether the program has finished the task. It's locked while that request is in flight, because the notification that
-    /// the claim is over can arrive before the reply.
-    has_ended: Mutex<bool>,
+    /// Whether the program has finished the task.
+    has_ended: AtomicBool,
+    /// Locked while a request to finish the task is in flight, because the notification that the claim is over can
+    /// arrive before the reply.
+    in_flight: Mutex<()>,
     is_lost: watch::Sender<bool>,
     endings: Endings,
     holds: Holds,
@@ -44,7 +46,8 @@ impl Claim {
     pub(crate) fn new(task: Arc<agentcoord::Task>, open: &OpenSession) -> Arc<Self> {
         Arc::new(Self {
             task,
-            has_ended: Mutex::default(),
+            has_ended: AtomicBool::new(false),
+            in_flight: Mutex::default(),
             is_lost: watch::Sender::new(false),
             endings: open.endings.clone(),
             holds: open.holds.clone(),
@@ -104,11 +107,11 @@ impl Claim {
     }
 
     fn has_ended(&self) -> bool {
-        self.has_ended.try_lock().is_ok_and(|has_ended| *has_ended)
+        self.has_ended.load(Ordering::Relaxed)
     }
 
     async fn end(&self, ending: Ending) -> agentcoord::Result<()> {
-        let mut has_ended = self.has_ended.lock().await;
+        let _in_flight = self.in_flight.lock().await;
 
         let outcome = match ending.0 {
             Ok(result) => self.task.complete_raw(result).await,
@@ -117,7 +120,7 @@ impl Claim {
 
         match &outcome {
             Ok(()) => {
-                *has_ended = true;
+                self.has_ended.store(true, Ordering::Relaxed);
                 lock(&self.hold).take();
             }
             // The program still has the task, and is expected to try again.
@@ -134,7 +137,8 @@ impl Claim {
         }
 
         self.task.lost().await;
-        if !*self.has_ended.lock().await {
+        let _in_flight = self.in_flight.lock().await;
+        if !self.has_ended() {
             self.mark_lost();
         }
     }
