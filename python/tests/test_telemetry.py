@@ -12,16 +12,19 @@ from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+from opentelemetry.sdk.trace.sampling import ALWAYS_ON, Decision, StaticSampler
 
 tracer = trace.get_tracer("application")
+sampler = StaticSampler(Decision.DROP)
 
 
 @pytest.fixture
-def spans():
+def spans(monkeypatch):
     """Returns the spans that have ended so far."""
-    # A process can only set its provider once.
+    # A process can only set its provider once, so this one records nothing during other tests.
     if not isinstance(trace.get_tracer_provider(), TracerProvider):
-        trace.set_tracer_provider(TracerProvider())
+        trace.set_tracer_provider(TracerProvider(sampler))
+    monkeypatch.setattr(sampler, "should_sample", ALWAYS_ON.should_sample)
 
     exporter = InMemorySpanExporter()
     trace.get_tracer_provider().add_span_processor(SimpleSpanProcessor(exporter))
