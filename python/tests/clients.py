@@ -6,7 +6,8 @@ import functools
 import agentcoord
 from agentcoord import aio
 
-PATIENCE = 60
+# This only ends a test that hangs. It has to be enough for any amount of work on a busy machine.
+PATIENCE = 300
 
 
 def async_test(test):

@@ -23,12 +23,12 @@ import time
 from pathlib import Path
 
 import pytest
+from clients import PATIENCE
 
 SEED = int(os.environ.get("AGENTCOORD_TEST_SEED", "1"))
 TASKS = 1200 if os.environ.get("AGENTCOORD_TEST_SIZE") == "full" else 120
 BATCH = 10
 PATHS = ["a.py", "b.py", "c.py"]
-PATIENCE = 300
 
 TARGET = Path(__file__).parents[2] / os.environ.get("CARGO_TARGET_DIR", "target")
 RUST_WORKER = TARGET / "debug/examples/unruly_worker"
@@ -44,11 +44,10 @@ agentcoord locks run "$path" -- sh -c '
 """
 
 
-@pytest.fixture(scope="module", autouse=True)
+@pytest.fixture(autouse=True)
 def rust_workers():
-    """Builds the Rust workers. Selecting the whole workspace reuses the build of the Rust tests."""
-    examples = ["--example", "restarted_worker", "--example", "unruly_worker"]
-    subprocess.run(["cargo", "build", "--workspace", *examples], cwd=Path(__file__).parents[2], check=True)
+    # Building them here would make each of pytest's processes wait for cargo's lock.
+    assert RUST_WORKER.exists(), "run `cargo build --workspace --examples` first"
 
 
 class Crew:

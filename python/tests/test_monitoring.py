@@ -41,7 +41,8 @@ def break_everything(service):
     workers["mail"].wait()
     workers["billing"].send_signal(signal.SIGSTOP)
 
-    eventually(lambda: count("--status=dead") == 500 and count("--status=waiting") == 20 and data("hung")["expired"])
+    eventually(lambda: count("--status=dead") == 500 and count("--status=waiting") == 20)
+    eventually(lambda: data("hung")["expired"])
     service.redis("config", "set", "maxmemory", "1")
     eventually(lambda: {"no_worker", "stuck"} <= set(kinds()))
     return workers

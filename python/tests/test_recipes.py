@@ -15,11 +15,11 @@ from pathlib import Path
 
 import pytest
 from agentcoord import CoordinationClient, Event, Snooze
+from clients import PATIENCE
 from conftest import start_redis
 
 ROOT = Path(__file__).parents[2]
 BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/python.md").read_text(), re.DOTALL)
-PATIENCE = 60
 
 # The guide's first program, for asyncio. The worker runs in the background while the tasks are created.
 ASYNCIO_PROGRAM = """
