@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import gc
 import os
-import socket
 import subprocess
 import sysconfig
 from collections.abc import Callable, Iterator
@@ -11,18 +11,11 @@ from pathlib import Path
 
 import pytest
 from agentcoord import CoordinationClient
+from ports import free_port
 
 SCRIPTS = sysconfig.get_path("scripts")
 
 Command = Callable[..., str]
-
-
-def free_port() -> int:
-    """Returns a port on which nothing listens."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port: int = probe.getsockname()[1]
-        return port
 
 
 def start_redis(directory: Path, port: int | None = None) -> tuple[subprocess.Popen[str], int]:
@@ -87,3 +80,16 @@ def coord(workspace: Path) -> Iterator[CoordinationClient]:
     """A session called amber, on each backend."""
     with CoordinationClient.session("amber") as session:
         yield session
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport():
+    """Escapes lone surrogates in a test's captured output. pytest-xdist can't send them, and would end the run."""
+    report = yield
+    report.sections = [(title, text.encode(errors="backslashreplace").decode()) for title, text in report.sections]
+    return report
+
+
+def pytest_collection_finish():
+    """Hides what the tests have imported from `gc`. A cancelled asyncio worker searches all the other objects."""
+    gc.freeze()
