@@ -13,6 +13,9 @@ use crate::{command, prerequisites, report};
 /// The packages that build the wheel and check types.
 const BUILD_TOOLS: [&str; 3] = ["maturin", "mypy", "pyright"];
 
+/// With more processes than this, a run would only be waiting for its slowest test.
+const MAX_TEST_PROCESSES: usize = 16;
+
 /// A test suite.
 pub(crate) struct Suite {
     /// The packages that it needs in addition to the tools.
@@ -21,6 +24,8 @@ pub(crate) struct Suite {
     sources: &'static [&'static str],
     /// The directories with the tests. If there are none, `pyproject.toml` names them.
     tests: &'static [&'static str],
+    /// Whether its tests can run at the same time.
+    is_parallel: bool,
 }
 
 /// How AgentCoord gets into the virtual environment.
@@ -37,6 +42,7 @@ pub(crate) const PACKAGE: Suite = Suite {
     packages: &[],
     sources: &[],
     tests: &[],
+    is_parallel: true,
 };
 
 /// The tests for the adapters and examples that use agent frameworks, which are large downloads.
@@ -55,6 +61,7 @@ pub(crate) const FRAMEWORKS: Suite = Suite {
         "python/agentcoord/frameworks",
     ],
     tests: &["python/tests/frameworks"],
+    is_parallel: true,
 };
 
 /// The journey of a deployed service, which needs root to set up its containers.
@@ -62,6 +69,7 @@ pub(crate) const DEPLOYMENT: Suite = Suite {
     packages: &[],
     sources: &["examples/service"],
     tests: &["python/tests/deployment"],
+    is_parallel: false,
 };
 
 /// Returns whether a supported Python version is installed.
@@ -127,14 +135,27 @@ impl Suite {
         )?;
 
         report::stage("pytest");
-        command::run(
-            environment
-                .program("pytest")
-                .arg("--quiet")
-                .args(self.tests)
-                .args(arguments),
-        )
+        self.run_pytest(&environment, arguments)
     }
+
+    /// Runs the tests, and records their results and times in `target/python/junit.xml`.
+    fn run_pytest(&self, environment: &Environment, arguments: &[&str]) -> Result<()> {
+        let mut pytest = environment.program("pytest");
+        pytest.args(["--quiet", "--junit-xml=target/python/junit.xml"]);
+
+        if self.is_parallel {
+            // The slowest tests are next to each other, so idle processes have to take them from a busy one.
+            pytest.arg("--dist=worksteal");
+            pytest.arg(format!("--numprocesses={}", count_test_processes()));
+        }
+        command::run(pytest.args(self.tests).args(arguments))
+    }
+}
+
+/// Says how many processes run tests. Two per core keep it busy, and each one spends seconds importing the SDKs.
+fn count_test_processes() -> usize {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    (2 * cores).min(MAX_TEST_PROCESSES)
 }
 
 fn install_wheel() -> Result<()> {

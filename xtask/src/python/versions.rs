@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{Environment, install_from_workspace, list_test_packages};
+use super::{Environment, PACKAGE, install_from_workspace, list_test_packages};
 use crate::{command, prerequisites, report, setup};
 
 /// Python 3.14 changed how daemon threads are stopped at exit, so the version before it is tested too.
@@ -27,7 +27,7 @@ pub(crate) fn test() -> Result<()> {
         report::stage(&format!("Python {version}"));
         let environment = environment(version);
         install_from_workspace(&environment)?;
-        command::run(environment.program("pytest").arg("--quiet"))?;
+        PACKAGE.run_pytest(&environment, &[])?;
     }
     Ok(())
 }
