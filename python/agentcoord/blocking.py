@@ -366,7 +366,7 @@ class CoordinationClient:
         tags: Words = None,
         priority: Priority | None = None,
     ) -> None:
-        """Changes the given fields of a task in one atomic step, and leaves the others as they are.
+        """Changes the given fields of a task in one transaction, and leaves the others as they are.
 
         `tags` replaces all the tags, and an empty `description` removes the description.
         """

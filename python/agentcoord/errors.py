@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from .records import ApprovalOutcome
+    from ._votes import ApprovalOutcome
 
 
 class AgentCoordError(Exception):

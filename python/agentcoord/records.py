@@ -7,6 +7,9 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
 from ._json import decode, split_label
+from ._votes import ApprovalOutcome as ApprovalOutcome
+from ._votes import ApprovalStatus as ApprovalStatus
+from ._votes import Vote as Vote
 from .errors import TaskFailed
 
 if TYPE_CHECKING:
@@ -18,7 +21,6 @@ TaskStatus = Literal[
     "blocked", "scheduled", "pending", "claimed", "in_progress", "completed", "failed", "cancelled", "dead"
 ]
 ThreadStatus = Literal["active", "waiting", "resolved"]
-ApprovalStatus = Literal["pending", "approved", "rejected", "expired", "cancelled"]
 StepKind = Literal["step", "approval", "subtasks", "sleep", "receive"]
 
 
@@ -283,29 +285,6 @@ class ThreadMessage:
     author: str
     text: str
     posted_at: datetime
-
-
-@dataclass(frozen=True)
-class Vote:
-    """A person's vote on an approval."""
-
-    by: str
-    verdict: Literal["approve", "reject"]
-    note: str | None
-    at: datetime
-
-
-@dataclass(frozen=True)
-class ApprovalOutcome:
-    """How people decided a task's request."""
-
-    id: str
-    status: ApprovalStatus
-    by: str | None
-    """The person who cast the deciding vote."""
-    note: str | None
-    """The note on that vote."""
-    votes: list[Vote]
 
 
 @dataclass(frozen=True)

@@ -11,8 +11,8 @@ import pytest
 PACKAGE = Path(__file__).parents[1] / "agentcoord"
 
 
-def list_imports(node, package):
-    """Yields the full name of everything that's imported at run time, even inside a function."""
+def list_imports(node, package, with_types=False):
+    """Yields the full name of everything that's imported at run time, even inside a function, or for type checkers."""
     if isinstance(node, ast.Import):
         yield from (alias.name for alias in node.names)
     elif isinstance(node, ast.ImportFrom):
@@ -20,18 +20,22 @@ def list_imports(node, package):
         yield from (f"{module}.{alias.name}" for alias in node.names)
 
     is_for_type_checkers = isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING"
-    for child in node.orelse if is_for_type_checkers else ast.iter_child_nodes(node):
-        yield from list_imports(child, package)
+    for child in node.orelse if is_for_type_checkers and not with_types else ast.iter_child_nodes(node):
+        yield from list_imports(child, package, with_types)
 
 
-def find_cycle(root):
-    """Returns the files and folders in a cycle, or an empty set if there's none."""
+def find_cycle(root, with_types=()):
+    """Returns the files and folders in a cycle, or an empty set if there's none.
+
+    Imports for type checkers only count in the files that `with_types` names.
+    """
     paths = [*root.rglob("*.py"), *root.rglob("*.pyi")]
     files = {path.relative_to(root.parent).with_suffix("").parts: path for path in paths}
 
     graph = defaultdict(set)
     for module, path in files.items():
-        for name in list_imports(ast.parse(path.read_text()), ".".join(module[:-1])):
+        counts_types = str(path.relative_to(root)) in with_types
+        for name in list_imports(ast.parse(path.read_text()), ".".join(module[:-1]), counts_types):
             parts = tuple(name.split("."))
             candidates = [parts, (*parts, "__init__"), parts[:-1], (*parts[:-1], "__init__")]
             imported = next((candidate for candidate in candidates if candidate in files), module)
@@ -48,7 +52,9 @@ def find_cycle(root):
 
 
 def test_modules_and_folders_have_no_import_cycles():
-    assert not find_cycle(PACKAGE), "move what they share into a module below them"
+    # The lowest layer doesn't even mention a type from above.
+    values = ["_json.py", "_votes.py", "errors.py", "records.py"]
+    assert not find_cycle(PACKAGE, with_types=values), "move what they share into a module below them"
 
 
 @pytest.mark.parametrize(

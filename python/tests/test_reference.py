@@ -40,7 +40,7 @@ SECTIONS = {
     "Sessions, locks and tasks": ["blocking.py", "_new_task.py", "_sync/semaphore.py", "_sync/events.py"],
     "Rate limits": ["_sync/limiter.py"],
     "Views": ["_sync/views.py"],
-    "Records": ["records.py", "_native.pyi"],
+    "Records": ["records.py", "_votes.py", "_native.pyi"],
     "Exceptions": ["errors.py"],
     "Testing": ["testing/_sync.py"],
 }

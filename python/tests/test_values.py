@@ -3,10 +3,11 @@
 import copy
 import math
 import pickle
+import typing
 from decimal import Decimal
 
 import pytest
-from agentcoord import InvalidInput, NewTask
+from agentcoord import ApprovalOutcome, InvalidInput, NewTask, Vote
 
 NUMBERS = "[3.10,1e400,1E3,-0.0,0.1234567890123456789012,123456789012345678901234,2.5,7]"
 
@@ -65,3 +66,9 @@ def test_lone_surrogates_survive_next_to_other_escapes(coord):
     payload = {"\udcff": ["\\\ud83d", "😀\0\ude00"]}
 
     assert coord.tasks.get(coord.create_task("odd", payload=payload)).payload == payload
+
+
+def test_vote_records_keep_the_module_that_other_releases_know():
+    for record in (ApprovalOutcome, Vote):
+        assert pickle.dumps(record, protocol=0).startswith(b"cagentcoord.records\n")
+    assert typing.get_type_hints(ApprovalOutcome)["votes"] == list[Vote]
