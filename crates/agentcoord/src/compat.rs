@@ -1,7 +1,7 @@
 //! The paths at the crate's root that have been released, and so have to keep compiling. Don't add to them: a new item
 //! belongs in the module for its subject.
 //!
-//! The published docs hide all of these. The `semver` stage reveals them, to check that they're still there.
+//! The published docs hide all of these. CI's `semver` stage reveals them, to check that they're still there.
 
 #[cfg_attr(not(document_internals), doc(hidden))]
 #[rustfmt::skip]
@@ -56,7 +56,7 @@ pub mod purge {
     pub use crate::backend::engine::{Extent, Purge, Purged};
 }
 
-// Internals that the CLI and the Python package share.
+// Internals that were always hidden. The CLI and the Python package still use them by these paths.
 #[doc(hidden)]
 #[rustfmt::skip]
 pub use {

@@ -35,7 +35,7 @@
 //! # Survive crashes, and wait for people
 //!
 //! A handler becomes a [`workflow`] by saving its steps. If it runs again, after a crash or a wait, each saved step
-//! returns its result instead of being repeated. This one pays for its draft once, although it runs twice:
+//! returns its result instead of being repeated. This one runs twice, but only calls the model once:
 //!
 //! ```
 //! use std::sync::Arc;
@@ -50,7 +50,7 @@
 //! # }
 //! async fn publish(task: Arc<Task>) -> Result<String, Failure> {
 //!     let draft = task.step("draft", || ask_model(task.title())).await?;
-//!     // This can take days. The worker is free meanwhile, and you can deploy.
+//!     // This can take days. The worker is free meanwhile, and can even be restarted.
 //!     task.approval("review", "Publish the article").payload(&draft).await?;
 //!     Ok(draft)
 //! }
@@ -102,11 +102,11 @@
 //! | choose between SQLite and Redis | [`backend`] |
 //! | test your program | [`testing`] |
 //!
-//! You make changes through the session. To list and search, get the [`Store`] from
-//! [`CoordinationClient::store`].
+//! You make changes through the session. To list and search, get the [`Store`] from [`CoordinationClient::store`]. Its
+//! methods, such as [`tasks`](Store::tasks), return the [`TaskQueue`] and each module's other views.
 //!
-//! A field that holds a date in milliseconds has a method of the same name that returns a `SystemTime`, such as
-//! `task.created_at()`.
+//! Records hold their dates in milliseconds. Most also have a method of the same name that returns a `SystemTime`, such
+//! as `created_at()` on a [`TaskInfo`].
 //!
 //! For a longer guide, see `docs/guides/rust.md` in the repository. The [`core`] crate has the raw requests and
 //! records, which most programs never need.

@@ -2,8 +2,8 @@
 //!
 //! All of the logic is in [`decide`]. Given what a host knows, it returns the row to write or the question to ask next.
 //! The host does that, adds what it learned and calls again, until the row names an active backend. If a process is
-//! killed along the way, the next one continues from the row that it left. Both the client (in `mode/`) and the
-//! testkit's failover model run this function.
+//! killed along the way, the next one continues from the row that it left. Both the library and the testkit's
+//! failover model run this function.
 
 mod bind;
 mod terms;

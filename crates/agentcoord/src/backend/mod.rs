@@ -1,17 +1,19 @@
 //! Where a workspace is stored, in SQLite or Redis, and how to read it.
 //!
-//! A session opens its own [`Connection`], which fails over to SQLite while Redis is down. Open one yourself to read a
-//! workspace without joining it as an agent. Either way, listings and searches go through the [`Store`].
+//! Give a session a [`redis_url`](crate::session::SessionBuilder::redis_url) to use Redis. [`BackendChoice`] says when
+//! SQLite takes over during an outage, which by default is only if the server is on this machine.
+//!
+//! A session opens its own [`Connection`]. Open one yourself to read a workspace without joining it as an agent. Either
+//! way, listings and searches go through the [`Store`].
 
-// From the top down: `connection` sends requests to the backend that `engine` has opened. `failover` keeps each backend
-// ready to take over from the other, `mode` makes the switch, and `host` knows this machine's files and its Redis server.
+// From the top down: `connection` sends requests to the backend that `engine` has opened. `failover` chooses that
+// backend and keeps the other ready to take over, and `host` knows this machine's files and its Redis server.
 pub(crate) mod config;
 pub(crate) mod connection;
 pub(crate) mod engine;
 mod erase;
 pub(crate) mod failover;
 pub(crate) mod host;
-pub(crate) mod mode;
 #[doc(hidden)]
 pub mod outage;
 #[doc(hidden)]

@@ -1,7 +1,8 @@
 //! An agent's session, and the registry of all agents.
 //!
-//! [`CoordinationClient::session`] opens a session, and every change goes through one. When it's closed or its process
-//! dies, its locks are released and its tasks return to the queue. To see who else is there, use the [`AgentRegistry`].
+//! An agent makes its changes through a session, which [`CoordinationClient::session`] opens. When that's closed or its
+//! process dies, its locks are released and its tasks return to the queue. To see who else is there, use the
+//! [`AgentRegistry`].
 
 mod builder;
 mod close_signal;

@@ -1,4 +1,4 @@
-//! Handlers that save their steps, and wait without holding a worker.
+//! Handlers that save their steps, and wait without tying up a worker.
 //!
 //! After a crash or a wait, a handler runs again from the top. Each call that has already finished returns its saved
 //! result, so the handler continues where it left off.
@@ -11,7 +11,7 @@
 //! | wait for a message | [`Task::receive`] |
 //! | wait for some time | [`Task::sleep`] |
 //!
-//! Pass their [`WorkflowError`]s on with `?`, because that's how a wait ends the run. To test a handler, see
+//! Propagate each call's [`WorkflowError`] with `?`, because that's how a wait ends the run. To test a handler, see
 //! [`WorkflowTest`](crate::testing::WorkflowTest).
 
 // Each method opens a `Call` in the task's current run, asks `replay` what an earlier run has saved under the same name,

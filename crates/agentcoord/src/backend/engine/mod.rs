@@ -25,10 +25,10 @@ use tokio::sync::watch;
 
 use crate::backend::config::{BackendChoice, Config};
 use crate::backend::failover::journaled::{JournaledEngine, JournaledFeed};
+use crate::backend::failover::mode::{self, Located};
 use crate::backend::failover::replicate;
 use crate::backend::host::outage_report::reporting_process;
 use crate::backend::host::{Host, clones, naming, relevant_risks, run_on_own_thread, servers};
-use crate::backend::mode::{self, Located};
 use absent::{ABSENT_EPOCH, AbsentEngine};
 use notifications::Notifications;
 use witnessed::WitnessedEngine;

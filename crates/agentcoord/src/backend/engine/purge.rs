@@ -17,8 +17,8 @@ use super::notifications::Notifications;
 use super::switch::ensure_no_live_sessions;
 use super::{ActiveEngine, ProcessLifetime};
 use crate::backend::config::{BackendChoice, Config};
+use crate::backend::failover::mode;
 use crate::backend::host::{Host, servers};
-use crate::backend::mode;
 
 /// How many times to try closing a Redis namespace while other processes are writing to it.
 const MAX_CLOSE_ATTEMPTS: usize = 16;

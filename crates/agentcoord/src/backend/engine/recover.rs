@@ -12,7 +12,7 @@ use agentcoord_fs::ModeRow;
 use super::notifications::Notifications;
 use super::{ActiveEngine, Opened};
 use crate::audit::entry::Entry;
-use crate::backend::mode;
+use crate::backend::failover::mode;
 
 /// Recreates the workspace in an epoch higher than any earlier one. If Redis was last active, its data is reused.
 ///

@@ -8,8 +8,8 @@ use agentcoord_core::{Error, Result, boxed};
 
 use super::ActiveEngine;
 use super::notifications::Notifications;
+use crate::backend::failover::mode;
 use crate::backend::failover::{Switched, failback};
-use crate::backend::mode;
 
 /// Moves the workspace and all its data to another backend. Agents can keep working if this host journals Redis's
 /// replies. Otherwise, switching from Redis to SQLite requires that there are no live sessions.

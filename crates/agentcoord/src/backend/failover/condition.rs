@@ -7,9 +7,9 @@ use agentcoord_fs::journal;
 use agentcoord_redis::{ProbeResult, Risk};
 
 use crate::backend::config::BackendChoice;
+use crate::backend::failover::mode::may_fail_back;
 use crate::backend::host::outage_report::reporting_process;
 use crate::backend::host::{Host, clones, error_reason, relevant_risks};
-use crate::backend::mode::may_fail_back;
 
 /// Which backend is active, and whether the other one is ready.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,12 +1,13 @@
 //! Lossless failover between Redis and SQLite. The protocol is described in `docs/internals/failover.md`.
 //!
 //! [`journaled`] journals Redis's replies on this host before callers get them, and [`replicate`] applies the Redis log
-//! to SQLite. [`failback`] copies the state from SQLite back to Redis, [`resync`] fetches data that SQLite is missing,
-//! and [`condition`] reports the status. The decisions, and the failover itself, are in `mode/`.
+//! to SQLite. [`mode`] decides which backend is active, and lets SQLite take over. [`failback`] copies the state from
+//! SQLite back to Redis, [`resync`] fetches data that SQLite is missing, and [`condition`] reports the status.
 
 pub(crate) mod condition;
 pub(crate) mod failback;
 pub(crate) mod journaled;
+pub(crate) mod mode;
 pub(crate) mod replicate;
 pub(crate) mod resync;
 

@@ -7,8 +7,8 @@ use agentcoord_core::{Result, boxed};
 use agentcoord_fs::Replica;
 
 use super::replicate;
+use crate::backend::failover::mode;
 use crate::backend::host::{Host, missing_mode_error};
-use crate::backend::mode;
 
 /// A position beyond the end of any log.
 const END_OF_LOG: Csn = Csn(u64::MAX);

@@ -11,9 +11,9 @@ use agentcoord_core::{Result, boxed};
 use super::CHECK_INTERVAL;
 use crate::backend::connection::{Connection, resolve_all_in_doubt};
 use crate::backend::failover::failback::timing::{FailbackTimer, probe_interval};
+use crate::backend::failover::mode::{self, Located};
 use crate::backend::failover::{replicate, resync};
 use crate::backend::host::run_on_own_thread;
-use crate::backend::mode::{self, Located};
 
 /// The delay after a failed attempt to update the replica.
 const REPLICA_RETRY_DELAY: Duration = Duration::from_millis(200);

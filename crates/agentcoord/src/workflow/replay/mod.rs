@@ -1,7 +1,7 @@
 //! Decides what a handler's calls replay, and what they have to do for real.
 //!
 //! A [`Run`] is one run of a handler: the calls that it has made, the ones in progress, and whether it has to end. The
-//! [`History`] is what the task has done in all its runs.
+//! [`History`] is what the task has done in all its runs. The calls themselves, such as `step.rs`, are one folder up.
 
 mod cache;
 mod call;

@@ -14,8 +14,8 @@ use agentcoord_fs::RedisHealth;
 use agentcoord_redis::{FailbackWriter, ProbeResult, is_out_of_memory};
 
 use super::Switched;
+use crate::backend::failover::mode::{self, foreign_namespace_error, may_fail_back};
 use crate::backend::host::{Host, clones, missing_mode_error};
-use crate::backend::mode::{self, foreign_namespace_error, may_fail_back};
 use copy::StateCopy;
 
 /// SQLite is closed once fewer than this many events are left to copy.

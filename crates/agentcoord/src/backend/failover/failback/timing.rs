@@ -16,9 +16,9 @@ use agentcoord_fs::sessions::LeaderLock;
 
 use super::is_redis_ready;
 use crate::backend::config::BackendChoice;
+use crate::backend::failover::mode;
 use crate::backend::host::outage_report::reporting_process;
 use crate::backend::host::{Host, servers};
-use crate::backend::mode;
 
 /// The largest database that a command will copy back, in bytes.
 const MAX_COMMAND_COPY_BYTES: u64 = 64 << 20;

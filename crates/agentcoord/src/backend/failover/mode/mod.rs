@@ -7,6 +7,7 @@
 mod answers;
 mod errors;
 mod refusals;
+mod sqlite_takeover;
 
 use std::time::{Duration, Instant, SystemTime};
 
