@@ -3,6 +3,7 @@
 //! Every test command selects the whole workspace. Cargo unifies features across the selected packages, so selecting
 //! fewer would rebuild most dependencies.
 
+mod filter;
 mod runner;
 
 use std::process::Command;
@@ -10,7 +11,8 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use self::runner::{Filter, Runner};
+use self::filter::Filter;
+use self::runner::Runner;
 use crate::{command, lint, prerequisites, report, scratch, servers, setup};
 
 /// Runs the models and randomized tests at full size; see `size.rs` in the testkit.
@@ -59,6 +61,8 @@ const SIZED: [&str; 16] = [
     "task_waits::all_waits_share",
 ];
 
+const CLI: &str = "agentcoord-cli";
+
 /// The CLI's end-to-end tests that the first tier runs: the documentation's commands, and a journey through each feature
 /// that those leave out.
 const JOURNEYS: [&str; 2] = ["readme::", "::journey_"];
@@ -66,34 +70,60 @@ const JOURNEYS: [&str; 2] = ["readme::", "::journey_"];
 /// The other kinds of test that it leaves to the check tier: searches for rare failures, and the house rules.
 const SLOW: [&str; 6] = ["_model", "crashes::", "differential::", "fuzz::", "races::", "tidy::"];
 
+/// The end-to-end tests of `land` and `team`. There are hundreds, so they have a stage in the full tier.
+const LAND_AND_TEAM: [&str; 3] = ["land::", "land_histories::", "team::"];
+
+/// The ones among them that the check tier runs too: one seed of each oracle, and the runs that releases have stored.
+const LAND_AND_TEAM_SAMPLE: Filter<'_> = Filter::only(&[
+    "land_histories::",
+    "released::team::",
+    "team::reviews::every_view_is_right_in_random",
+    "team::simulation::",
+    "team::weeks::",
+])
+.except(&["known_hard"])
+.within(CLI);
+
 /// The tests that break a rule on purpose, to show that a model would notice. Only [`models`] runs them.
 const MODEL_GUARDS: [&str; 2] = ["_model::without_", "_model::guards::without_"];
 
-/// The tests whose results depend on the Redis server.
-const REDIS: [&str; 19] = [
-    // The tests of `agentcoord-redis`.
-    "admission::",
-    "conformance::",
-    "costs::",
-    "follower::",
-    "namespace::",
-    "purge::",
-    "scripts::",
-    "upgrade::",
-    "wakes::",
-    // The library's tests. The deployments include TLS, Sentinel and Cluster.
-    "backends::",
-    "crashes::",
-    "deployments::",
-    "failover::",
-    "races::",
-    "reopening::",
-    "sharing::",
-    "upgrades::",
-    // The CLI's tests of backends and outages.
-    "store::",
-    // Any test that has a variant for each backend, or that names Redis.
-    "redis",
+/// The tests whose results depend on the Redis server. The exceptions never start one.
+const REDIS: [Filter<'_>; 4] = [
+    Filter::ALL.within("agentcoord-redis"),
+    // The deployments include TLS, Sentinel and Cluster. `redis` also matches any test's variant for that backend.
+    Filter::only(&[
+        "backends::",
+        "crashes::",
+        "deployments::",
+        "failover::",
+        "races::",
+        "redis",
+        "reopening::",
+        "sharing::",
+        "upgrades::",
+    ])
+    .except(&[
+        "::sqlite::",
+        "_on_files",
+        "child_process_",
+        "races::evidence::",
+        "upgrades::sqlite",
+    ])
+    .within("agentcoord"),
+    Filter::only(&["redis", "store::"])
+        .except(&[
+            "::sqlite::",
+            "store::backups::",
+            "store::upkeep::",
+            "unreachable_redis_backend",
+        ])
+        .within(CLI),
+    // The tests of the other crates that start a server.
+    Filter::only(&[
+        "redis_server::",
+        "typed::tests::sqlite_and_redis",
+        "upgrade::tests::machine_whose",
+    ]),
 ];
 
 /// The highest open file limit that every macOS version allows.
@@ -105,7 +135,10 @@ pub(crate) fn build() -> Result<()> {
 
 /// Runs the first tier's tests, at the quick size unless the environment selects another.
 pub(crate) fn quick() -> Result<()> {
-    let mut tests = runner(Filter::except(&SLOW))?.for_cli(Filter::only(&JOURNEYS));
+    let mut tests = runner(&[
+        Filter::ALL.except(&SLOW).outside(CLI),
+        Filter::only(&JOURNEYS).within(CLI),
+    ])?;
     if command::installed(setup::SERVER) && setup::require_redis().is_err() {
         // With a server that's too old, many tests would wait for their deadlines. Without one, they fail at once.
         tests = tests.env("PATH", servers::put_on_path("false")?);
@@ -113,17 +146,24 @@ pub(crate) fn quick() -> Result<()> {
     tests.run()
 }
 
-/// Runs the rest, apart from the [`MODEL_GUARDS`].
+/// Runs the rest, apart from the [`MODEL_GUARDS`] and most of [`LAND_AND_TEAM`].
 pub(crate) fn slow() -> Result<()> {
+    let elsewhere = [&JOURNEYS[..], &LAND_AND_TEAM].concat();
+    run_end_to_end(&[
+        Filter::only(&SLOW).except(&MODEL_GUARDS).outside(CLI),
+        Filter::ALL.except(&elsewhere).within(CLI),
+        LAND_AND_TEAM_SAMPLE,
+    ])
+}
+
+/// Runs all the end-to-end tests of `land` and `team`.
+pub(crate) fn land_and_team() -> Result<()> {
+    run_end_to_end(&[Filter::only(&LAND_AND_TEAM).within(CLI)])
+}
+
+fn run_end_to_end(filters: &[Filter<'_>]) -> Result<()> {
     prerequisites::require_tools(&["pgrep"])?;
-    let filter = Filter {
-        only: &SLOW,
-        except: &MODEL_GUARDS,
-    };
-    runner(filter)?
-        .for_cli(Filter::except(&JOURNEYS))
-        .envs(scratch::in_memory())
-        .run()
+    runner(filters)?.envs(scratch::in_memory()).run()
 }
 
 pub(crate) fn doctests() -> Result<()> {
@@ -147,7 +187,7 @@ pub(crate) fn with_seeds(tests: &[&str], variables: &[(&'static str, String)]) -
 }
 
 fn full_size_runner<'a>(tests: &'a [&'a str]) -> Result<Runner<'a>> {
-    Ok(runner(Filter::only(tests))?
+    Ok(runner(&[Filter::only(tests)])?
         .env(FULL_SIZE.0, FULL_SIZE.1)
         .env("NEXTEST_PROFILE", "full")
         .envs(scratch::in_memory()))
@@ -155,17 +195,12 @@ fn full_size_runner<'a>(tests: &'a [&'a str]) -> Result<Runner<'a>> {
 
 /// Runs the [`REDIS`] tests once for each of the other servers. The first two tiers run them on the system's Redis.
 pub(crate) fn on_each_server() -> Result<()> {
-    let filter = Filter {
-        only: &REDIS,
-        except: &["::sqlite::", MODELS],
-    };
-
     for server in servers::list()?.split(',') {
         let path = servers::put_on_path(server.trim())?;
         let version = command::output(Command::new(setup::SERVER).arg("--version").env("PATH", &path))?;
         report::stage(version.trim());
 
-        runner(filter)?.env("PATH", path).env(servers::VARIABLE, "").run()?;
+        runner(&REDIS)?.env("PATH", path).env(servers::VARIABLE, "").run()?;
     }
     Ok(())
 }
@@ -194,9 +229,9 @@ pub(crate) fn with_arguments(arguments: &[&str]) -> Result<()> {
     result
 }
 
-fn runner(filter: Filter<'_>) -> Result<Runner<'_>> {
+fn runner<'a>(filters: &[Filter<'a>]) -> Result<Runner<'a>> {
     raise_open_file_limit()?;
-    Ok(Runner::new(filter))
+    Ok(Runner::new(filters))
 }
 
 /// Lets this process and its children open [`OPEN_FILES`] files, or as many as the hard limit allows.

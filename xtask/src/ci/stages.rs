@@ -81,6 +81,7 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Check, "browser", || browser::test(&[])).after(browser::prepare),
     Stage::new(Tier::Check, "github", github::test).after(github::prepare),
     Stage::new(Tier::Check, "python", || PACKAGE.test(Install::Workspace, &[])).after(|| PACKAGE.prepare()),
+    Stage::new(Tier::Full, "land-and-team", test::land_and_team).after(prerequisites::provide),
     Stage::new(Tier::Full, "macos-check", macos::check).after(macos::prepare),
     Stage::new(Tier::Full, "windows-check", windows::check).after(windows::add_target),
     Stage::new(Tier::Full, "api", api::check),

@@ -10,61 +10,24 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
+use super::filter::Filter;
 use crate::{command, report};
-
-/// Selects tests by parts of their names.
-#[derive(Clone, Copy)]
-pub(super) struct Filter<'a> {
-    /// If this is empty, every test matches.
-    pub(super) only: &'a [&'a str],
-    pub(super) except: &'a [&'a str],
-}
-
-impl<'a> Filter<'a> {
-    pub(super) fn only(only: &'a [&'a str]) -> Self {
-        Self { only, except: &[] }
-    }
-
-    pub(super) fn except(except: &'a [&'a str]) -> Self {
-        Self { only: &[], except }
-    }
-
-    fn for_libtest(self) -> Vec<&'a str> {
-        let skipped = self.except.iter().flat_map(|part| ["--skip", part]);
-        self.only.iter().copied().chain(skipped).collect()
-    }
-
-    fn for_nextest(self) -> String {
-        let mut terms: Vec<String> = self.except.iter().map(|part| format!("not test({part})")).collect();
-        if !self.only.is_empty() {
-            terms.push(format!("test(/{}/)", self.only.join("|")));
-        }
-        terms.join(" and ")
-    }
-}
 
 /// Which tests to run, and how.
 pub(super) struct Runner<'a> {
-    /// The filter for the CLI's `it` binary.
-    cli: Filter<'a>,
-    /// The filter for all other binaries.
-    others: Filter<'a>,
+    /// A test runs if any of these selects it.
+    filters: Vec<Filter<'a>>,
     build_options: &'a [&'a str],
     variables: Vec<(&'static str, OsString)>,
 }
 
 impl<'a> Runner<'a> {
-    pub(super) fn new(filter: Filter<'a>) -> Self {
+    pub(super) fn new(filters: &[Filter<'a>]) -> Self {
         Self {
-            cli: filter,
-            others: filter,
+            filters: filters.to_vec(),
             build_options: &[],
             variables: Vec::new(),
         }
-    }
-
-    pub(super) fn for_cli(self, cli: Filter<'a>) -> Self {
-        Self { cli, ..self }
     }
 
     pub(super) fn built_with(self, build_options: &'a [&'a str]) -> Self {
@@ -91,10 +54,10 @@ impl<'a> Runner<'a> {
     }
 
     fn run_with_nextest(self) -> Result<()> {
-        let is_cli = "binary_id(=agentcoord-cli::it)";
         let mut nextest = command::cargo(&["nextest", "run", "--workspace", "--no-fail-fast", &threads_option()]);
-        nextest.args(["-E", &format!("{is_cli} and {}", self.cli.for_nextest())]);
-        nextest.args(["-E", &format!("not {is_cli} and {}", self.others.for_nextest())]);
+        for filter in &self.filters {
+            nextest.args(["-E", &filter.for_nextest()]);
+        }
         command::run(nextest.args(self.build_options).envs(self.variables))
     }
 
@@ -117,15 +80,15 @@ impl<'a> Runner<'a> {
             let source = read_path(&binary["target"]["src_path"])?;
             let name = source.strip_prefix(command::root()).unwrap_or(source).to_string_lossy();
             let package = read_path(&binary["manifest_path"])?.with_file_name("");
-            let is_cli = source.ends_with("agentcoord-cli/tests/it/main.rs");
-            let filter = if is_cli { self.cli } else { self.others };
 
-            report::line(&format!("Running {name}"));
-            let mut tests = Command::new(read_path(&binary["executable"])?);
-            tests.args(["--quiet", &threads_option()]).args(filter.for_libtest());
-            if let Err(error) = command::run(tests.current_dir(package).envs(self.variables.clone())) {
-                report::error(&error);
-                failed.push(name);
+            for selection in self.filters.iter().filter_map(|filter| filter.for_libtest(source)) {
+                report::line(&format!("Running {name}"));
+                let mut tests = Command::new(read_path(&binary["executable"])?);
+                tests.args(["--quiet", &threads_option()]).args(selection);
+                if let Err(error) = command::run(tests.current_dir(&package).envs(self.variables.clone())) {
+                    report::error(&error);
+                    failed.push(name.clone());
+                }
             }
         }
         ensure!(failed.is_empty(), "tests failed in {}", failed.join(", "));
@@ -141,19 +104,4 @@ fn read_path(value: &Value) -> Result<&Path> {
 fn threads_option() -> String {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     format!("--test-threads={}", (4 * cores).min(cores + 16))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn both_runners_get_the_same_filter() {
-        let filter = Filter {
-            only: &["a::", "b"],
-            except: &["c"],
-        };
-        assert_eq!(filter.for_libtest(), ["a::", "b", "--skip", "c"]);
-        assert_eq!(filter.for_nextest(), "not test(c) and test(/a::|b/)");
-    }
 }

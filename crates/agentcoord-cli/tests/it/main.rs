@@ -1,6 +1,7 @@
 //! Tests of the real binary, called as people and agents call it.
 //!
-//! `cargo xtask test` runs `readme` and the tests named `journey_*`. The `slow-tests` stage runs the others.
+//! `cargo xtask test` runs `readme` and the tests named `journey_*`. The `land-and-team` stage runs the tests of
+//! those two commands, and `slow-tests` runs the others.
 #![allow(clippy::unwrap_used)]
 
 mod agents;

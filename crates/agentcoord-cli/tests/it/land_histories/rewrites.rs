@@ -16,7 +16,7 @@ const STEPS: usize = 12;
 #[test]
 fn only_what_an_agent_means_to_change_lands_on_a_main_that_gets_rewritten() {
     let mut failed = Vec::new();
-    for seed in size::seeds(3, 15) {
+    for seed in size::seeds(1, 15) {
         let mut story = Story::new(seed);
         if catch_unwind(AssertUnwindSafe(|| story.run())).is_err() {
             failed.push(format!("AGENTCOORD_TEST_SEED={seed}\n{}", story.journal.join("\n")));

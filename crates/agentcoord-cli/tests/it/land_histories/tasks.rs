@@ -19,8 +19,17 @@ const KNOWN_HARD: [u64; 4] = [144, 333, 227, 464];
 
 #[test]
 fn tasks_are_completed_exactly_when_their_own_work_lands() {
+    check_stories(size::seeds(1, 8));
+}
+
+#[test]
+fn tasks_are_completed_by_their_own_work_in_the_known_hard_stories() {
+    check_stories(KNOWN_HARD);
+}
+
+fn check_stories(seeds: impl IntoIterator<Item = u64>) {
     let mut failed = Vec::new();
-    for seed in size::seeds(0, 8).chain(KNOWN_HARD) {
+    for seed in seeds {
         let mut story = Story::new(seed);
         if catch_unwind(AssertUnwindSafe(|| story.run())).is_err() {
             failed.push(format!("AGENTCOORD_TEST_SEED={seed}\n{}", story.journal.join("\n")));

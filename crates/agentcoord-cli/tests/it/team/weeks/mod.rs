@@ -57,7 +57,7 @@ const SHOW_WORDS: &str = r"git symbolic-ref HEAD; { cat $plan; git show :$plan; 
 
 #[test]
 fn each_open_item_is_built_once_and_no_edit_is_lost() {
-    for seed in size::seeds(2, 4) {
+    for seed in size::seeds(1, 4) {
         let mut person = Person::new(seed);
         for _ in 0..size::pick(5, 8) {
             person.run_team("");
