@@ -9,6 +9,9 @@ on:
   workflow_dispatch:
 
 jobs:
+  full:
+    uses: ./.github/workflows/full.yml
+
   build:
     runs-on: ubuntu-latest
     steps:
@@ -69,7 +72,7 @@ jobs:
         shell: bash
 
   release:
-    needs: [machines, distributions, windows]
+    needs: [full, machines, distributions, windows]
     if: github.ref_type == 'tag'
     runs-on: ubuntu-latest
     permissions:

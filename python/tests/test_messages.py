@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import os
 import random
 import subprocess
 import sys
@@ -17,8 +16,9 @@ from agentcoord import CoordinationClient, Fatal, InvalidInput, NoMessage, Refus
 from clients import PATIENCE, async_test
 from conftest import start_redis
 from journeys import finish, run_once
+from seeds import first_seed
 
-SEED = int(os.environ.get("AGENTCOORD_TEST_SEED", 0))
+SEED = first_seed(0)
 
 
 def receive_two(task):

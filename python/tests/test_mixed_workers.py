@@ -24,8 +24,9 @@ from pathlib import Path
 
 import pytest
 from clients import PATIENCE
+from seeds import first_seed
 
-SEED = int(os.environ.get("AGENTCOORD_TEST_SEED", "1"))
+SEED = first_seed(1)
 TASKS = 1200 if os.environ.get("AGENTCOORD_TEST_SIZE") == "full" else 120
 BATCH = 10
 PATHS = ["a.py", "b.py", "c.py"]

@@ -14,8 +14,9 @@ from agentcoord import NewTask
 from oracle.generator import generate
 from oracle.model import Model
 from oracle.worker import read_events
+from seeds import first_seed
 
-FIRST = int(os.environ.get("AGENTCOORD_TEST_SEED", 0))
+FIRST = first_seed(0)
 COUNT = int(os.environ.get("AGENTCOORD_TEST_SEEDS", 1 if "AGENTCOORD_TEST_SEED" in os.environ else 40))
 
 

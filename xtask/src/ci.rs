@@ -1,5 +1,6 @@
 //! `test`, `check` and `ci`: run the project's checks, which [`stages`] divides into three tiers.
 
+mod slowest;
 mod stages;
 mod summary;
 
@@ -7,6 +8,7 @@ use std::time::Instant;
 
 use anyhow::{Result, bail};
 
+pub(crate) use self::slowest::print_slowest;
 use self::stages::{STAGES, Stage, Tier};
 use self::summary::{Outcome, Summary};
 use crate::report;
@@ -103,13 +105,19 @@ fn find_stage(name: &str) -> Result<&'static Stage> {
 
 fn execute(plan: &Plan) -> Result<()> {
     let mut summary = Summary::default();
-    let result = run_stages(plan, &mut summary);
+    let result = run_stages(plan, &mut summary, run_and_keep_report);
     report::line(&summary.render(&plan.deferred()));
     result
 }
 
+fn run_and_keep_report(stage: &Stage) -> Result<()> {
+    slowest::clear_reports(stage.name)?;
+    let result = (stage.run)();
+    result.and(slowest::keep_report(stage.name))
+}
+
 /// Runs the stages in order, and returns the first failure, which is often the cause of any others.
-fn run_stages(plan: &Plan, summary: &mut Summary) -> Result<()> {
+fn run_stages(plan: &Plan, summary: &mut Summary, run: fn(&Stage) -> Result<()>) -> Result<()> {
     let mut failure = None;
     for stage in &plan.stages {
         if failure.as_ref().is_some_and(|(tier, _)| stage.tier != *tier) {
@@ -119,7 +127,7 @@ fn run_stages(plan: &Plan, summary: &mut Summary) -> Result<()> {
         let started = Instant::now();
 
         let result = match (stage.prepare)() {
-            Ok(()) => (stage.run)().map(|()| Outcome::Passed),
+            Ok(()) => run(stage).map(|()| Outcome::Passed),
             Err(error) if plan.may_skip => Ok(Outcome::Skipped(format!("{error:#}"))),
             Err(error) => Err(error.context("could not set it up")),
         };
@@ -167,6 +175,11 @@ mod tests {
         Plan::from_arguments(arguments).expect("valid arguments")
     }
 
+    /// Leaves the reports alone, since they belong to the run that these tests are part of.
+    fn run_alone(stage: &Stage) -> Result<()> {
+        (stage.run)()
+    }
+
     /// Runs one stage under the rules of a plan, and returns the result and the summary.
     fn run_under(plan: Plan, stage: &'static Stage) -> (Result<()>, String) {
         let mut summary = Summary::default();
@@ -176,6 +189,7 @@ mod tests {
                 ..plan
             },
             &mut summary,
+            run_alone,
         );
         (result, summary.render(&[]))
     }
@@ -232,7 +246,7 @@ mod tests {
         ];
 
         let mut summary = Summary::default();
-        let error = run_stages(&Plan { stages, ..plan(&[]) }, &mut summary).expect_err("the run fails");
+        let error = run_stages(&Plan { stages, ..plan(&[]) }, &mut summary, run_alone).expect_err("the run fails");
 
         let summary = summary.render(&[]);
         assert!(format!("{error:#}").ends_with("no Redis"), "{error:#}");
@@ -252,13 +266,16 @@ mod tests {
     fn the_ci_script_runs_the_first_two_tiers() {
         let script = fs::read_to_string(command::root().join(".ci/run")).expect("the script");
         let commands: Vec<&str> = script.lines().filter(|line| line.starts_with("cargo")).collect();
-        assert_eq!(commands, ["cargo xtask test", "cargo xtask check"]);
+        assert_eq!(
+            commands,
+            ["cargo xtask test", "cargo xtask check", "cargo xtask slowest"]
+        );
     }
 
     #[test]
     fn the_github_workflow_has_a_job_for_every_stage_of_the_full_tier() {
-        let workflow = fs::read_to_string(command::root().join(".github/workflows/test.yml")).expect("the workflow");
+        let workflow = fs::read_to_string(command::root().join(".github/workflows/full.yml")).expect("the workflow");
         let matrix = format!("stage: [{}]", names(&plan(&[]).deferred()).join(", "));
-        assert!(workflow.contains(&matrix), "test.yml needs `{matrix}`");
+        assert!(workflow.contains(&matrix), "full.yml needs `{matrix}`");
     }
 }

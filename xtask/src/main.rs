@@ -45,11 +45,12 @@ cargo xtask test                       installs redis-server if it's missing, an
 cargo xtask test ARG...                runs any of the Rust tests, passing ARGs to `cargo test --workspace`
 cargo xtask check                      checks formatting, clippy and docs, and runs the end-to-end and Python tests
 cargo xtask ci                         runs `test`, then `check`; every change has to pass this
-cargo xtask ci --all                   adds the macOS and Windows code, API compatibility, the oldest Rust, full-size
-                                       tests, other Redis versions, tests that need root, the packages, agent frameworks
-                                       and real coding agents
+cargo xtask ci --all                   adds most tests of `land` and `team`, the macOS and Windows code, API
+                                       compatibility, the oldest Rust, full-size tests, other Redis versions, tests that
+                                       need root, the packages, agent frameworks and real coding agents
 cargo xtask ci --real-agents           adds only agent frameworks and real coding agents
 cargo xtask ci STAGE...                runs only these stages
+cargo xtask slowest                    lists the slowest tests of the last `test` and `check`
 cargo xtask agents [--all]             drives Claude Code and Codex offline; npm installs them under target/ (0.7 GB);
                                        --all adds Gemini CLI, Copilot CLI and opencode (1.4 GB)
 cargo xtask browser [ARG...]           tests the dashboard in Chromium, passing ARGs to the tests
@@ -101,6 +102,7 @@ fn run(arguments: &[String]) -> Result<()> {
         ("test", ["--setup", rest @ ..] | rest) => test::with_arguments(rest),
         ("check", []) => ci::check(),
         ("ci", rest) => ci::run(rest),
+        ("slowest", []) => ci::print_slowest(),
         ("agents", []) => agents::run(Which::Fast),
         ("agents", ["--all"]) => agents::run(Which::All),
         ("browser", rest) => browser::run(rest),
