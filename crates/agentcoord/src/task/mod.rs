@@ -51,7 +51,7 @@ use crate::backend::connection::UnreadClaim;
 use crate::lock::{FileLock, LockBuilder};
 use crate::paths::path_like::PathLike;
 use crate::session::CoordinationClient;
-use crate::workflow::replay::{Run, WorkerMode};
+use crate::workflow::replay::{RefusedCalls, Run, WorkerMode};
 
 #[doc(inline)]
 #[rustfmt::skip]
@@ -78,6 +78,7 @@ pub struct Task {
     pub(crate) worker_mode: OnceLock<WorkerMode>,
     /// Set by the first step or wait.
     pub(crate) run: OnceLock<Arc<Run>>,
+    pub(crate) refused_calls: RefusedCalls,
 }
 
 impl fmt::Debug for Task {
@@ -117,6 +118,7 @@ impl Task {
             releases_on_drop: false,
             worker_mode: OnceLock::new(),
             run: OnceLock::new(),
+            refused_calls: RefusedCalls::default(),
         })
     }
 

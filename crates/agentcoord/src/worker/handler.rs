@@ -54,10 +54,11 @@ impl Handler {
         task.enter_worker(self.mode.clone());
         let handle = async move {
             let handling = AssertUnwindSafe(async { start(Arc::clone(&handler_task), claim_lost).await });
-            let returned = handling
-                .catch_unwind()
-                .await
-                .unwrap_or_else(|panic| Err(Failure::from_panic(&*panic)));
+            let returned = tokio::select! {
+                biased;
+                returned = handling.catch_unwind() => returned.unwrap_or_else(|panic| Err(Failure::from_panic(&*panic))),
+                halt = handler_task.wait_for_ignored_halt() => Err(halt),
+            };
             handler_task.end_handler(returned).await
         };
         let tracked = task.client().handlers().start(task.token());

@@ -313,7 +313,7 @@ impl<'a> IntoFuture for TaskApprovalBuilder<'a> {
         } = self;
 
         Box::pin(async move {
-            let call = task.open_in_rust(StepKind::Approval, &request.action_type)?;
+            let call = task.open_in_rust(StepKind::Approval, &request.action_type).await?;
             request.payload = payload.transpose().map_err(|error| call.fail_task(error))?;
 
             let outcome = task.run_approval(&call, request).await?;

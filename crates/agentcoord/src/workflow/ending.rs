@@ -73,6 +73,20 @@ impl Task {
         }
     }
 
+    /// Waits until the handler has ignored the end of its run for too long, and returns why the run has ended.
+    pub(crate) async fn wait_for_ignored_halt(&self) -> Failure {
+        loop {
+            self.refused_calls.overdue().await;
+            if let Some(halt) = self.halt() {
+                self.warn(
+                    "its handler was dropped, because it kept making calls after its run had ended; return \
+                     `WorkflowError::Suspended` and `Fatal` instead of ignoring them",
+                );
+                return halt;
+            }
+        }
+    }
+
     /// Ends the run of a worker's handler, and returns the outcome to record.
     pub(crate) async fn end_handler(&self, returned: Outcome) -> Outcome {
         // Frameworks wrap and swallow errors, so a wait or a misuse counts whatever the handler has returned.

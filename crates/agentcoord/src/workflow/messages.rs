@@ -222,7 +222,7 @@ impl<'a, T: DeserializeOwned> IntoFuture for ReceiveBuilder<'a, T> {
             task, name, timeout, ..
         } = self;
         Box::pin(async move {
-            let call = task.open_in_rust(StepKind::Sleep, &name)?.into_receive();
+            let call = task.open_in_rust(StepKind::Sleep, &name).await?.into_receive();
             let Some(json) = task.run_receive(&call, timeout).await? else {
                 let failure = Failure::fatal(format!("no message arrived in time for `{name}`"));
                 let source = FailureCause(failure.with_cause_ids(vec![call.id().to_owned()]));

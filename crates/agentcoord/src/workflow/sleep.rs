@@ -23,7 +23,7 @@ impl Task {
     ///   one of the task's locks.
     /// - `Backend` if the claim has been lost.
     pub async fn sleep(&self, name: impl AsRef<str>, duration: Duration) -> Result<(), WorkflowError> {
-        let call = self.open_in_rust(StepKind::Sleep, name.as_ref())?;
+        let call = self.open_in_rust(StepKind::Sleep, name.as_ref()).await?;
         self.run_sleep(&call, duration).await
     }
 

@@ -87,7 +87,7 @@ impl Task {
         T: Serialize + DeserializeOwned,
         E: IntoFailure,
     {
-        let call = self.open_in_rust(StepKind::Step, name.as_ref())?;
+        let call = self.open_in_rust(StepKind::Step, name.as_ref()).await?;
         let run = async {
             if let Some(saved) = self.replay_in_rust(&call).await? {
                 return Ok(saved);
@@ -240,7 +240,7 @@ impl Task {
         if is_held { Ok(()) } else { Err(self.stale_claim_error()) }
     }
 
-    pub(super) fn open_in_rust(&self, kind: StepKind, name: &str) -> Result<Call, WorkflowError> {
+    pub(super) async fn open_in_rust(&self, kind: StepKind, name: &str) -> Result<Call, WorkflowError> {
         let enclosing = ENCLOSING_STEP.try_with(Clone::clone).ok();
         let caller = Caller {
             enclosing: enclosing
@@ -248,7 +248,12 @@ impl Task {
                 .map(|(_, step)| step),
             is_side_branch: false,
         };
-        self.open_call(kind, name, caller)
+
+        let opened = self.open_call(kind, name, caller);
+        if opened.is_err() {
+            self.refused_calls.record().await;
+        }
+        opened
     }
 }
 

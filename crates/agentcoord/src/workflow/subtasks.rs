@@ -384,7 +384,7 @@ impl<'a> IntoFuture for SubtasksBuilder<'a> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let call = self.task.open_in_rust(StepKind::Subtasks, &self.name)?;
+            let call = self.task.open_in_rust(StepKind::Subtasks, &self.name).await?;
             self.task.run_subtasks(&call, self.tasks, self.timeout).await
         })
     }

@@ -15,6 +15,8 @@ use crate::task::failure::FailureCause;
 #[non_exhaustive]
 pub enum WorkflowError {
     /// The task has to wait, so the handler should return. It will run again when the wait is over.
+    ///
+    /// Every later call fails in the same way. If the handler is still making them after five seconds, it's dropped.
     #[error("the task is waiting, so its handler has to return")]
     Suspended,
     /// The request was rejected, expired or was cancelled. Unless you handle this, the task fails without a retry.

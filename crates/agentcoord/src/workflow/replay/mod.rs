@@ -8,6 +8,7 @@ mod call;
 mod error;
 mod history;
 mod log;
+mod refused_calls;
 mod worker_mode;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -24,6 +25,7 @@ pub use self::error::{ApprovalOutcome, WorkflowError};
 pub(super) use self::history::History;
 use self::log::FailedTry;
 pub(super) use self::log::Fault;
+pub(crate) use self::refused_calls::RefusedCalls;
 pub(crate) use self::worker_mode::WorkerMode;
 use crate::task::failure::{Failure, RetryPolicy};
 

@@ -1,9 +1,11 @@
 //! Steps, sleeps, and what the worker does when a handler misuses them.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use agentcoord::core::limits;
-use agentcoord::{Error, Failure, NewTask, TaskStatus, WorkflowError};
+use agentcoord::{Error, Failure, NewTask, Task, TaskStatus, WorkflowError};
 use agentcoord_testkit::wait;
 use anyhow::Context;
 
@@ -17,6 +19,8 @@ on_both_backends!(
     steps_match_by_name_and_each_try_keeps_its_outcome,
     errors_keep_their_meaning_inside_anyhow,
     misuse_is_fatal_even_if_it_is_ignored,
+    loop_that_ignores_the_end_of_its_run_is_dropped,
+    loop_that_ignores_a_lost_session_can_be_dropped,
     wait_lets_running_steps_save_first,
     blocking_wait_ends_when_the_claim_is_lost,
     worker_stays_until_its_waiting_task_has_finished,
@@ -126,6 +130,75 @@ async fn a_task_has_a_limited_number_of_steps() {
             .starts_with("step `turn-1000`: a task can have at most")
     );
     assert_eq!(step_names(&agent, &task).await.len(), limits::SAVED_STEPS);
+}
+
+/// Skips whatever goes wrong, until it's told to stop. A loop that never yields is caught by its neighbor not running.
+async fn skip_errors(task: Arc<Task>) -> Result<(), Failure> {
+    let neighbor_runs = AtomicU64::new(0);
+    let neighbor = async {
+        loop {
+            neighbor_runs.fetch_add(1, Ordering::Relaxed);
+            tokio::task::yield_now().await;
+        }
+    };
+
+    let chat = async {
+        for turn in 0u64.. {
+            assert!(
+                turn < neighbor_runs.load(Ordering::Relaxed) + 100,
+                "the calls never yield"
+            );
+            let message = match task.title() {
+                "misuse" => task.step("same name", ask_model).await,
+                _ => task.receive::<String>(format!("turn-{turn}")).await,
+            };
+            if message.is_ok_and(|text| text == "bye") {
+                break;
+            }
+        }
+    };
+
+    tokio::select! {
+        () = chat => Ok(()),
+        never = neighbor => never,
+    }
+}
+
+async fn loop_that_ignores_the_end_of_its_run_is_dropped(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let ids = agent.create_tasks(vec!["wait".into(), "misuse".into()]).await.unwrap();
+    let worker = agent.worker([]).concurrency(2).limit(2).run(skip_errors);
+    wait::for_future("both handlers to be dropped", worker).await.unwrap();
+
+    let waiting = find_task(&agent, ids[0].id()).await;
+    assert_eq!((waiting.status, waiting.attempt), (TaskStatus::Scheduled, 0));
+    let failed = find_task(&agent, ids[1].id()).await;
+    assert!(failed.error.as_ref().unwrap().contains("used twice"), "{failed:?}");
+
+    for task in [&waiting, &failed] {
+        let warnings = agent.store().await.unwrap().call_log(&task.id).await.unwrap().warnings;
+        assert!(warnings.concat().contains("kept making calls"), "{warnings:?}");
+    }
+
+    agent.send_to_task(ids[0].id(), "bye").await.unwrap();
+    assert_eq!(
+        run_once(&agent, ids[0].id(), skip_errors).await.status,
+        TaskStatus::Completed
+    );
+}
+
+async fn loop_that_ignores_a_lost_session_can_be_dropped(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    agent.create_task("chat").await.unwrap();
+    let task = Arc::new(agent.claim_task([]).await.unwrap().unwrap());
+    agent.clone().close().await.unwrap();
+
+    // Dropping it takes another branch, which only gets to run if the calls yield.
+    tokio::select! {
+        biased;
+        result = skip_errors(task) => panic!("the loop has ended with {result:?}"),
+        () = async { for _ in 0..1_000 { tokio::task::yield_now().await } } => {}
+    }
 }
 
 async fn wait_lets_running_steps_save_first(env: &TestEnv) {
