@@ -32,6 +32,19 @@ pub(crate) enum RetryPolicy {
 /// The `?` operator converts an error, including an `anyhow::Error`, into a retryable failure whose reason includes the
 /// error's causes. To make that possible, this type doesn't implement `Error` itself. Rust's coherence rules leave out
 /// `Box<dyn Error + Send + Sync>`, so convert that with [`IntoFailure::into_failure`].
+///
+/// In the other direction, `?` and `bail!` put a failure into an `anyhow::Error`, where it stays fatal or a snooze:
+///
+/// ```
+/// use agentcoord::Failure;
+///
+/// fn parse_amount(text: &str) -> anyhow::Result<u32> {
+///     Ok(text.parse().map_err(Failure::fatal)?)
+/// }
+///
+/// let failure = Failure::from(parse_amount("lots").unwrap_err().context("bad order"));
+/// assert_eq!(failure, Failure::fatal("bad order: invalid digit found in string"));
+/// ```
 #[derive(Clone, Debug, Eq)]
 pub struct Failure {
     reason: String,
@@ -137,6 +150,10 @@ impl Failure {
         let mut source = error.source();
 
         while let Some(cause) = source {
+            if let Some(PolicyNote(failure)) = cause.downcast_ref() {
+                return Self::new(reason, failure.policy.clone()).with_cause_ids(failure.source.causes.clone());
+            }
+
             let text = cause.to_string();
             // Many errors repeat their cause in their own text.
             if !reason.contains(&text) {
@@ -190,6 +207,25 @@ impl<'a, E: Into<Box<dyn Error + 'a>>> From<E> for Failure {
     }
 }
 
+impl From<Failure> for anyhow::Error {
+    fn from(failure: Failure) -> Self {
+        if failure.is_retry() && failure.causes().is_empty() {
+            return Self::msg(failure);
+        }
+        // Once an `anyhow::Error` has been boxed, only its sources can be downcast.
+        Self::new(PolicyNote(failure.clone())).context(failure)
+    }
+}
+
+/// Carries a failure's retry policy at the end of an `anyhow::Error`'s chain, which already has its reason.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", match .0.policy {
+    RetryPolicy::Retry => "this can be retried",
+    RetryPolicy::Fatal => "this won't be retried",
+    RetryPolicy::PutBack | RetryPolicy::Snooze(_) | RetryPolicy::Wait(_) => "this will run again later",
+})]
+struct PolicyNote(Failure);
+
 /// A [`Failure`] as the source of an error. When that error becomes a failure again, it gets this one's retry policy.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
@@ -198,7 +234,7 @@ pub struct FailureCause(pub(crate) Failure);
 /// An error that a handler can return from [`Worker::serve`](crate::Worker::serve): a [`Failure`], an `anyhow::Error`, a
 /// boxed error, or any other error that's `Send` and `Sync`.
 pub trait IntoFailure {
-    /// Converts the error. Anything but a `Failure` is retryable, and its reason includes its causes.
+    /// Converts the error. It's retryable unless it is or contains a `Failure`, and its reason includes its causes.
     fn into_failure(self) -> Failure;
 }
 

@@ -52,6 +52,35 @@ async fn reason_keeps_the_causes_of_any_error() {
     }
 }
 
+#[test]
+fn failure_survives_any_trip_through_anyhow() {
+    type Wrap = fn(Failure) -> anyhow::Result<()>;
+    let wraps: [(Wrap, &str); 4] = [
+        (|failure| Ok(Err(failure)?), ""),
+        (|failure| anyhow::bail!(failure), ""),
+        (|failure| Err(anyhow::anyhow!(failure)), ""),
+        (
+            |failure| Err(anyhow::Error::from(failure)).context("in a tool"),
+            "in a tool: ",
+        ),
+    ];
+    let kinds: [fn(String) -> Failure; 4] = [Failure::retry, Failure::fatal, Failure::put_back, |reason| {
+        Failure::snooze(std::time::Duration::from_secs(9), reason)
+    }];
+
+    for (wrap, prefix) in wraps {
+        for kind in kinds {
+            let error = || wrap(kind("declined".into())).unwrap_err();
+            let expected = kind(format!("{prefix}declined"));
+
+            assert_eq!(error().downcast_ref(), Some(&kind("declined".into())));
+            assert_eq!(Failure::from(error()), expected);
+            assert_eq!(error().into_failure(), expected);
+            assert_eq!(Box::<dyn Error + Send + Sync>::from(error()).into_failure(), expected);
+        }
+    }
+}
+
 #[tokio::test]
 async fn each_task_runs_in_a_child_span() {
     let mut log = Log::open();
