@@ -25,11 +25,14 @@ impl Task {
     /// payload in a [step](Task::step), because it has to be the same on every run. Several approvals can be awaited at
     /// once, and are asked for in turn.
     ///
+    /// In a worker, a Tokio timeout around this can't fire. Use [`expires_in`](TaskApprovalBuilder::expires_in) instead.
+    ///
     /// ```no_run
     /// # async fn write_draft() -> std::io::Result<String> { Ok(String::new()) }
     /// # async fn handle(task: agentcoord::Task) -> Result<(), agentcoord::Failure> {
     /// let draft = task.step("draft", write_draft).await?;
-    /// let outcome = task.approval("publish", "Publish the report").payload(&draft).await?;
+    /// let review = task.approval("publish", "Publish the report").payload(&draft);
+    /// let outcome = review.expires_in(std::time::Duration::from_secs(86_400)).await?;
     /// println!("Approved, with the note {:?}", outcome.note());
     /// # Ok(()) }
     /// ```

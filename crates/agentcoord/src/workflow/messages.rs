@@ -74,6 +74,8 @@ impl Task {
     /// Takes the task's oldest unread message, and saves it under `name`. If there's none, this waits in the way that
     /// [`Task::sleep`] describes.
     ///
+    /// In a worker, a Tokio timeout around this can't fire. Use its own [`timeout`](ReceiveBuilder::timeout):
+    ///
     /// ```no_run
     /// # async fn handle(task: agentcoord::Task) -> Result<(), agentcoord::Failure> {
     /// let answer: String = task.receive("answer").timeout(std::time::Duration::from_secs(3600)).await?;

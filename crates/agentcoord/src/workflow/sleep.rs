@@ -17,6 +17,9 @@ impl Task {
     /// In a worker, a wait ends the handler and frees its slot, without using an attempt. The handler runs again when
     /// the wait is over, and this call then returns at once. With a task that you've claimed yourself, it simply blocks.
     ///
+    /// A Tokio timeout around a wait can't fire in a worker, because its timer ends with the handler. That goes for a
+    /// timer in `select!` too. The other waits have their own timeouts, and for a sleep, pass the shorter duration.
+    ///
     /// # Errors
     /// - `Suspended` if the handler has to return.
     /// - `Fatal` if this run has already used the name, or if the wait is inside a step, beside another wait, or under

@@ -29,6 +29,8 @@ impl Task {
     /// The subtasks are only created once, and every later run gets the same outcomes. Cancelling this task cancels
     /// them too.
     ///
+    /// In a worker, a Tokio timeout around this can't fire. Use its own [`timeout`](SubtasksBuilder::timeout) instead.
+    ///
     /// ```
     /// use agentcoord::NewTask;
     ///
@@ -40,7 +42,8 @@ impl Task {
     ///
     /// let worker = coord.worker("sum").until_empty().run(async |task| {
     ///     let square = |n: u32| NewTask::titled("Square a number").tag("square").payload(n);
-    ///     let squares = task.subtasks("squares", [square(3)?, square(4)?]).await?;
+    ///     let squares = task.subtasks("squares", [square(3)?, square(4)?]);
+    ///     let squares = squares.timeout(std::time::Duration::from_secs(600)).await?;
     ///     Ok(squares[0].result::<u32>()? + squares[1].result::<u32>()?)
     /// });
     /// # worker.await?;
