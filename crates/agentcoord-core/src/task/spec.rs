@@ -39,8 +39,7 @@ impl<T: Into<NewTask>> From<T> for TaskSpec {
 }
 
 impl NewTask {
-    /// Puts the task in a group, whose tasks run one at a time and in order, even through retries and waits. Call this
-    /// after the other setters.
+    /// Puts the task in a group, whose tasks run one at a time and in order, even through retries and waits.
     ///
     /// ```
     /// # use agentcoord_core::task::NewTask;
@@ -49,13 +48,18 @@ impl NewTask {
     /// ```
     #[must_use]
     pub fn group(self, name: impl Into<String>) -> TaskSpec {
-        let mut spec = TaskSpec::from(self);
-        spec.options.group = Some(name.into());
-        spec
+        TaskSpec::from(self).group(name)
     }
 }
 
 impl TaskSpec {
+    /// See [`NewTask::group`].
+    #[must_use]
+    pub fn group(mut self, name: impl Into<String>) -> Self {
+        self.options.group = Some(name.into());
+        self
+    }
+
     /// Lets this many of the group's tasks be ready or running at once. The others wait outside the queue, so a group
     /// with a backlog takes turns with the rest. If a group's tasks disagree, the newest one's limit applies.
     #[must_use]

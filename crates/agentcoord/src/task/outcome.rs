@@ -14,7 +14,7 @@ use crate::backend::connection::{Connection, TaskState};
 ///
 /// A task that didn't complete isn't an error until you ask for its [`result`](Self::result), so one failure doesn't
 /// hide the other results.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct TaskOutcome {
     /// The task's short ID.
@@ -24,6 +24,7 @@ pub struct TaskOutcome {
     /// How the task finished, or why it hasn't.
     pub kind: OutcomeKind,
     /// Whether this is a subtask's result that was too large to store whole.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_cut: bool,
 }
 

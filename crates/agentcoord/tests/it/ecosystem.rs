@@ -82,6 +82,26 @@ fn failure_survives_any_trip_through_anyhow() {
 }
 
 #[tokio::test]
+async fn outcomes_can_be_returned_as_json() {
+    let handler = async |task: Arc<Task>| Ok::<_, Failure>(task.approval("ship", "Ship it").await?);
+    let mut test = TempWorkspace::new().unwrap().test("Ship", handler).await.unwrap();
+    test.approve().await.unwrap();
+
+    let approval: serde_json::Value = test.result().await.unwrap();
+    assert_eq!(approval["status"], "approved");
+    assert_eq!(approval["votes"][0]["verdict"], "approve");
+
+    let id = test.task().await.unwrap().task.key;
+    let outcome = test.client().wait_task(&id).await.unwrap();
+    let json = serde_json::to_value(&outcome).unwrap();
+    assert_eq!((&json["id"], &json["title"]), (&id.into(), &"Ship".into()));
+    assert_eq!(
+        serde_json::from_value::<agentcoord::task::TaskOutcome>(json).unwrap(),
+        outcome
+    );
+}
+
+#[tokio::test]
 async fn each_task_runs_in_a_child_span() {
     let mut log = Log::open();
     let client = open_session().await;

@@ -4,6 +4,7 @@ use std::fmt;
 
 use agentcoord_core::Error;
 use agentcoord_core::approval::{ApprovalStatus, Vote};
+use serde::{Deserialize, Serialize};
 
 use crate::task::failure::FailureCause;
 
@@ -55,7 +56,7 @@ pub enum WorkflowError {
 }
 
 /// How people decided a task's request.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ApprovalOutcome {
     /// The approval's short ID.
