@@ -335,6 +335,7 @@ impl CoordinationClient {
             held_locks: HeldLocks::default(),
             enlisted_tags: Default::default(),
             schedules: Default::default(),
+            has_successor: false.into(),
             cwd,
             temporary,
         };

@@ -1,5 +1,6 @@
 //! Closes a session. The backend counts a crash against any task that's still claimed, so the workers go first.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use agentcoord_core::task::ReleaseTask;
@@ -50,7 +51,9 @@ impl CoordinationClient {
     #[boxed]
     async fn release_and_close(&self, release: Release) -> Result<()> {
         self.session.is_closing.send_replace(true);
-        self.running_schedules().stop_all();
+        if !self.session.has_successor.load(Ordering::Relaxed) {
+            self.running_schedules().stop_all();
+        }
 
         let preparation = async {
             // A task whose handler closes the session would otherwise stop one worker after another, forever.

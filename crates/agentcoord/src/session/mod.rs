@@ -25,6 +25,7 @@ use std::collections::HashSet;
 use std::fmt;
 use std::path::Path;
 use std::pin::Pin;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
@@ -43,7 +44,6 @@ use heartbeat::Heartbeats;
 use held_locks::HeldLocks;
 pub(crate) use held_locks::{CallSite, HeldLockEntry};
 use parking_lot::Mutex;
-#[doc(hidden)]
 pub use reopening_client::ReopeningClient;
 use running_schedules::RunningSchedules;
 #[cfg_attr(not(document_internals), doc(hidden))]
@@ -117,8 +117,9 @@ struct Session {
     stop_workers: watch::Sender<bool>,
     held_locks: HeldLocks,
     enlisted_tags: Mutex<HashSet<String>>,
-    /// The sessions of a [`ReopeningClient`] share these.
+    /// A session that has been [reopened](CoordinationClient::reopen) shares these with its successor.
     schedules: OnceLock<Arc<RunningSchedules>>,
+    has_successor: AtomicBool,
     /// The directory that relative paths are resolved against.
     cwd: Box<Path>,
     temporary: Option<Arc<TempDir>>,

@@ -1,5 +1,7 @@
 //! Opens a new session in place of one that has expired.
 
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::UNIX_EPOCH;
 
 use agentcoord_core::agent::{EXPIRY_REASON, Heartbeat, Register, RegisterAgent};
@@ -16,8 +18,9 @@ impl CoordinationClient {
     /// Opens a new session in place of this one, if it has expired or Redis has lost it. If it's still alive, this
     /// returns a clone. During an outage, it waits for the backend to come back.
     ///
-    /// The new session has the same options, and the same name unless another agent has taken it. It holds no locks or
-    /// tasks. This client, its clones and its handles stay with the old session, so their writes keep failing.
+    /// The new session has the same options and [schedules](Self::schedule), and the same name unless another agent has
+    /// taken it. It holds no locks or tasks. This client, its clones and its handles stay with the old session, so their
+    /// writes keep failing. A service can leave all this to a [`ReopeningClient`](super::ReopeningClient).
     ///
     /// # Errors
     /// `Stale` if the session was closed or evicted, or is a [child](crate::SessionBuilder::parent), whose work depends
@@ -59,7 +62,14 @@ impl CoordinationClient {
         let connection = Connection::for_session(self.connection.config().clone()).await?;
         let registrar = connection.waiting_until(None);
         let temporary = self.session.temporary.clone();
-        Self::register(connection, &registrar, request, self.cwd().into(), temporary).await
+        let successor = Self::register(connection, &registrar, request, self.cwd().into(), temporary).await?;
+
+        successor
+            .session
+            .schedules
+            .get_or_init(|| Arc::clone(self.running_schedules()));
+        self.session.has_successor.store(true, Ordering::Relaxed);
+        Ok(successor)
     }
 
     async fn was_ended_on_purpose(&self, store: &Store) -> Result<bool> {

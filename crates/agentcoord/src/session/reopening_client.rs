@@ -1,4 +1,4 @@
-//! A series of sessions, for Python's client and `tasks work`, which outlive any one of them.
+//! A series of sessions, for programs that outlive any one of them.
 
 use std::sync::Arc;
 
@@ -9,8 +9,25 @@ use tokio::task::JoinSet;
 use super::CoordinationClient;
 use crate::backend::connection::RECHECK_INTERVAL;
 
-/// [Reopens](CoordinationClient::reopen) a session in the background whenever it expires, until the last clone is
-/// dropped.
+/// A client for a long-running service, which [reopens](CoordinationClient::reopen) its session whenever that expires.
+///
+/// Keep a clone in your service's state, and call [`current`](Self::current) for each request. Its
+/// [workers](Self::worker) and schedules carry on in the new session, but locks and claims end with the old one. A
+/// session that was closed or evicted is never reopened.
+///
+/// ```
+/// use agentcoord::session::ReopeningClient;
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let session = agentcoord::testing::TempWorkspace::new()?.session("shop").await?;
+/// let coord = ReopeningClient::new(session);
+/// tokio::spawn(coord.worker([]).run(async |task| Ok(task.title().to_uppercase())));
+///
+/// let task = coord.current().create_task("hello").await?;
+/// assert_eq!(coord.current().wait_task(&task).await?.result::<String>()?, "HELLO");
+/// # Ok(coord.close().await?) }
+/// ```
 #[derive(Clone, Debug)]
 pub struct ReopeningClient {
     /// The channel is closed once there won't be another session.
@@ -19,7 +36,10 @@ pub struct ReopeningClient {
 }
 
 impl ReopeningClient {
-    /// Starts with `client`'s session. This must be called on a runtime.
+    /// Starts with `client`'s session, and keeps reopening it until it's closed or the last clone is dropped.
+    ///
+    /// # Panics
+    /// Outside a Tokio runtime.
     #[must_use]
     pub fn new(client: CoordinationClient) -> Self {
         let (sender, current) = watch::channel(client);
@@ -32,16 +52,26 @@ impl ReopeningClient {
         }
     }
 
-    /// Returns the latest session, which may have ended.
+    /// Returns the latest session. If it has expired and hasn't been replaced yet, its calls fail with `Stale`, so don't
+    /// keep it for longer than a request.
     #[must_use]
     pub fn current(&self) -> CoordinationClient {
         self.current.borrow().clone()
+    }
+
+    /// Stops reopening, and [closes](CoordinationClient::close) the latest session.
+    ///
+    /// # Errors
+    /// The same as [`CoordinationClient::close`].
+    pub async fn close(self) -> Result<()> {
+        self.stop_reopening().await.close().await
     }
 
     /// Waits for a session to be replaced, and returns the latest one.
     ///
     /// # Errors
     /// `Stale` if it has ended permanently.
+    #[doc(hidden)]
     pub async fn wait_for_successor(&self, client: &CoordinationClient) -> Result<CoordinationClient> {
         let mut current = self.current.clone();
         match current
@@ -54,18 +84,21 @@ impl ReopeningClient {
     }
 
     /// Returns whether the last session has ended permanently.
+    #[doc(hidden)]
     #[must_use]
     pub fn has_ended(&self) -> bool {
         self.current.has_changed().is_err()
     }
 
     /// Waits until the last session has ended permanently.
+    #[doc(hidden)]
     pub async fn ended(&self) {
         let mut current = self.current.clone();
         while current.changed().await.is_ok() {}
     }
 
     /// Waits until the program has closed the last session.
+    #[doc(hidden)]
     pub async fn closed(&self) {
         self.ended().await;
         let mut signal = self.current().close_signal();
@@ -73,6 +106,7 @@ impl ReopeningClient {
     }
 
     /// Opens no more sessions, and returns the last one for the caller to close.
+    #[doc(hidden)]
     pub async fn stop_reopening(&self) -> CoordinationClient {
         self.task.lock().await.shutdown().await;
         self.current()
@@ -91,10 +125,6 @@ async fn keep_open(current: watch::Sender<CoordinationClient>) {
                     client.name(),
                     successor.name()
                 );
-                successor
-                    .session
-                    .schedules
-                    .get_or_init(|| Arc::clone(client.running_schedules()));
                 current.send_replace(successor);
             }
             Err(Error::Stale { .. }) => {

@@ -82,6 +82,14 @@ impl CoordinationClient {
     }
 }
 
+impl ReopeningClient {
+    /// Like [`CoordinationClient::worker`], but when the session expires, the worker drops its handlers and continues in
+    /// the next one.
+    pub fn worker(&self, tags: impl Tags) -> Worker {
+        self.current().worker(tags).continue_in(self.clone(), || true)
+    }
+}
+
 /// Claims tasks in a loop and runs a handler for each one.
 ///
 /// Each of the worker's slots claims a task, runs the handler, completes or fails the task based on the result, and
@@ -98,7 +106,7 @@ impl CoordinationClient {
 ///   task after each pause until one succeeds.
 /// - During a Redis outage, the worker waits for the backend to come back, as do calls such as [`Task::progress`].
 /// - If the session ends, the worker drops all handlers, since other workers may now have their tasks, and returns
-///   `Stale`. To continue after an expiry, call [`CoordinationClient::reopen`] and start another worker.
+///   `Stale`. To continue after an expiry, get the worker from a [`ReopeningClient`].
 /// - If the process dies, its tasks return to their places in the queue, so a task may run more than once. External
 ///   resources can use the fencing token from [`Task::token`] to reject an outdated attempt. The next worker runs
 ///   those tasks one at a time at first, in case one of them caused the crash.

@@ -7,7 +7,7 @@ use crate::session::ReopeningClient;
 
 /// What a worker does when its session ends.
 pub(super) enum Succession {
-    /// It fails. A Rust handler has its own clones of the client, which would be of no use in another session.
+    /// It fails. Its handlers may have their own clones of the client, which would be of no use in another session.
     Stop,
     Continue {
         sessions: ReopeningClient,

@@ -23,12 +23,11 @@ const PLAIN_DATA: &str = "Advisory Anchor ApprovalOutcome BackendChange BackendC
     Caller Replay Scheduler Switched TaskOutcome WorkerSummary WorkflowError Workspace";
 
 /// The parts of `src/` that only the CLI and the Python package use.
-const INTERNAL: [&str; 6] = [
+const INTERNAL: [&str; 5] = [
     "backend/outage.rs",
     "backend/state_file.rs",
     "monitoring",
     "session/expired.rs",
-    "session/reopening_client.rs",
     "settings",
 ];
 
@@ -112,6 +111,7 @@ async fn debug_is_short_and_hides_the_password() {
         opened.serving,
         connection.condition().await.unwrap().unwrap()
     );
+    check!(agentcoord::session::ReopeningClient::new(client.clone()));
     check!(purge, purge.extent().await.unwrap());
     check!(client.lock_file("a"), client.lock_file("a").await.unwrap());
     check!(limiter, limiter.take(1), limiter.take(1).await.unwrap());

@@ -5,9 +5,9 @@ use std::time::Duration;
 use agentcoord::core::agent::{Deregister, EvictAgent};
 use agentcoord::core::op::Actor;
 use agentcoord::{Error, NewTask, ReopeningClient};
-use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use crate::test_env::TestEnv;
 
@@ -23,11 +23,7 @@ async fn serve(mut coord: agentcoord::CoordinationClient) -> agentcoord::Result<
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn loop_in_the_guide_survives_an_empty_restart_and_stops_when_evicted() {
-    let guide = include_str!("../../../../docs/guides/rust.md");
-    let block = guide.split("```").find(|block| block.contains(".reopen()")).unwrap();
-    assert!(include_str!("reopening.rs").contains(block.trim_start_matches("rust")));
-
+async fn loop_that_reopens_survives_an_empty_restart_and_stops_when_evicted() {
     let mut server = RedisServer::start();
     let host = TestEnv::shared_at(&server.url());
     let old_lead = host.session("lead").patience(TEST_TIMEOUT).await.unwrap();
@@ -73,7 +69,7 @@ async fn worker_continues_under_its_name_after_a_partition() {
     proxy.refuse();
     proxy.reset();
     let sessions = ReopeningClient::new(second.clone());
-    let worker = second.worker([]).until_empty().continue_in(sessions.clone(), || true);
+    let worker = sessions.worker([]).until_empty();
     let worker = tokio::spawn(worker.run(|_| async { Ok(()) }));
 
     drop(first.lock_file("a").wait(TEST_TIMEOUT).await.unwrap());
@@ -83,4 +79,46 @@ async fn worker_continues_under_its_name_after_a_partition() {
 
     assert_eq!(worker.await.unwrap().unwrap().completed, 1);
     assert_eq!(sessions.current().name(), "worker-2");
+}
+
+async fn count_tasks(client: &agentcoord::CoordinationClient) -> usize {
+    client.tasks().await.unwrap().len()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn schedule_outlives_the_session_that_started_it() {
+    let mut server = RedisServer::start();
+    let host = TestEnv::shared_at(&server.url());
+    let old = host.session("service").patience(TEST_TIMEOUT).await.unwrap();
+    old.schedule("tick", "* * * * * *", "Tick").await.unwrap();
+
+    server.restart_empty();
+    let new = old.reopen().await.unwrap();
+    // Whether an expired session can be closed doesn't matter here.
+    drop(old.close().await);
+
+    let before = count_tasks(&new).await;
+    wait::until_async("two more runs", async || count_tasks(&new).await >= before + 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn service_continues_in_a_new_session_until_it_is_closed() {
+    let mut server = RedisServer::start();
+    let host = TestEnv::shared_at(&server.url());
+    let first = host.session("service").patience(TEST_TIMEOUT).await.unwrap();
+    let coord = ReopeningClient::new(first.clone());
+    let worker = tokio::spawn(coord.worker([]).run(async |task| Ok(task.title().to_uppercase())));
+
+    server.restart_empty();
+    let task = wait::until_ok_async("a new session", async || coord.current().create_task("hi").await).await;
+    let outcome = coord.current().wait_task(&task).await.unwrap();
+    assert_eq!(outcome.result::<String>().unwrap(), "HI");
+    assert_ne!(coord.current().session_id(), first.session_id());
+
+    coord.clone().close().await.unwrap();
+    assert!(matches!(worker.await.unwrap(), Err(Error::Stale { .. })));
+    assert!(matches!(
+        coord.current().create_task("late").await,
+        Err(Error::Stale { .. })
+    ));
 }
