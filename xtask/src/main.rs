@@ -22,6 +22,7 @@ mod prerequisites;
 mod promtool;
 mod python;
 mod report;
+mod rusqlite;
 mod scratch;
 mod semver;
 mod servers;

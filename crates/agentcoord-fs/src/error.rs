@@ -107,9 +107,9 @@ impl Fault {
     pub(crate) fn is_disk_full(&self) -> bool {
         match self {
             // If the disk fills up while SQLite creates the write-ahead log's index, it reports an I/O error.
-            Self::Sqlite { source, .. } => source
-                .sqlite_error()
-                .is_some_and(|error| error.code == ErrorCode::DiskFull || error.extended_code == SQLITE_IOERR_SHMSIZE),
+            Self::Sqlite { source, .. } => source.sqlite_error().is_some_and(|error| {
+                error.code == ErrorCode::DiskFull || *error == ffi::Error::new(SQLITE_IOERR_SHMSIZE)
+            }),
             Self::Io { source, .. } => matches!(source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded),
             _ => false,
         }
@@ -167,7 +167,7 @@ impl From<Fault> for Error {
 /// Explains a failure that's caused by the environment rather than by a bug.
 fn hint(error: &ffi::Error) -> Option<&'static str> {
     Some(match error.code {
-        _ if error.extended_code == SQLITE_IOERR_VNODE => {
+        _ if *error == ffi::Error::new(SQLITE_IOERR_VNODE) => {
             "its -wal or -shm file was deleted while another process was using it; stop the agents that were running then"
         }
         ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked => "the database is locked by another program",

@@ -1,14 +1,11 @@
 //! Opens database connections with consistent settings.
 
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use agentcoord_core::{Error, Result};
 use agentcoord_system::sqlite::vfs;
 use rusqlite::config::DbConfig;
-use rusqlite::hooks::Wal;
 use rusqlite::{Connection, OpenFlags, ToSql, ffi};
 
 use super::reads::Reader;
@@ -89,20 +86,6 @@ pub(super) fn connect_reader_without_space(path: &Path) -> Result<Reader> {
     conn.busy_timeout(BUSY_TIMEOUT).map_err(Fault::sqlite(OPEN_ACTION))?;
     conn.set_prepared_statement_cache_capacity(STATEMENT_CACHE_CAPACITY);
     Ok(Reader { conn })
-}
-
-/// Makes a connection record the write-ahead log's page count after each commit. Without this hook, SQLite would
-/// checkpoint during a commit, which waits for the disk.
-pub(super) fn track_log_size(conn: &mut Connection, log: &Arc<AtomicI32>) -> Result<()> {
-    let pages = Arc::clone(log);
-    let hook = move |_: &mut Wal, count| {
-        pages.store(count, Ordering::Relaxed);
-        Ok(())
-    };
-
-    conn.wal_hook(Some(hook))
-        .map_err(Fault::sqlite("set up the database"))?;
-    Ok(())
 }
 
 pub(super) fn disk_full_fault() -> Fault {

@@ -5,7 +5,6 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use agentcoord_system::files::{remove, replace};
-use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, params};
 
 use super::statements;
@@ -20,7 +19,7 @@ pub(crate) fn write(conn: &Connection, to: &Path, action: &'static str) -> Resul
         open::file(&temp_file)?
             .set_len(0)
             .map_err(Fault::io("write", &temp_file))?;
-        let path = ToSqlOutput::Borrowed(ValueRef::Text(temp_file.as_os_str().as_encoded_bytes()));
+        let path = temp_file.as_os_str().as_encoded_bytes();
         conn.execute(statements::COPY, params![path])
             .map_err(Fault::sqlite(action))?;
         replace(&temp_file, to).map_err(Fault::io("write", to))

@@ -11,6 +11,7 @@ use parking_lot::{Mutex, MutexGuard};
 use rusqlite::{Connection, Transaction, TransactionBehavior};
 
 use super::connection::{self, Durability, OPEN_ACTION};
+use super::log_size::track_log_size;
 use super::reads::Reader;
 use super::{copies, schema};
 use crate::error::{Fault, add_disk_hint};
@@ -80,7 +81,7 @@ impl Database {
             return Ok(false);
         };
 
-        connection::track_log_size(&mut reader.conn, &self.log_pages)?;
+        track_log_size(&mut reader.conn, &self.log_pages)?;
         self.opened.get_or_init(|| Opened {
             file,
             log_files: Mutex::new(self.identify_log_files()),
@@ -158,7 +159,7 @@ impl Database {
         };
         *reader = schema::open(&self.files.database)?.ok_or_else(|| self.removed_fault())?;
         *opened.log_files.lock() = self.identify_log_files();
-        connection::track_log_size(&mut reader.conn, &self.log_pages)?;
+        track_log_size(&mut reader.conn, &self.log_pages)?;
 
         if reader.can_write()? {
             Ok(())
@@ -171,7 +172,7 @@ impl Database {
     /// called.
     pub(crate) fn connect_committer(&self, durability: Durability) -> Result<Connection> {
         let mut conn = self.connect(durability)?;
-        connection::track_log_size(&mut conn, &self.log_pages)?;
+        track_log_size(&mut conn, &self.log_pages)?;
         Ok(conn)
     }
 

@@ -10,6 +10,7 @@ pub(crate) mod connection;
 pub(crate) mod copies;
 pub(crate) mod database;
 mod log_flusher;
+mod log_size;
 pub(crate) mod mode_row;
 pub(crate) mod reads;
 pub(crate) mod rows;

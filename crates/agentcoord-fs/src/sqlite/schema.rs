@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 use agentcoord_core::record::{SCHEMA, SCHEMA_AFTER_FIRST};
 use agentcoord_core::table::Table;
 use agentcoord_core::{Error, Result};
-use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, ErrorCode, TransactionBehavior, ffi, params};
 
 use super::connection::{self, BUSY_TIMEOUT, OPEN_ACTION, connect_reader, connect_reader_without_space};
@@ -141,7 +140,7 @@ pub(crate) fn create_placeholder(path: &Path) -> Result<()> {
         let conn = Connection::open_in_memory()?;
         conn.pragma_update(None, "application_id", APPLICATION_ID)?;
         conn.pragma_update(None, "user_version", PLACEHOLDER_VERSION)?;
-        let path = ToSqlOutput::Borrowed(ValueRef::Text(path.as_os_str().as_encoded_bytes()));
+        let path = path.as_os_str().as_encoded_bytes();
         conn.execute(statements::COPY, params![path])
     };
     write().map_err(Fault::sqlite("create the database"))?;

@@ -117,8 +117,8 @@ pub(crate) const ADD_UPGRADE_NOTICE: &str = "ALTER TABLE mode ADD COLUMN complai
      (\"a newer version of agentcoord has written this store; update agentcoord\"())";
 /// The name of that function. Any connection that writes the mode has to define it.
 pub(crate) const UPGRADE_NOTICE: &str = "a newer version of agentcoord has written this store; update agentcoord";
-/// Copies the database to a new file.
-pub(crate) const COPY: &str = "VACUUM INTO ?1";
+/// Copies the database to a new file. The path is passed as bytes, because it may not be valid UTF-8.
+pub(crate) const COPY: &str = "VACUUM INTO CAST(?1 AS TEXT)";
 
 /// Returns whether a first-release table holds records.
 pub(crate) fn holds_records(name: &str) -> bool {
