@@ -1,4 +1,4 @@
-"""Ports that stay reserved for a test, like those of `agentcoord_testkit`."""
+"""Ports that stay reserved for a test, as they do in `agentcoord_testkit`."""
 
 import atexit
 import socket

@@ -210,7 +210,8 @@ fn install_from_workspace(environment: &Environment) -> Result<()> {
     let packages = PathBuf::from(command::output(environment.program("python").args(find_packages))?.trim());
 
     command::run(command::here("cp").args(["-r", "python/agentcoord"]).arg(&packages))?;
-    // pip would do this too. With `PYTHONDONTWRITEBYTECODE`, every program in the tests would compile the package again.
+    // pip would do this too. With `PYTHONDONTWRITEBYTECODE`, every program in the tests would compile the package
+    // again.
     let compile = ["-m", "compileall", "-q", "agentcoord"];
     command::run(environment.program("python").args(compile).current_dir(&packages))?;
 

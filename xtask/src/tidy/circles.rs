@@ -10,8 +10,8 @@ use anyhow::Result;
 use super::imports::{self, Edges, Module};
 use super::tree::Tree;
 
-/// Modules that are filed under their subject, but belong to a lower layer than the rest of their folder. Each counts as
-/// a top-level module, so it can't import anything that builds on it, not even its own folder.
+/// Modules that are filed under their subject, but belong to a lower layer than the rest of their folder. Each counts
+/// as a top-level module, so it can't import anything that builds on it, not even its own folder.
 const FOUNDATIONS: [(&str, [&str; 2]); 4] = [
     // The backend verifies votes, and records its own decisions in the audit log.
     ("crates/agentcoord", ["approval", "approver"]),

@@ -1,7 +1,7 @@
 //! The tamper-evident log of decisions.
 //!
-//! Add to it with [`log_decision`](crate::CoordinationClient::log_decision), and read it with [`AuditLog`]. The functions
-//! here seal and verify it, and create anchors that you can store outside the backend.
+//! Add to it with [`log_decision`](crate::CoordinationClient::log_decision), and read it with [`AuditLog`]. The
+//! functions here seal and verify it, and create anchors that you can store outside the backend.
 
 mod anchor;
 pub(crate) mod entry;

@@ -1,8 +1,8 @@
 //! The message board, and streams of messages and events.
 //!
 //! Start a thread with [`post_thread`](crate::CoordinationClient::post_thread), and receive the messages that are
-//! addressed to you with [`mailbox`](crate::CoordinationClient::mailbox). To list and search threads, use the [`Board`].
-//! An [`EventStream`] follows everything that happens in the workspace.
+//! addressed to you with [`mailbox`](crate::CoordinationClient::mailbox). To list and search threads, use the
+//! [`Board`]. An [`EventStream`] follows everything that happens in the workspace.
 
 mod board;
 pub(crate) mod events;

@@ -19,8 +19,8 @@ impl CoordinationClient {
     /// returns a clone. During an outage, it waits for the backend to come back.
     ///
     /// The new session has the same options and [schedules](Self::schedule), and the same name unless another agent has
-    /// taken it. It holds no locks or tasks. This client, its clones and its handles stay with the old session, so their
-    /// writes keep failing. A service can leave all this to a [`ReopeningClient`](super::ReopeningClient).
+    /// taken it. It holds no locks or tasks. This client, its clones and its handles stay with the old session, so
+    /// their writes keep failing. A service can leave all this to a [`ReopeningClient`](super::ReopeningClient).
     ///
     /// # Errors
     /// `Stale` if the session was closed or evicted, or is a [child](crate::SessionBuilder::parent), whose work depends

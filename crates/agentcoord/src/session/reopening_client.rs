@@ -12,7 +12,7 @@ use crate::backend::connection::RECHECK_INTERVAL;
 /// A client for a long-running service, which [reopens](CoordinationClient::reopen) its session whenever that expires.
 ///
 /// Keep a clone in your service's state, and call [`current`](Self::current) for each request. Its
-/// [workers](Self::worker) and schedules carry on in the new session, but locks and claims end with the old one. A
+/// [workers](Self::worker) and schedules carry on in the new session, but the old one's locks and claims are lost. A
 /// session that was closed or evicted is never reopened.
 ///
 /// ```
@@ -52,8 +52,8 @@ impl ReopeningClient {
         }
     }
 
-    /// Returns the latest session. If it has expired and hasn't been replaced yet, its calls fail with `Stale`, so don't
-    /// keep it for longer than a request.
+    /// Returns the latest session. If it has expired and hasn't been replaced yet, its calls fail with `Stale`, so
+    /// don't keep it for longer than a request.
     #[must_use]
     pub fn current(&self) -> CoordinationClient {
         self.current.borrow().clone()

@@ -83,8 +83,8 @@ impl CoordinationClient {
 }
 
 impl ReopeningClient {
-    /// Like [`CoordinationClient::worker`], but when the session expires, the worker drops its handlers and continues in
-    /// the next one.
+    /// Like [`CoordinationClient::worker`], but when the session expires, the worker drops its handlers and continues
+    /// in the next one.
     pub fn worker(&self, tags: impl Tags) -> Worker {
         self.current().worker(tags).continue_in(self.clone(), || true)
     }

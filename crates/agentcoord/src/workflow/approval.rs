@@ -25,7 +25,8 @@ impl Task {
     /// payload in a [step](Task::step), because it has to be the same on every run. Several approvals can be awaited at
     /// once, and are asked for in turn.
     ///
-    /// In a worker, a Tokio timeout around this can't fire. Use [`expires_in`](TaskApprovalBuilder::expires_in) instead.
+    /// In a worker, a Tokio timeout around this can't fire. Use [`expires_in`](TaskApprovalBuilder::expires_in)
+    /// instead.
     ///
     /// ```no_run
     /// # async fn write_draft() -> std::io::Result<String> { Ok(String::new()) }

@@ -14,8 +14,8 @@
 //! Propagate each call's [`WorkflowError`] with `?`, because that's how a wait ends the run. To test a handler, see
 //! [`WorkflowTest`](crate::testing::WorkflowTest).
 
-// Each method opens a `Call` in the task's current run, asks `replay` what an earlier run has saved under the same name,
-// and only does what's left. The halves that take a `Call` are shared with Python.
+// Each method opens a `Call` in the task's current run, asks `replay` what an earlier run has saved under the same
+// name, and only does what's left. The halves that take a `Call` are shared with Python.
 mod approval;
 mod ending;
 mod messages;

@@ -1,4 +1,4 @@
-"""Tells how serious an exception is: whether it stops the program, fails its task for good, or allows a retry."""
+"""Tells how serious an exception is: whether it stops the program, fails its task permanently, or allows a retry."""
 
 from __future__ import annotations
 
