@@ -359,6 +359,12 @@ impl AsRef<str> for CreatedTask {
     }
 }
 
+impl From<&CreatedTask> for String {
+    fn from(task: &CreatedTask) -> Self {
+        task.key.clone()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

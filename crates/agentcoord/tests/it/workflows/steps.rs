@@ -180,7 +180,7 @@ async fn loop_that_ignores_the_end_of_its_run_is_dropped(env: &TestEnv) {
         assert!(warnings.concat().contains("kept making calls"), "{warnings:?}");
     }
 
-    agent.send_to_task(ids[0].id(), "bye").await.unwrap();
+    agent.send_to_task(&ids[0], "bye").await.unwrap();
     assert_eq!(
         run_once(&agent, ids[0].id(), skip_errors).await.status,
         TaskStatus::Completed
