@@ -8,6 +8,7 @@ use agentcoord_core::engine::WakeSink;
 use agentcoord_core::ids::Epoch;
 use agentcoord_core::record::SCHEMA_AFTER_FIRST;
 use agentcoord_core::{boxed, formats, script};
+use agentcoord_system::polling::keep_polling;
 use parking_lot::Mutex;
 use redis::{Cmd, Value};
 use tokio::sync::OnceCell;
@@ -76,17 +77,18 @@ struct Link {
     admitted: Arc<OnceCell<Vec<Risk>>>,
 }
 
-/// The backend's connection to Redis.
+/// The backend's connection to Redis. Clones share it.
+#[derive(Clone)]
 pub(crate) struct Connection {
     url: RedisUrl,
     keys: Keys,
     admission: Admission,
     deadlines: Deadlines,
     /// Shared, so that concurrent callers open only one connection.
-    link: Mutex<Arc<OnceCell<Link>>>,
+    link: Arc<Mutex<Arc<OnceCell<Link>>>>,
     /// The cluster node that we were redirected to, used for the next connection.
-    node: Mutex<Option<RedisUrl>>,
-    channels: Channels,
+    node: Arc<Mutex<Option<RedisUrl>>>,
+    channels: Arc<Channels>,
 }
 
 impl std::fmt::Debug for Connection {
@@ -105,15 +107,15 @@ impl Connection {
             keys,
             admission,
             deadlines,
-            link: Mutex::default(),
-            node: Mutex::default(),
-            channels: Channels::default(),
+            link: Arc::default(),
+            node: Arc::default(),
+            channels: Arc::default(),
         }
     }
 
     pub(crate) fn with_wake_sink(self, sink: WakeSink) -> Self {
         Self {
-            channels: Channels::new(sink),
+            channels: Arc::new(Channels::new(sink)),
             ..self
         }
     }
@@ -221,53 +223,61 @@ impl Connection {
             Arc::clone(&link)
         };
 
-        let connect = || async {
-            // Follow a redirect for one connection only, because the cluster may move the keys again.
-            let node = self.node.lock().take();
-            let conn = open(&self.url, node.as_ref(), self.deadlines, self.channels.sink()).await?;
-            Ok(Link {
-                conn,
-                admitted: Arc::default(),
-            })
-        };
+        if let Some(link) = link.get() {
+            return Ok(link.clone());
+        }
+        let this = self.clone();
+        keep_polling(async move { link.get_or_try_init(|| this.connect()).await.cloned() }).await
+    }
 
-        link.get_or_try_init(connect).await.cloned()
+    async fn connect(&self) -> Result<Link, Fault> {
+        // Follow a redirect for one connection only, because the cluster may move the keys again.
+        let node = self.node.lock().take();
+        let conn = open(&self.url, node.as_ref(), self.deadlines, self.channels.sink()).await?;
+        Ok(Link {
+            conn,
+            admitted: Arc::default(),
+        })
     }
 
     #[boxed]
     async fn check_admission(&self, link: &Link) -> Result<(), Fault> {
-        let check = || async {
-            let conn = &link.conn;
-            let meta_key = self.keys.meta();
-            let (server_info, permissions, state) = tokio::join!(
-                inspect_server(conn, &meta_key),
-                self.check_permissions(conn),
-                self.read_state(conn)
-            );
+        if link.admitted.initialized() {
+            return Ok(());
+        }
+        let (this, Link { conn, admitted }) = (self.clone(), link.clone());
+        keep_polling(async move { admitted.get_or_try_init(|| this.inspect(&conn)).await.map(drop) }).await
+    }
 
-            let server_info = server_info?;
-            self.admission.check(&conn.server, &server_info)?;
+    /// Checks a new connection, and returns its server's risky settings.
+    async fn inspect(&self, conn: &ServerConnection) -> Result<Vec<Risk>, Fault> {
+        let meta_key = self.keys.meta();
+        let (server_info, permissions, state) = tokio::join!(
+            inspect_server(conn, &meta_key),
+            self.check_permissions(conn),
+            self.read_state(conn)
+        );
 
-            // Report this after checking the server, because the wrong server may refuse commands for unrelated
-            // reasons.
-            permissions?;
-            if state?.is_some_and(|state| formats::is_earlier(&state)) {
-                let reason = format!("{} has this workspace in the format of an earlier version", conn.server);
-                return Err(Fault::Fenced(reason));
-            }
+        let server_info = server_info?;
+        self.admission.check(&conn.server, &server_info)?;
 
-            // The server doesn't keep wake-ups for a disconnected client, so every waiter has to check again.
-            let channels = self.channels.names();
-            if !channels.is_empty() {
-                self.send_subscribe(conn, &channels).await?;
-                self.channels.wake_all();
-            }
+        // Report this after checking the server, because the wrong server may refuse commands for unrelated
+        // reasons.
+        permissions?;
+        if state?.is_some_and(|state| formats::is_earlier(&state)) {
+            let reason = format!("{} has this workspace in the format of an earlier version", conn.server);
+            return Err(Fault::Fenced(reason));
+        }
 
-            tracing::debug!(server = %conn.server, "connected and admitted");
-            Ok(server_info.risks)
-        };
+        // The server doesn't keep wake-ups for a disconnected client, so every waiter has to check again.
+        let channels = self.channels.names();
+        if !channels.is_empty() {
+            self.send_subscribe(conn, &channels).await?;
+            self.channels.wake_all();
+        }
 
-        link.admitted.get_or_try_init(check).await.map(drop)
+        tracing::debug!(server = %conn.server, "connected and admitted");
+        Ok(server_info.risks)
     }
 
     /// Subscribes to `channels` and waits for confirmation. If the user isn't allowed to subscribe, there are no

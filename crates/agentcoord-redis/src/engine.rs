@@ -33,7 +33,7 @@ pub struct RedisEngine {
     /// Identifies the connection to the scripts, which rely on a connection's replies arriving in order.
     link: String,
     /// Held while large blobs are on their way.
-    large_transfer: tokio::sync::Mutex<()>,
+    large_transfer: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl std::fmt::Debug for RedisEngine {
@@ -66,7 +66,7 @@ impl RedisEngine {
             keys,
             clock,
             link: Id::random().as_str()[..12].to_owned(),
-            large_transfer: tokio::sync::Mutex::default(),
+            large_transfer: Arc::default(),
         })
     }
 
@@ -146,8 +146,6 @@ impl RedisEngine {
     }
 
     async fn run_script(&self, script: &Script, call: &Call, known: Option<Csn>, link: &str) -> Result<Value, Fault> {
-        let largest = call.blobs.iter().map(|blob| blob.bytes.len()).max();
-        let _turn = self.take_turn_if_large(largest.unwrap_or(0)).await;
         let command = self.build_command(["FCALL", &script.function()], call, known, link);
 
         match self.connection.call(&command).await {
@@ -200,7 +198,13 @@ impl RedisEngine {
         let script = Script::for_verb(call.verb)
             .ok_or_else(|| Error::unavailable(format!("this version does not support the operation {}", call.verb)))?;
 
-        let result = self.run_script(script, call, known, link).await;
+        let result = if call.blobs.iter().any(|blob| blobs::is_large(blob.bytes.len())) {
+            let (call, link) = (call.clone(), link.to_owned());
+            let send = |engine: Self| async move { engine.run_script(script, &call, known, &link).await };
+            self.transfer_in_turn(send).await
+        } else {
+            self.run_script(script, call, known, link).await
+        };
         let (answer, log) = result
             .and_then(log_reader::decode_script_reply)
             .map_err(|fault| fault.into_transaction_error(call.epoch, call.request))?;

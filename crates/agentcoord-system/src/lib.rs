@@ -6,6 +6,7 @@
 //! - [`sqlite`]: locks for SQLite that the rest of the program can't release by accident;
 //! - [`fork`]: global state that a forked child doesn't inherit;
 //! - [`heap`]: tuning the memory allocator;
+//! - [`polling`]: keeping a future going while its caller is busy;
 //! - [`watch`]: notifications about writes to a file;
 //! - [`machine`]: clocks, IDs and the current user;
 //! - [`programs`]: naming and finding programs, and how to [`quote`] their arguments;
@@ -26,6 +27,7 @@ mod system;
 pub mod files;
 pub mod fork;
 pub mod heap;
+pub mod polling;
 pub mod processes;
 pub mod quote;
 pub mod signals;

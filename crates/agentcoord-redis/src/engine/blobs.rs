@@ -3,17 +3,23 @@
 //! Our connection is also a subscriber, and by default Redis drops one that has 32 MB of unread replies. That would look
 //! like an outage.
 
+use std::sync::Arc;
+
 use agentcoord_core::ids::Csn;
 use agentcoord_core::replica::WithLog;
 use agentcoord_core::{Result, limits};
+use agentcoord_system::polling::keep_polling;
 use redis::Pipeline;
-use tokio::sync::MutexGuard;
 
 use super::RedisEngine;
 
 /// Returns whether a blob may be the result of a step or a subtask. Other reads don't pay for a second round trip.
 fn may_be_large(name: &str) -> bool {
     name.starts_with("task/") && !name.ends_with("/payload") && !name.ends_with("/description")
+}
+
+pub(super) fn is_large(bytes: usize) -> bool {
+    bytes > limits::BLOB_BYTES
 }
 
 impl RedisEngine {
@@ -32,16 +38,15 @@ impl RedisEngine {
         let mut page_bytes = 0;
         for (index, bytes) in self.measure(&names).await?.into_iter().enumerate() {
             if page_bytes + bytes > limits::STEP_BYTES {
-                let _turn = self.take_turn_if_large(page_bytes).await;
-                blobs.extend(self.read_strings(&names[blobs.len()..index], None).await?.answer);
+                let page = self.read_page(&names[blobs.len()..index], page_bytes, None).await?;
+                blobs.extend(page.answer);
                 page_bytes = 0;
             }
             page_bytes += bytes;
         }
 
         // The events that come with the last page cover the earlier pages too.
-        let _turn = self.take_turn_if_large(page_bytes).await;
-        let mut reply = self.read_strings(&names[blobs.len()..], known).await?;
+        let mut reply = self.read_page(&names[blobs.len()..], page_bytes, known).await?;
         reply.answer.splice(..0, blobs);
         Ok(reply)
     }
@@ -54,11 +59,37 @@ impl RedisEngine {
         Ok(self.read(pipe, None).await.map_err(self.read_error())?.answer)
     }
 
-    /// Waits until no other large transfer is using the connection, unless this one is small.
-    pub(super) async fn take_turn_if_large(&self, bytes: usize) -> Option<MutexGuard<'_, ()>> {
-        if bytes <= limits::BLOB_BYTES {
-            return None;
+    async fn read_page(
+        &self,
+        names: &[String],
+        bytes: usize,
+        known: Option<Csn>,
+    ) -> Result<WithLog<Vec<Option<Vec<u8>>>>> {
+        if !is_large(bytes) {
+            return self.read_strings(names, known).await;
         }
-        Some(self.large_transfer.lock().await)
+        let names = names.to_vec();
+        self.transfer_in_turn(|engine| async move { engine.read_strings(&names, known).await })
+            .await
+    }
+
+    /// Runs a large transfer once no other is using the connection.
+    pub(super) async fn transfer_in_turn<F>(&self, transfer: impl FnOnce(Self) -> F) -> F::Output
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let turns = Arc::clone(&self.large_transfer);
+        let transfer = transfer(Self {
+            connection: self.connection.clone(),
+            keys: self.keys.clone(),
+            clock: Arc::clone(&self.clock),
+            link: self.link.clone(),
+            large_transfer: Arc::clone(&turns),
+        });
+        keep_polling(async move {
+            let _turn = turns.lock().await;
+            transfer.await
+        })
+        .await
     }
 }

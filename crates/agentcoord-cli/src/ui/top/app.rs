@@ -115,6 +115,9 @@ impl<'a> App<'a> {
 
     /// Runs the commands of a confirmed action, and shows how each one went.
     async fn run_action(&mut self, kind: ActionKind, commands: Vec<CommandLine>) -> Result<(), CliError> {
+        // Any load in progress would be outdated, and nothing polls it in the meantime.
+        self.restart_loading();
+
         let votes_are_signed = self.runner.context().connection().await?.config().approvers.is_some();
         let running = run_in_order(self.runner, commands);
 
@@ -125,9 +128,6 @@ impl<'a> App<'a> {
             running.await
         };
         self.state.show_outcomes(&outcomes);
-
-        // Any load in progress began before the action.
-        self.restart_loading();
         Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! What a process puts off until its first write, because looking at a workspace mustn't change anything.
 
 use agentcoord_core::{Result, boxed};
+use agentcoord_system::polling::keep_polling;
 
 use super::Connection;
 use crate::backend::engine::Opened;
@@ -14,15 +15,19 @@ impl Connection {
     /// The same as [`Connection::open`].
     #[doc(hidden)]
     pub async fn begin_writing(&self) -> Result<()> {
+        if self.inner.link.first_write.try_lock().is_ok() && self.host().is_writer() {
+            return Ok(());
+        }
+        keep_polling(self.clone().prepare_first_write()).await
+    }
+
+    #[boxed]
+    async fn prepare_first_write(self) -> Result<()> {
         let _turn = self.inner.link.first_write.lock().await;
         if self.host().is_writer() {
             return Ok(());
         }
-        self.prepare_first_write().await
-    }
 
-    #[boxed]
-    async fn prepare_first_write(&self) -> Result<()> {
         let opened = self.opened().await?;
         if !self.host().become_writer() {
             return Ok(());

@@ -7,6 +7,7 @@ use agentcoord_core::engine::Channel;
 use agentcoord_core::ids::Id;
 use agentcoord_core::{Error, Result, boxed};
 use agentcoord_system::fork::PerProcess;
+use agentcoord_system::polling::keep_polling;
 use parking_lot::Mutex;
 use tokio::runtime::{self, Handle};
 use tokio::sync::Mutex as AsyncMutex;
@@ -98,6 +99,15 @@ impl Link {
     /// Creates a link to the same workspace, for use on another runtime.
     pub(super) fn sibling(&self) -> Arc<Self> {
         Self::with_progress(self.engine.clone(), self.notifications.clone(), self.progress.clone())
+    }
+
+    /// Reads or changes the open backend, once nobody is in the middle of opening one.
+    pub(super) async fn with_opened<T: Send + 'static>(
+        self: &Arc<Self>,
+        access: impl FnOnce(&mut Option<Arc<Opened>>) -> T + Send + 'static,
+    ) -> T {
+        let link = Arc::clone(self);
+        keep_polling(async move { access(&mut *link.opened.lock().await) }).await
     }
 
     /// Reports the reply to a mutation.

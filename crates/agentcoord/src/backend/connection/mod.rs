@@ -39,6 +39,7 @@ use agentcoord_core::engine::{Channel, EngineKind};
 use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::{Disposition, Error, Result, boxed};
 use agentcoord_fs::ModeEngine;
+use agentcoord_system::polling::keep_polling;
 pub use approvals::{Asked, Ballot};
 use background::Background;
 pub(crate) use cancellations::Cancellation;
@@ -301,7 +302,20 @@ impl Connection {
     /// Opens the active backend, unless it's already open. Unlike [`Connection::store`], this doesn't retry on failure.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn opened(&self) -> Result<Arc<Opened>> {
-        self.open_if_needed().await
+        // SQLite's reads never have to wait, so a loop of them would otherwise keep its thread.
+        tokio::task::coop::consume_budget().await;
+
+        let current = self.inner.link.opened.try_lock().ok().and_then(|opened| opened.clone());
+        match current.filter(|opened| !self.is_outdated(opened)) {
+            Some(opened) => Ok(opened),
+            None => self.open_in_turn().await,
+        }
+    }
+
+    #[boxed]
+    async fn open_in_turn(&self) -> Result<Arc<Opened>> {
+        let this = self.clone();
+        keep_polling(async move { this.open_if_needed().await }).await
     }
 
     /// Returns whether the last backend to be opened is Redis. It never waits, so it's only a hint.
@@ -375,11 +389,10 @@ impl Connection {
         }
         self.inner.link.report_failure(failed, error, started);
 
-        let mut opened = self.inner.link.opened.lock().await;
         // Another task may have reopened the backend already, and that connection hasn't failed.
-        if opened.as_ref().is_some_and(|current| Arc::ptr_eq(current, failed)) {
-            *opened = None;
-        }
+        let failed = Arc::clone(failed);
+        let close = move |opened: &mut Option<_>| drop(opened.take_if(|current| Arc::ptr_eq(current, &failed)));
+        self.inner.link.with_opened(close).await;
     }
 
     /// Returns whether the backend or epoch has changed. If the mode word is unreadable, either may have, so this
@@ -425,6 +438,11 @@ impl Connection {
     /// Subscribes to this client's tickets. Returns the serial number of the opened backend.
     #[boxed]
     pub(crate) async fn subscribe_to_tickets(&self) -> Result<u64> {
+        let this = self.clone();
+        keep_polling(async move { this.subscribe_if_needed().await }).await
+    }
+
+    async fn subscribe_if_needed(&self) -> Result<u64> {
         let started = Instant::now();
         let opened = self.opened().await?;
 

@@ -76,6 +76,11 @@ impl Requests {
         &self.shared.client
     }
 
+    /// Returns whether half the slots are taken.
+    pub(crate) fn is_crowded(&self) -> bool {
+        self.common.available_permits() as u64 <= REPLAY_WINDOW / 2
+    }
+
     /// Returns the next number with a free slot, waiting if all slots are taken.
     pub(crate) async fn next(&self) -> RequestNumberGuard {
         self.allocate(&self.common).await

@@ -6,6 +6,8 @@ use agentcoord_core::ids::{Epoch, RequestNo};
 use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
 use agentcoord_core::{Error, Result, boxed};
 use agentcoord_redis::is_out_of_memory;
+use agentcoord_system::polling::keep_polling;
+use futures_util::future::BoxFuture;
 
 use super::Connection;
 use crate::backend::engine::absent::is_tidying;
@@ -25,6 +27,16 @@ impl Connection {
     /// # Cancel safety
     /// If the future is dropped before the reply arrives, the mutation may or may not happen.
     pub async fn run<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
+        // A request that isn't being polled keeps its number, so those mustn't be able to take all of them.
+        if self.inner.shared.requests.is_crowded() {
+            let (this, actor) = (self.clone(), actor.clone());
+            let running: BoxFuture<'static, _> = Box::pin(async move { this.number_and_send(&actor, body).await });
+            return keep_polling(running).await;
+        }
+        self.number_and_send(actor, body).await
+    }
+
+    async fn number_and_send<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
         let request = self.reserve_request_number().await;
         self.send(request.number, actor, body).await
     }

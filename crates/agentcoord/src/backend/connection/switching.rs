@@ -28,7 +28,7 @@ impl Connection {
             return Ok(Some(condition));
         }
 
-        let opened = self.inner.link.opened.lock().await;
+        let opened = self.inner.link.with_opened(|opened| opened.clone()).await;
         let absent = opened.as_ref().filter(|opened| opened.is_absent());
         Ok(absent.map(|opened| Condition::before_creation(opened.epoch, opened.serving.protected, opened.risks())))
     }
@@ -63,7 +63,7 @@ impl Connection {
             self.store().await?;
             self.begin_writing().await?;
         }
-        *self.inner.link.opened.lock().await = None;
+        self.inner.link.with_opened(|opened| *opened = None).await;
 
         let active = self.engine().clone();
         let person = by.to_owned();

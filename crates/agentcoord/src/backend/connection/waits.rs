@@ -1,9 +1,11 @@
 //! Keeps track of the requests that a client is waiting on, so that any other ticket of its own can be withdrawn.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::ids::RequestNo;
+use agentcoord_system::polling::keep_polling;
 use parking_lot::Mutex;
 
 /// The requests for locks and tasks that one client is waiting on.
@@ -11,7 +13,7 @@ use parking_lot::Mutex;
 pub(super) struct Waits {
     requests: Mutex<HashSet<RequestNo>>,
     /// Held by the wait whose periodic check is next. It's fair, so each one gets its turn.
-    turn: tokio::sync::Mutex<()>,
+    turn: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// Counts a request as awaited until it's dropped.
@@ -29,8 +31,12 @@ impl Waits {
 
     /// Returns `spacing` after the previous caller did, so that a worker with more idle slots doesn't check more often.
     pub(super) async fn take_turn(&self, spacing: Duration) {
-        let _turn = self.turn.lock().await;
-        tokio::time::sleep(spacing).await;
+        let turn = Arc::clone(&self.turn);
+        keep_polling(async move {
+            let _turn = turn.lock().await;
+            tokio::time::sleep(spacing).await;
+        })
+        .await;
     }
 
     pub(super) fn contains(&self, request: RequestNo) -> bool {
