@@ -59,6 +59,7 @@ pub struct SaveStep {
     /// How long a wait lasts at most, in milliseconds from now.
     pub timeout: Option<u64>,
     /// How many subtasks the step has once they've all been created, or the number of the message that ends a sleep.
+    /// A function's result has a number that only replays use, to hand concurrent results over in the same order.
     pub total: u32,
     /// Names the value's blob. Set by [`SaveStep::with_value`].
     pub blob: Option<Id>,

@@ -5,7 +5,8 @@ use std::sync::{Arc, Mutex};
 use agentcoord::core::approval::RequestApproval;
 use agentcoord::core::limits;
 use agentcoord::core::time::millis;
-use agentcoord::{ApprovalOutcome, StepKind, StepReplay, WorkflowCall, WorkflowCaller};
+use agentcoord::workflow::Method;
+use agentcoord::{ApprovalOutcome, StepReplay, WorkflowCall, WorkflowCaller};
 use pyo3::IntoPyObjectExt;
 use pyo3::exceptions::{PyRuntimeError, PyValueError};
 use pyo3::prelude::*;
@@ -53,11 +54,14 @@ impl Step {
         enclosing: Option<String>,
         is_side_branch: bool,
     ) -> PyResult<Py<Self>> {
-        let is_receive = kind == "receive";
-        let kind = StepKind::ALL.into_iter().find(|known| known.word() == kind);
-        let kind = kind
-            .or(is_receive.then_some(StepKind::Sleep))
-            .ok_or_else(|| PyValueError::new_err("unknown kind of step"))?;
+        let method = match kind {
+            "step" => Method::Step,
+            "approval" => Method::Approval,
+            "subtasks" => Method::Subtasks,
+            "sleep" => Method::Sleep,
+            "receive" => Method::Receive,
+            _ => return Err(PyValueError::new_err("unknown kind of step")),
+        };
 
         let mut caller = WorkflowCaller::default();
         caller.enclosing = enclosing;
@@ -65,9 +69,8 @@ impl Step {
 
         let task = task.claimed(py)?;
         let call = task
-            .open_call(kind, name, caller)
+            .open_call(method, name, caller)
             .map_err(|error| CallError::from(error).raise(py))?;
-        let call = if is_receive { call.into_receive() } else { call };
         let id = call.id().to_owned();
         let parts = Owned::new(Mutex::new(Some((task, Arc::new(call)))));
         to_object(py, Self { parts, id })
@@ -95,7 +98,7 @@ impl Step {
                     None => return Ok((None, None)),
                     Some(StepReplay::Result(json)) => return Ok((Some(json), None)),
                     Some(StepReplay::Exception(json)) => return Ok((None, Some(json))),
-                    Some(_) => task.discard_failure(&call, "it isn't a Python exception")?,
+                    Some(_) => call.discard_failure("it isn't a Python exception")?,
                 }
             }
         }))
@@ -103,9 +106,21 @@ impl Step {
 
     /// Gives up on the exception that `replay` has returned, or raises `Fatal` if the step may not run again.
     fn discard_failure(&self, py: Python<'_>, reason: &str) -> PyResult<()> {
-        let (task, call) = self.parts(py)?;
-        task.discard_failure(&call, reason)
+        let (_, call) = self.parts(py)?;
+        call.discard_failure(reason)
             .map_err(|error| CallError::from(error).raise(py))
+    }
+
+    /// Waits until the handler may have the exception that the step's function has raised.
+    fn wait_for_turn(&self, py: Python<'_>) -> Call {
+        // A forked child has nothing to wait for.
+        let parts = self.parts(py).ok();
+        Call::new(async move {
+            if let Some((_, call)) = parts {
+                call.wait_for_turn().await;
+            }
+            Ok(())
+        })
     }
 
     /// Like `close`, this does nothing in a forked child.

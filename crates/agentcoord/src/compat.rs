@@ -68,6 +68,6 @@ pub use {
     crate::task::Fate,
     crate::testing::TestDriver,
     crate::worker::{ClaimLost, HandlerResult},
-    crate::workflow::replay::{Call as WorkflowCall, Caller as WorkflowCaller},
+    crate::workflow::{replay::Caller as WorkflowCaller, run::Call as WorkflowCall},
     crate::workflow::step::Replay as StepReplay,
 };

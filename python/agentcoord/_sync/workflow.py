@@ -12,7 +12,7 @@ from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
 from .._workflow.failures.causes import mark
-from .._workflow.steps import open_step, open_wait, record_failure, replay_failure
+from .._workflow.steps import is_failure, open_step, open_wait, record_failure, replay_failure
 from .._workflow.telemetry import report_step
 from ..errors import Denied, NoMessage
 from ..records import ApprovalOutcome, TaskOutcome
@@ -81,7 +81,9 @@ class WorkflowMethods:
                 try:
                     result = resolve(function(*args, **kwargs))
                 except BaseException as error:
-                    record_failure(step, error)
+                    if is_failure(error):
+                        run(step.wait_for_turn())
+                        record_failure(step, error)
                     raise
 
                 # Saving comes first, so that a mistake in the type doesn't lose the result.

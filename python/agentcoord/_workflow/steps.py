@@ -62,11 +62,14 @@ def open_wait(task: _native.Task, kind: StepKind, name: str) -> Generator[_nativ
             step.fail_task(str(error))
 
 
+def is_failure(error: BaseException) -> bool:
+    """Returns whether a step's function has failed, rather than been interrupted."""
+    return not (isinstance(error, Suspended | GeneratorExit) or is_cancellation(error) or is_interruption(error))
+
+
 def record_failure(step: _native.Step, error: BaseException) -> None:
-    """Records the exception of a step's function, unless the function was only interrupted."""
-    if not (isinstance(error, Suspended | GeneratorExit) or is_cancellation(error) or is_interruption(error)):
-        step.record_exception(save(error, is_brief=step.is_log_crowded), find_causes(error))
-        mark(error, step.id)
+    step.record_exception(save(error, is_brief=step.is_log_crowded), find_causes(error))
+    mark(error, step.id)
 
 
 def replay_failure(task: _native.Task, step: _native.Step, name: str, saved: str) -> None:

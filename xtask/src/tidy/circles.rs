@@ -12,11 +12,12 @@ use super::tree::Tree;
 
 /// Modules that are filed under their subject, but belong to a lower layer than the rest of their folder. Each counts
 /// as a top-level module, so it can't import anything that builds on it, not even its own folder.
-const FOUNDATIONS: [(&str, [&str; 2]); 4] = [
+const FOUNDATIONS: [(&str, [&str; 2]); 5] = [
     // The backend verifies votes, and records its own decisions in the audit log.
     ("crates/agentcoord", ["approval", "approver"]),
     ("crates/agentcoord", ["audit", "entry"]),
-    // A task holds the state of its replay, which in turn holds the task's failures.
+    // A task holds its run, which holds its replay, which in turn holds the task's failures.
+    ("crates/agentcoord", ["workflow", "run"]),
     ("crates/agentcoord", ["workflow", "replay"]),
     ("crates/agentcoord", ["task", "failure"]),
 ];

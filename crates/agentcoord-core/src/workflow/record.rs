@@ -124,7 +124,7 @@ pub struct SavedStep {
     pub value: Option<String>,
     /// The short IDs of the approval or the subtasks that it waits for.
     pub targets: Vec<String>,
-    /// How many subtasks it has once they've all been created.
+    /// How many subtasks it has once they've all been created. For other calls, see [`SaveStep::total`](super::SaveStep).
     pub total: u32,
     /// When a sleep ends or a wait times out, on the [lease clock](crate::time). [`NEVER`] means that there's no limit.
     pub until: LeaseMs,
@@ -135,6 +135,24 @@ pub struct SavedStep {
 }
 
 impl SavedStep {
+    /// Creates a step without any times or targets, for tests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sample(name: &str, kind: StepKind, total: u32, value: Option<&str>) -> Self {
+        Self {
+            name: name.to_owned(),
+            kind,
+            saved_at: 0,
+            took: 0,
+            value: value.map(str::to_owned),
+            targets: Vec::new(),
+            total,
+            until: NEVER,
+            deadline: NEVER.into(),
+            retried_at: None,
+        }
+    }
+
     /// Returns the field of the same name as a `SystemTime`.
     #[must_use]
     pub fn saved_at(&self) -> SystemTime {

@@ -16,6 +16,9 @@ pub(crate) type Outcome = Result<Option<String>, Failure>;
 /// Ends a result or a reason that was too long to store.
 const TRUNCATION_MARKER: &str = " [truncated]";
 
+/// Starts the reason of a failure that was a panic.
+pub(crate) const PANIC_PREFIX: &str = "panicked: ";
+
 /// What happens to a task after an unsuccessful attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RetryPolicy {
@@ -174,7 +177,7 @@ impl Failure {
             .downcast_ref::<&str>()
             .copied()
             .or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-        Self::retry(format!("panicked: {}", message.unwrap_or("no message")))
+        Self::retry(format!("{PANIC_PREFIX}{}", message.unwrap_or("no message")))
     }
 
     /// Returns whether this is a [`Failure::retry`].

@@ -51,7 +51,7 @@ use crate::backend::connection::UnreadClaim;
 use crate::lock::{FileLock, LockBuilder};
 use crate::paths::path_like::PathLike;
 use crate::session::CoordinationClient;
-use crate::workflow::replay::{RefusedCalls, Run, WorkerMode};
+use crate::workflow::run::{RefusedCalls, Run, WorkerMode};
 
 #[doc(inline)]
 #[rustfmt::skip]

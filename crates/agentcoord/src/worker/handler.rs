@@ -12,7 +12,7 @@ use tracing::Instrument;
 
 use super::phase::{Phase, Phases};
 use crate::task::{Failure, Fate, Task};
-use crate::workflow::replay::WorkerMode;
+use crate::workflow::run::WorkerMode;
 
 /// How long a slot waits for its handler to be dropped, which can't happen while the handler blocks its thread.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -51,8 +51,9 @@ impl Handler {
 
         // A `JoinSet` aborts the handler when it's dropped, which happens before the task is released.
         let mut running = JoinSet::new();
-        task.enter_worker(self.mode.clone());
+        let mode = self.mode.clone();
         let handle = async move {
+            handler_task.enter_worker(mode);
             let handling = AssertUnwindSafe(async { start(Arc::clone(&handler_task), claim_lost).await });
             let returned = tokio::select! {
                 biased;

@@ -43,7 +43,7 @@ use tracing::Instrument;
 
 use crate::session::{CoordinationClient, ReopeningClient};
 use crate::task::{Failure, Fate, IntoFailure, Tags, Task, encode_result};
-use crate::workflow::replay::WorkerMode;
+use crate::workflow::run::WorkerMode;
 
 type Signal = Pin<Box<dyn Future<Output = ()> + Send>>;
 

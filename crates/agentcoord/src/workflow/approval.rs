@@ -7,7 +7,7 @@ use agentcoord_core::approval::{ApprovalDetail, ApprovalStatus, Consumed, Reques
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::task::WaitCause;
 use agentcoord_core::time::millis;
-use agentcoord_core::workflow::{AskApproval, Origin, SavedStep, StepKind};
+use agentcoord_core::workflow::{AskApproval, Origin, SavedStep};
 use agentcoord_core::{Error, Result, Store, boxed, json};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
@@ -16,7 +16,8 @@ use tokio::time::Instant;
 use crate::backend::connection::Asked;
 use crate::task::Task;
 use crate::task::failure::{Failure, FailureCause};
-use crate::workflow::replay::{ApprovalOutcome, Call, History, WorkflowError};
+use crate::workflow::replay::{ApprovalOutcome, Event, History, Method, WorkflowError};
+use crate::workflow::run::Call;
 
 impl Task {
     /// Asks people to approve an action, and waits for their decision, in the way that [`Task::sleep`] describes.
@@ -55,14 +56,13 @@ impl Task {
     #[doc(hidden)]
     #[boxed]
     pub async fn run_approval(&self, call: &Call, request: RequestApproval) -> Result<ApprovalOutcome, WorkflowError> {
-        let decision = self.within_session(self.ask_once(call, request));
-        decision.await.map_err(|error| call.escalate(error))
+        self.run_wait(call, self.ask_once(call, request)).await
     }
 
     async fn ask_once(&self, call: &Call, request: RequestApproval) -> Result<ApprovalOutcome, WorkflowError> {
         let client = self.patient_client();
         let saved = self.prepare_wait(call).await?;
-        let standing = match saved {
+        let standing = match &saved {
             Some(saved) => self.find_standing_request(call, saved, &request).await?,
             None => None,
         };
@@ -74,15 +74,10 @@ impl Task {
             None => self.wait_for_votes(call, &self.ask(request).await?).await?,
         };
 
-        let is_approved = decision.status == ApprovalStatus::Approved;
-        self.run().history().record_verdict(call.name(), is_approved);
-        if decision.status == ApprovalStatus::Rejected {
-            call.record_rejection();
-        }
-        if !is_approved {
-            call.record_bad_outcome(&decision.key);
-            call.let_earlier_calls_end().await;
-        }
+        call.record(Event::Decided {
+            id: &decision.key,
+            status: decision.status,
+        })?;
 
         // This only records that the task has moved on. Each replay verifies the votes again.
         if !is_replay {
@@ -119,7 +114,7 @@ impl Task {
 
     #[boxed]
     async fn wait_for_votes(&self, call: &Call, asked: &Asked) -> Result<Consumed, WorkflowError> {
-        self.run().history().record_saved(call.name());
+        call.record(Event::Saved)?;
         let awaited = WaitCause::Approval(asked.id());
         self.wait_for(call, awaited, self.read_verdict(asked, None)).await
     }
@@ -145,7 +140,11 @@ impl Task {
                 return Ok(None);
             }
             require_same_action(&stored, request)?;
-            self.check_description(call, &stored, request)?;
+            // Without a payload or a diff, the description is all that people saw.
+            if request.payload.is_none() && request.diff.is_none() && request.description != stored.approval.description
+            {
+                call.record(Event::Reworded(&stored.approval.key))?;
+            }
 
             let asked = Asked::with_key(
                 stored.approval.key.clone(),
@@ -166,47 +165,21 @@ impl Task {
         }
     }
 
-    /// Without a payload or a diff, the description is all that people saw.
-    fn check_description(
-        &self,
-        call: &Call,
-        stored: &ApprovalDetail,
-        request: &RequestApproval,
-    ) -> Result<(), WorkflowError> {
-        if request.payload.is_some() || request.diff.is_some() || request.description == stored.approval.description {
-            return Ok(());
-        }
-        let mistake = format!(
-            "its description differs from the one that people saw in approval {}; make the details in a step, and pass \
-             them as the payload. To ask again, run {}",
-            stored.approval.key,
-            self.redo_command(call.name())
-        );
-        self.report_mistake(call, &mistake)
-    }
-
     async fn read_request(&self, saved: &SavedStep) -> Result<ApprovalDetail> {
         let id = IdPrefix::parse("approval", &saved.targets.concat())?;
         self.patient_client().store().await?.approvals().show(&id).await
     }
 }
 
-/// Finds out which approvals haven't been granted. A failure is replayed before the handler gets to the answer.
-pub(super) async fn read_verdicts(store: &Store, steps: &[SavedStep], history: &mut History) -> Result<()> {
-    for step in steps.iter().filter(|step| step.kind == StepKind::Approval) {
-        let status = match &step.value {
-            Some(status) => serde_json::from_str(status).ok(),
-            None if !history.has_failures() => continue,
-            None => match store
-                .approvals()
-                .find(&IdPrefix::parse("approval", &step.targets.concat())?)
-                .await
-            {
-                Err(Error::NotFound { .. }) => None,
-                approval => Some(approval?.status),
-            },
+/// Finds out which of the unfinished approvals have been granted.
+pub(super) async fn read_verdicts(store: &Store, history: &mut History) -> Result<()> {
+    for step in history.list_unread_verdicts() {
+        let id = IdPrefix::parse("approval", &step.targets.concat())?;
+        let is_approved = match store.approvals().find(&id).await {
+            Err(Error::NotFound { .. }) => false,
+            approval => approval?.status == ApprovalStatus::Approved,
         };
-        history.record_verdict(&step.name, status == Some(ApprovalStatus::Approved));
+        history.record_verdict(&step.name, is_approved);
     }
     Ok(())
 }
@@ -244,7 +217,7 @@ fn require_same_action(stored: &ApprovalDetail, request: &RequestApproval) -> Re
         policy: "digest_mismatch",
         reason: format!(
             "its {difference} differs from the one in approval {}; make it in a step so that it's the same on every \
-             run, and retry the task to ask again",
+             run, and sort any set in it. Then retry the task to ask again",
             approval.key
         ),
     })
@@ -317,10 +290,10 @@ impl<'a> IntoFuture for TaskApprovalBuilder<'a> {
         } = self;
 
         Box::pin(async move {
-            let call = task.open_in_rust(StepKind::Approval, &request.action_type).await?;
+            let call = task.open_in_rust(Method::Approval, &request.action_type).await?;
             request.payload = payload.transpose().map_err(|error| call.fail_task(error))?;
 
-            let outcome = task.run_approval(&call, request).await?;
+            let outcome = call.watch(task.run_approval(&call, request)).await?;
             if outcome.status == ApprovalStatus::Approved {
                 return Ok(outcome);
             }

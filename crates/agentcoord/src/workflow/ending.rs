@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use agentcoord_core::workflow::FailureSite;
 use agentcoord_core::{Error, Result, boxed, limits};
 
 use crate::task::Task;
@@ -12,7 +11,7 @@ use crate::workflow::replay::{Headway, Stage, WorkflowError};
 impl Task {
     /// Returns the failure that a wait or a fatal misuse has ended this run with.
     pub(crate) fn halt(&self) -> Option<Failure> {
-        self.run.get()?.halt()
+        self.run.get()?.replay().halt().cloned()
     }
 
     /// Describes the wait that has ended this run.
@@ -42,14 +41,17 @@ impl Task {
     }
 
     pub(crate) fn headway(&self) -> Headway {
-        self.run.get().map(|run| run.headway().clone()).unwrap_or_default()
+        self.run
+            .get()
+            .map(|run| run.replay().headway().clone())
+            .unwrap_or_default()
     }
 
     /// Returns how many attempts count towards the limit and the backoff, once this one has failed.
     pub(crate) fn counted_attempts(&self) -> u32 {
         self.run
             .get()
-            .map_or(self.attempt(), |run| run.history().counted_attempts(self.attempt()))
+            .map_or(self.attempt(), |run| run.replay().counted_attempts())
     }
 
     /// Refuses to let the program finish a task whose run has been halted.
@@ -78,7 +80,7 @@ impl Task {
         loop {
             self.refused_calls.overdue().await;
             if let Some(halt) = self.halt() {
-                self.warn(
+                self.run().replay().warn(
                     "its handler was dropped, because it kept making calls after its run had ended; return \
                      `WorkflowError::Suspended` and `Fatal` instead of ignoring them",
                 );
@@ -99,7 +101,8 @@ impl Task {
         if let Some(run) = self.run.get().filter(|_| !is_released) {
             run.advance(Stage::Draining);
             // A step that takes longer will run again.
-            drop(tokio::time::timeout(Duration::from_millis(limits::STEP_GRACE), run.steps_finished()).await);
+            let finished = run.wait_until(|replay| !replay.has_running_steps());
+            drop(tokio::time::timeout(Duration::from_millis(limits::STEP_GRACE), finished).await);
         }
         let outcome = self.conclude(Err(self.halt().unwrap_or(failure))).await;
         self.cache_steps();
@@ -119,13 +122,7 @@ impl Task {
 
     pub(crate) async fn conclude_success(&self) {
         let Some(run) = self.run.get() else { return };
-        run.history().set_advice(None);
-        if let Some(wait) = run.find_skipped_wait() {
-            self.warn(&format!(
-                "the task completed without reaching `{wait}`, which it had been waiting for; decide whether to wait \
-                 in a step, so that every run does the same"
-            ));
-        }
+        run.replay().end_with_success();
         self.store_final_log().await;
     }
 
@@ -144,18 +141,7 @@ impl Task {
             return failure;
         }
 
-        if matches!(failure.policy(), RetryPolicy::Retry | RetryPolicy::Fatal) {
-            self.record_site(&failure);
-        }
-        let failure = match failure.policy() {
-            _ if !has_run => failure,
-            RetryPolicy::Wait(_) => failure,
-            RetryPolicy::PutBack => {
-                self.run().history().forget_escaped(failure.causes());
-                failure
-            }
-            RetryPolicy::Retry | RetryPolicy::Fatal | RetryPolicy::Snooze(_) => self.end_try(failure),
-        };
+        let failure = self.run().replay().end_with_failure(&self.detail().task, failure);
         self.store_final_log().await;
         failure
     }
@@ -168,96 +154,5 @@ impl Task {
             // This is like a crash at this point: the next run replays what has been stored.
             Err(error) => tracing::warn!(task = self.id(), %error, "could not store the task's call log"),
         }
-    }
-
-    fn record_site(&self, failure: &Failure) {
-        let run = self.run();
-        let step = run.history().escaped_steps(failure.causes()).into_iter().next();
-        let waits = run.find_escaped_waits(failure);
-
-        let mut site = FailureSite::default();
-        site.is_rejected = step.is_none() && !failure.is_retry() && waits.iter().any(|wait| run.is_rejected(wait));
-        site.step = step.or(waits.into_iter().next());
-        site.location = failure.location().map(str::to_owned);
-        run.history().set_failure_site(&self.detail().task, site);
-    }
-
-    /// Decides which steps the next try repeats, after an error or a snooze.
-    fn end_try(&self, failure: Failure) -> Failure {
-        let run = self.run();
-        let steps = run.history().escaped_steps(failure.causes());
-        let waits = run.find_escaped_waits(&failure);
-        run.history()
-            .set_ended_by(steps.iter().chain(&waits).cloned().collect());
-
-        if let Some(mistake) = self.find_undo_mistake(&failure) {
-            if self.is_strict() {
-                run.history().forget_unsettled();
-                return Failure::fatal(format!("{mistake}. The error was: {failure}"));
-            }
-            self.warn(&mistake);
-        }
-
-        run.history().forget_escaped(failure.causes());
-        let unsettled = run.history().forget_unsettled();
-        let failed_step = steps.into_iter().next().or(unsettled);
-        if let Some(step) = failed_step.as_ref().filter(|_| failure.is_retry()) {
-            run.history().charge(self.attempt(), step);
-            run.headway().failed_step = Some(step.clone());
-        }
-
-        let advice = match waits.first() {
-            Some(wait) => self.advise_about_denial(wait),
-            None => self
-                .advise_about_replay(failed_step.as_deref())
-                .filter(|_| self.halt().is_none()),
-        };
-        run.history().set_advice(advice.clone());
-        match advice {
-            // The program has chosen any other reason, and may rely on it.
-            Some(advice) if failure.is_retry() => Failure::retry(format!("{failure} ({advice})")),
-            _ => failure,
-        }
-    }
-
-    fn find_undo_mistake(&self, failure: &Failure) -> Option<String> {
-        if matches!(failure.policy(), RetryPolicy::Snooze(_)) {
-            return None;
-        }
-        let (step, undo) = self.run().history().find_undone(failure.causes())?;
-        Some(format!(
-            "the error of step `{step}` escaped after step `{undo}` had run. If that undid something, a retry doesn't \
-             restore it, so raise a fatal error instead, and use `--from-step` with the step that was undone. If it \
-             didn't, let the error escape before the next step, or use a worker that isn't strict"
-        ))
-    }
-
-    fn advise_about_denial(&self, wait: &str) -> Option<String> {
-        let next = self.run().history().saved_after_denial(wait)?;
-        Some(format!(
-            "a retry asks for `{wait}` again, but `{next}` has run since. If that undid something, use `--from-step` \
-             with the step that was undone"
-        ))
-    }
-
-    /// Says that a saved failure may be why the run went badly, since an ordinary retry won't change that.
-    fn advise_about_replay(&self, failed_step: Option<&str>) -> Option<String> {
-        let (step, later) = self.run().history().last_replayed()?;
-        if let Some(failed) = failed_step.filter(|failed| *failed != step) {
-            return Some(format!(
-                "an ordinary retry resumes at `{failed}`; the earlier failure of `{step}` stays saved unless you use \
-                 `--from-step`"
-            ));
-        }
-
-        let repeated = match later.as_slice() {
-            [first, .., last] => format!("everything from `{first}` to `{last}`"),
-            _ => format!("`{}`", later.concat()),
-        };
-        Some(format!(
-            "an earlier failure of step `{step}` was replayed, and an ordinary retry keeps it. If the handler has undone \
-             a step since, use `--from-step` with that step. Otherwise, to forget the failure along with {repeated}, run {}",
-            self.redo_command(&step)
-        ))
     }
 }

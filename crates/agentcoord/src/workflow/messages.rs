@@ -7,7 +7,7 @@ use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::op::Verb;
 use agentcoord_core::task::WaitCause;
 use agentcoord_core::time::Deadline;
-use agentcoord_core::workflow::{SaveStep, SendToTask, StepKind, TaskMessage};
+use agentcoord_core::workflow::{SaveStep, SendToTask, TaskMessage};
 use agentcoord_core::{Error, Result, boxed, json};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
@@ -17,7 +17,8 @@ use crate::messaging::events::StreamItem;
 use crate::session::{CoordinationClient, timeout_millis};
 use crate::task::Task;
 use crate::task::failure::{Failure, FailureCause};
-use crate::workflow::replay::{Call, WorkflowError};
+use crate::workflow::replay::{Event, Method, WorkflowError};
+use crate::workflow::run::Call;
 
 impl CoordinationClient {
     /// Sends a message for a task to [receive](Task::receive). Await the builder to send it. That returns `false` if its
@@ -99,34 +100,28 @@ impl Task {
     #[doc(hidden)]
     #[boxed]
     pub async fn run_receive(&self, call: &Call, timeout: Duration) -> Result<Option<String>, WorkflowError> {
-        let receive = self.within_session(self.receive_once(call, timeout));
-        let message = receive.await.map_err(|error| call.escalate(error))?;
+        let message = self.run_wait(call, self.receive_once(call, timeout)).await?;
         if message.is_none() {
-            call.record_bad_outcome(call.id());
-            call.let_earlier_calls_end().await;
+            call.record(Event::Disappointed(call.id()))?;
         }
         Ok(message)
     }
 
     async fn receive_once(&self, call: &Call, timeout: Duration) -> Result<Option<String>, WorkflowError> {
-        if let Some(message) = self.find_saved(call).await?.and_then(|saved| saved.message()) {
+        if let Some(message) = self.find_saved(call).await?.as_ref().and_then(|saved| saved.message()) {
             return Ok(Some(message.to_owned()));
         }
 
         let client = self.patient_client();
         let saved = self.prepare_wait(call).await?;
-        if saved.is_some_and(|saved| saved.value.is_some() && saved.retried_at.is_none()) {
+        if saved
+            .as_ref()
+            .is_some_and(|saved| saved.value.is_some() && saved.retried_at.is_none())
+        {
             return Ok(None);
         }
 
-        let abandoned = self.run().history().begin_receive(call.name());
-        if let Some(abandoned) = abandoned {
-            return Err(call.fail_task(format!(
-                "`{abandoned}` was cancelled, and may have taken a message; use the timeout of `receive` instead"
-            )));
-        }
-
-        let number = self.run().history().first_unread_message();
+        let number = self.run().replay().first_unread_message();
         let request = SaveStep {
             total: number,
             ..self.save_request(call)
@@ -144,7 +139,7 @@ impl Task {
                 .until
                 .into(),
         };
-        self.run().history().record_saved(call.name());
+        call.record(Event::Saved)?;
 
         let message = loop {
             // The clock comes first, so that a message that's just in time is never missed.
@@ -164,8 +159,7 @@ impl Task {
         client
             .run(self.finish_request(request, format!("[{}]", message.as_deref().unwrap_or_default())))
             .await?;
-        let taken = message.is_some().then_some(number);
-        self.run().history().record_answer(call.name(), taken);
+        call.record(Event::Answered(message.is_some().then_some(number)))?;
         Ok(message)
     }
 
@@ -173,7 +167,7 @@ impl Task {
     async fn read_deadline(&self, call: &Call) -> Result<Option<Deadline>> {
         let store = self.patient_client().store().await?;
         store
-            .wait_deadline(&self.detail().task.id, call.kind(), call.name())
+            .wait_deadline(&self.detail().task.id, call.method().kind(), call.name())
             .await
     }
 
@@ -224,8 +218,8 @@ impl<'a, T: DeserializeOwned> IntoFuture for ReceiveBuilder<'a, T> {
             task, name, timeout, ..
         } = self;
         Box::pin(async move {
-            let call = task.open_in_rust(StepKind::Sleep, &name).await?.into_receive();
-            let Some(json) = task.run_receive(&call, timeout).await? else {
+            let call = task.open_in_rust(Method::Receive, &name).await?;
+            let Some(json) = call.watch(task.run_receive(&call, timeout)).await? else {
                 let failure = Failure::fatal(format!("no message arrived in time for `{name}`"));
                 let source = FailureCause(failure.with_cause_ids(vec![call.id().to_owned()]));
                 return Err(WorkflowError::NoMessage { source });

@@ -14,31 +14,34 @@
 //! Propagate each call's [`WorkflowError`] with `?`, because that's how a wait ends the run. To test a handler, see
 //! [`WorkflowTest`](crate::testing::WorkflowTest).
 
-// Each method opens a `Call` in the task's current run, asks `replay` what an earlier run has saved under the same
+// Each method opens a `Call` in the task's current `run`, asks `replay` what an earlier run has saved under the same
 // name, and only does what's left. The halves that take a `Call` are shared with Python.
 mod approval;
 mod ending;
 mod messages;
 mod redo;
 pub(crate) mod replay;
+pub(crate) mod run;
 mod sleep;
 pub(crate) mod step;
 mod subtasks;
 mod wait;
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use agentcoord_core::ids::Id;
 use agentcoord_core::workflow::{KnownSteps, SaveCallLog, SaveStep};
-use agentcoord_core::{Error, Noun, Result, Store, boxed, limits};
-use agentcoord_system::quote::shell_quote;
+use agentcoord_core::{Error, Noun, Result, Store, boxed};
+use agentcoord_system::polling::keep_polling;
 pub use approval::TaskApprovalBuilder;
 pub use messages::{ReceiveBuilder, SendBuilder};
+#[doc(hidden)]
+pub use replay::Method;
 pub use replay::{ApprovalOutcome, WorkflowError};
 pub use subtasks::SubtasksBuilder;
 
-use self::replay::{Call, Caller, History, Run, WorkerMode};
+use self::replay::{Caller, History, Replay};
+use self::run::{Call, Run, WorkerMode};
 use crate::session::CoordinationClient;
 use crate::task::Task;
 
@@ -52,51 +55,25 @@ pub use agentcoord_core::{
 impl Task {
     /// Opens a call.
     #[doc(hidden)]
-    pub fn open_call(&self, kind: StepKind, name: &str, caller: Caller) -> Result<Call, WorkflowError> {
-        Call::open(self.run(), self.id(), kind, name, caller)
+    pub fn open_call(&self, method: Method, name: &str, caller: Caller) -> Result<Call, WorkflowError> {
+        Call::open(self.run(), method, name, caller)
     }
 
     fn run(&self) -> &Arc<Run> {
-        self.run.get_or_init(Arc::default)
+        self.run.get_or_init(|| {
+            let is_strict = self.worker_mode.get().is_some_and(|mode| mode.is_strict);
+            Arc::new(Run::new(Replay::new(self.id(), self.attempt(), is_strict)))
+        })
     }
 
-    /// Makes the task's waits end its handler instead of blocking.
+    /// Makes the task's waits end its handler instead of blocking. Call this in the Tokio task that runs the handler.
     pub(crate) fn enter_worker(&self, mode: WorkerMode) {
-        self.worker_mode.get_or_init(|| mode);
+        let handler = tokio::task::try_id();
+        self.worker_mode.get_or_init(|| WorkerMode { handler, ..mode });
     }
 
     fn is_in_worker(&self) -> bool {
         self.worker_mode.get().is_some()
-    }
-
-    fn is_strict(&self) -> bool {
-        self.worker_mode.get().is_some_and(|mode| mode.is_strict)
-    }
-
-    /// Logs a warning, and adds it to the task, unless an earlier run has.
-    fn warn(&self, warning: &str) {
-        let is_new = self.run().history().warn(warning);
-        if is_new {
-            tracing::warn!("task {}: {warning}", self.id());
-        }
-    }
-
-    /// Reports a likely mistake. In a strict worker, that fails the task.
-    fn report_mistake(&self, call: &Call, mistake: &str) -> Result<(), WorkflowError> {
-        if self.is_strict() {
-            return Err(call.fail_task(mistake));
-        }
-        self.warn(&format!("step `{}`: {mistake}", call.name()));
-        Ok(())
-    }
-
-    /// Returns the command that retries the task from a step.
-    fn redo_command(&self, step: &str) -> String {
-        format!(
-            "`agentcoord tasks retry {} --from-step {}`",
-            self.id(),
-            shell_quote(step)
-        )
     }
 
     /// Returns a client that waits out an outage, because giving up would drop a result that has been paid for.
@@ -133,21 +110,29 @@ impl Task {
         outcome
     }
 
-    /// Returns what earlier runs have saved. The first call reads it all.
+    /// Reads what earlier runs have saved, unless another call has.
     #[boxed]
-    async fn load<'a>(&'a self, client: CoordinationClient) -> Result<&'a HashMap<String, SavedStep>> {
-        let read = async {
-            let store = client.store().await?;
-            let id = &self.detail().task.id;
-            let known = self.worker_mode.get().map(|worker| worker.steps.lock().take(id));
-            let (steps, mut history, known) = read_history(&store, id, known.unwrap_or_default()).await?;
-            *self.run().known.lock() = known;
+    async fn load(&self, client: CoordinationClient) -> Result<()> {
+        let run = Arc::clone(self.run());
+        if run.loaded.initialized() {
+            return Ok(());
+        }
 
-            history.begin_attempt(self.attempt());
-            approval::read_verdicts(&store, &steps, &mut history).await?;
-            Ok((steps, history))
-        };
-        self.run().load(read).await
+        let (id, worker) = (self.detail().task.id.clone(), self.worker_mode.get().cloned());
+        keep_polling(async move {
+            let read = || async {
+                let store = client.store().await?;
+                let known = worker.map(|worker| worker.steps.lock().take(&id));
+                let (mut history, known) = read_history(&store, &id, known.unwrap_or_default()).await?;
+                approval::read_verdicts(&store, &mut history).await?;
+
+                *run.known.lock() = known;
+                run.replay().load(history);
+                Ok(())
+            };
+            run.loaded.get_or_try_init(read).await.copied()
+        })
+        .await
     }
 
     /// Leaves this run's steps with the worker, in case it gets the task again.
@@ -158,58 +143,55 @@ impl Task {
         }
     }
 
-    /// Returns what an earlier run has saved for a call.
-    async fn find_saved(&self, call: &Call) -> Result<Option<&SavedStep>, WorkflowError> {
-        call.find_in(self.load(self.patient_client()).await?)
+    /// Returns what an earlier run has saved for a wait.
+    async fn find_saved(&self, call: &Call) -> Result<Option<Arc<SavedStep>>, WorkflowError> {
+        self.load(self.patient_client()).await?;
+        let (_, saved) = self.run().replay().look_up(call.name())?;
+        Ok(saved)
     }
 
     /// Returns whether an earlier run got further than this one has.
     pub(crate) async fn is_replaying(&self) -> Result<bool> {
         self.load(self.client().clone()).await?;
-        Ok(self.run().is_replaying())
+        Ok(self.run().replay().is_replaying())
     }
 
-    /// Lets a call act, once the failures that have led the handler to it are safely stored.
+    /// Lets a call act, once the failures and the order that have led the handler to it are safely stored.
     async fn start_call(&self, call: &Call) -> Result<(), WorkflowError> {
         call.start()?;
-        self.run()
-            .known
-            .lock()
-            .expect_step(&self.detail().task.id, call.kind(), call.name());
+        let (task, kind) = (&self.detail().task.id, call.method().kind());
+        self.run().known.lock().expect_step(task, kind, call.name());
         self.store_log().await.map_err(|error| call.escalate(error.into()))
     }
 
     /// Stores the call log, if it has changed.
     #[boxed]
     async fn store_log(&self) -> Result<()> {
-        let run = self.run();
-        let _storing = run.storing.lock().await;
-        let Some(draft) = run.history().draft()? else {
+        let run = Arc::clone(self.run());
+        if run.replay().is_stored() {
             return Ok(());
-        };
-        if draft.entries.len() > limits::STEP_BYTES {
-            let allowed = format!(
-                "at most {} MiB; catch these errors inside their steps",
-                limits::STEP_BYTES >> 20
-            );
-            return Err(Error::invalid(
-                "saved failures",
-                format!("{} bytes", draft.entries.len()),
-                allowed,
-            ));
         }
 
-        let request = SaveCallLog::new(self.detail().task.id.clone(), self.token(), draft.record, draft.entries);
-        self.patient_client().run(request).await?;
-        run.history().mark_stored(draft.changes);
-        Ok(())
+        let (client, id, token) = (self.patient_client(), self.detail().task.id.clone(), self.token());
+        keep_polling(async move {
+            let _storing = run.storing.lock().await;
+            let Some(draft) = run.replay().draft()? else {
+                return Ok(());
+            };
+            client
+                .run(SaveCallLog::new(id, token, draft.record, draft.entries))
+                .await?;
+            run.replay().mark_stored(draft.version);
+            Ok(())
+        })
+        .await
     }
 
     fn save_request(&self, call: &Call) -> SaveStep {
         SaveStep::new(
             self.detail().task.id.clone(),
             self.token(),
-            call.kind(),
+            call.method().kind(),
             call.name().to_owned(),
         )
     }
@@ -231,9 +213,8 @@ impl Task {
     }
 }
 
-async fn read_history(store: &Store, task: &Id, known: KnownSteps) -> Result<(Vec<SavedStep>, History, KnownSteps)> {
+async fn read_history(store: &Store, task: &Id, known: KnownSteps) -> Result<(History, KnownSteps)> {
     let ((steps, known), (record, entries)) =
         tokio::try_join!(store.reread_steps(task, known), store.call_log_with_entries(task))?;
-    let history = History::new(&steps, record, entries.as_deref())?;
-    Ok((steps, history, known))
+    Ok((History::new(steps, record, entries.as_deref())?, known))
 }

@@ -13,8 +13,8 @@ use crate::session::CoordinationClient;
 const MAX_LISTED_STEPS: usize = 50;
 
 impl CoordinationClient {
-    /// Like [`CoordinationClient::restart_task`], but only forgets the step or wait called `step`, and everything that
-    /// was saved after it.
+    /// Like [`CoordinationClient::restart_task`], but only forgets the step or wait called `step`, any steps inside it,
+    /// and everything that was saved after them.
     ///
     /// # Errors
     /// `Invalid` if the task has no such step, in which case nothing changes. Otherwise, the same as `restart_task`.
@@ -32,7 +32,7 @@ impl Connection {
     pub async fn plan_redo(&self, id: &str, step: &str) -> Result<RedoStep> {
         let store = self.store().await?;
         let task = store.tasks().find(&IdPrefix::parse("id", id)?).await?;
-        let (_, history, _) = read_history(&store, &task.id, KnownSteps::default()).await?;
+        let (history, _) = read_history(&store, &task.id, KnownSteps::default()).await?;
 
         let names = history.names();
         if !names.contains(&step) {

@@ -5,11 +5,12 @@ use std::time::Duration;
 use agentcoord_core::boxed;
 use agentcoord_core::task::WaitCause;
 use agentcoord_core::time::millis;
-use agentcoord_core::workflow::{SaveStep, StepKind};
+use agentcoord_core::workflow::SaveStep;
 use futures_util::FutureExt;
 
 use crate::task::Task;
-use crate::workflow::replay::{Call, WorkflowError};
+use crate::workflow::replay::{Event, Method, WorkflowError};
+use crate::workflow::run::Call;
 
 impl Task {
     /// Waits until `duration` has passed since the task first made this call.
@@ -23,19 +24,19 @@ impl Task {
     /// # Errors
     /// - `Suspended` if the handler has to return.
     /// - `Fatal` if this run has already used the name, or if the wait is inside a step, beside another wait, or under
-    ///   one of the task's locks.
+    ///   one of the task's locks. A wait first lets the running steps finish, so it also fails, after a minute, if you've
+    ///   stopped polling one of them, as in the body of a loop over `buffered` steps.
     /// - `Backend` if the claim has been lost.
     pub async fn sleep(&self, name: impl AsRef<str>, duration: Duration) -> Result<(), WorkflowError> {
-        let call = self.open_in_rust(StepKind::Sleep, name.as_ref()).await?;
-        self.run_sleep(&call, duration).await
+        let call = self.open_in_rust(Method::Sleep, name.as_ref()).await?;
+        call.watch(self.run_sleep(&call, duration)).await
     }
 
     /// Carries out [`Task::sleep`].
     #[doc(hidden)]
     #[boxed]
     pub async fn run_sleep(&self, call: &Call, duration: Duration) -> Result<(), WorkflowError> {
-        let sleep = self.within_session(self.sleep_once(call, duration));
-        sleep.await.map_err(|error| call.escalate(error))
+        self.run_wait(call, self.sleep_once(call, duration)).await
     }
 
     async fn sleep_once(&self, call: &Call, duration: Duration) -> Result<(), WorkflowError> {
@@ -54,7 +55,7 @@ impl Task {
                 duration
             }
         };
-        self.run().history().record_saved(call.name());
+        call.record(Event::Saved)?;
 
         if !left.is_zero() {
             self.wait_for(call, WaitCause::Sleep, tokio::time::sleep(left).map(Ok))

@@ -1,11 +1,15 @@
 //! Runs a function once, and saves its result or its failure.
 
+use std::panic::{AssertUnwindSafe, resume_unwind};
+use std::pin::pin;
+use std::thread;
 use std::time::Duration;
 
 use agentcoord_core::ids::Token;
-use agentcoord_core::workflow::{SaveTimedStep, StepKind};
+use agentcoord_core::workflow::{SaveStep, SaveTimedStep};
 use agentcoord_core::{Result, boxed, json};
 use agentcoord_util::duration::millis;
+use futures_util::FutureExt;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tracing::{Instrument, info_span};
@@ -13,7 +17,8 @@ use tracing::{Instrument, info_span};
 use crate::session::Mark;
 use crate::task::Task;
 use crate::task::failure::{Failure, FailureCause, IntoFailure};
-use crate::workflow::replay::{Call, Caller, Fault, WorkflowError};
+use crate::workflow::replay::{Caller, Event, Fault, Method, Stage, WorkflowError};
+use crate::workflow::run::Call;
 
 tokio::task_local! {
     /// The claim and the name of the step whose function is running.
@@ -31,6 +36,8 @@ pub enum Replay {
     Result(String),
     /// The failure of a Rust function.
     Error(Failure),
+    /// The message of a Rust function's panic.
+    Panic(String),
     /// An exception, as the Python package encodes it.
     Exception(String),
 }
@@ -54,7 +61,11 @@ impl Task {
     /// during a crash runs again.
     ///
     /// If the step fails and the handler carries on, later runs get the same error. If the handler returns the error,
-    /// the next attempt calls `function` again, and the task gets its attempts back once that succeeds.
+    /// the next attempt calls `function` again, and the task gets its attempts back once that succeeds. The same goes
+    /// for a panic.
+    ///
+    /// Steps may run side by side, in `join!`, `select!`, a buffered stream or a `JoinSet`. Later runs get their
+    /// results in the same order.
     ///
     /// ```
     /// # async fn ask_model(prompt: &str) -> std::io::Result<String> { Ok(format!("About {prompt}")) }
@@ -87,40 +98,68 @@ impl Task {
         T: Serialize + DeserializeOwned,
         E: IntoFailure,
     {
-        let call = self.open_in_rust(StepKind::Step, name.as_ref()).await?;
-        let run = async {
+        let call = self.open_in_rust(Method::Step, name.as_ref()).await?;
+        let run = pin!(async {
             if let Some(saved) = self.replay_in_rust(&call).await? {
                 return Ok(saved);
             }
 
             let span = info_span!("step", name = call.name(), task = self.id());
-            let running = span.in_scope(function).into_future().instrument(span);
+            let running = async { function().await }.instrument(span);
             let running = ENCLOSING_STEP.scope((self.token(), call.name().to_owned()), running);
-            let json = match running.await {
-                Ok(value) => json::encode("result", &value).map_err(|error| call.fail_task(error))?,
-                Err(error) => {
-                    let failure = error.into_failure();
-                    call.record_fault(Fault::from(&failure), failure.causes());
-                    return Err(step_error(&call, failure));
-                }
-            };
-            self.save_step(&call, json.clone()).await?;
-            Ok(json)
-        };
+            // The error needn't be `Send`, so it can't be kept across an await.
+            let encode = running.map(|result| match result {
+                Ok(value) => Ok(json::encode("result", &value)),
+                Err(error) => Err(error.into_failure()),
+            });
+            let returned = AssertUnwindSafe(encode).catch_unwind().await;
+            self.finish_in_rust(&call, returned).await
+        });
 
         let mut cancellation = CancelOnDrop(Some(&call));
-        let json = run.await;
+        let outcome = call.watch(run).await;
         cancellation.0 = None;
-        decode_result(&call, &json?)
+        match outcome? {
+            Ok(json) => decode_result(&call, &json),
+            Err(panic) => resume_unwind(panic),
+        }
     }
 
-    async fn replay_in_rust(&self, call: &Call) -> Result<Option<String>, WorkflowError> {
+    /// Returns the saved result or panic of this try of a step, if there is one.
+    async fn replay_in_rust(&self, call: &Call) -> Result<Option<thread::Result<String>>, WorkflowError> {
         loop {
             match self.replay_step(call).await? {
                 None => return Ok(None),
-                Some(Replay::Result(json)) => return Ok(Some(json)),
+                Some(Replay::Result(json)) => return Ok(Some(Ok(json))),
+                Some(Replay::Panic(message)) => return Ok(Some(Err(Box::new(message)))),
                 Some(Replay::Error(failure)) => return Err(step_error(call, failure)),
-                Some(Replay::Exception(_)) => self.discard_failure(call, "it's a Python exception")?,
+                Some(Replay::Exception(_)) => call.discard_failure("it's a Python exception")?,
+            }
+        }
+    }
+
+    /// Saves what a step's function has come to: a panic, a failure, or a result that may not have been encodable.
+    #[boxed]
+    async fn finish_in_rust(
+        &self,
+        call: &Call,
+        returned: thread::Result<Result<Result<String>, Failure>>,
+    ) -> Result<thread::Result<String>, WorkflowError> {
+        match returned {
+            Ok(Ok(json)) => {
+                let json = json.map_err(|error| call.fail_task(error))?;
+                self.save_step(call, json.clone()).await?;
+                Ok(Ok(json))
+            }
+            Ok(Err(failure)) => {
+                call.wait_for_turn().await;
+                call.record_fault(Fault::from(&failure), failure.causes());
+                Err(step_error(call, failure))
+            }
+            Err(panic) => {
+                call.wait_for_turn().await;
+                call.record_fault(Fault::from_panic(&*panic), &[]);
+                Ok(Err(panic))
             }
         }
     }
@@ -130,14 +169,10 @@ impl Task {
     #[boxed]
     pub async fn replay_step(&self, call: &Call) -> Result<Option<Replay>, WorkflowError> {
         let replay = async {
-            let saved = self.find_saved(call).await?;
-            if let Some(failure) = self.replay_failure(call).await? {
-                call.let_earlier_calls_end().await;
-                return Ok(Some(failure));
-            }
-            if let Some(saved) = saved {
-                call.keep_name();
-                return Ok(saved.value.clone().map(Replay::Result));
+            self.load(self.patient_client()).await?;
+            if let Some(outcome) = self.find_outcome(call).await? {
+                call.wait_for_turn().await;
+                return Ok(Some(outcome));
             }
 
             self.start_call(call).await?;
@@ -149,58 +184,36 @@ impl Task {
         self.within_session(replay).await
     }
 
-    async fn replay_failure(&self, call: &Call) -> Result<Option<Replay>, WorkflowError> {
-        let run = self.run();
+    async fn find_outcome(&self, call: &Call) -> Result<Option<Replay>, WorkflowError> {
         loop {
-            let fault = run.history().replay_failure(call.name(), call.id());
-            let unusable = run.history().why_unusable(call.name());
+            let (fault, saved) = self.run().replay().look_up(call.name())?;
+            let Some(fault) = fault else {
+                return Ok(saved.and_then(|saved| saved.value.clone()).map(Replay::Result));
+            };
+            if let Some(message) = fault.panic_message() {
+                return Ok(Some(Replay::Panic(message.to_owned())));
+            }
 
-            let reason = match (fault, unusable) {
-                (None, _) => return Ok(None),
-                (Some(Fault::Error { reason, policy }), _) => {
-                    return Ok(Some(Replay::Error(policy.to_failure(&reason))));
-                }
-                (Some(Fault::Exception(exception)), None) => return Ok(Some(Replay::Exception(exception))),
-                (Some(Fault::Exception(_)), Some(reason)) => reason,
-                (Some(Fault::Cancelled { after_ms }), _) => {
+            match fault {
+                Fault::Error { reason, policy, .. } => return Ok(Some(Replay::Error(policy.to_failure(&reason)))),
+                Fault::Exception(exception) => return Ok(Some(Replay::Exception(exception))),
+                Fault::Cancelled { after_ms } => {
                     let limit = 2 * Duration::from_millis(after_ms) + CANCELLATION_MARGIN;
-                    if tokio::time::timeout(limit, run.draining()).await.is_ok() {
+                    let draining = self.run().wait_until(|replay| replay.stage() == Stage::Draining);
+                    if tokio::time::timeout(limit, draining).await.is_ok() {
                         return Err(WorkflowError::Suspended);
                     }
-                    "an earlier run cancelled the step, but this one hasn't".to_owned()
+                    call.discard_failure("an earlier run cancelled the step, but this one hasn't")?;
                 }
-            };
-            self.discard_failure(call, &reason)?;
+            }
         }
-    }
-
-    /// Gives up on the failure that [`Task::replay_step`] has returned, so that the step runs again. If that isn't
-    /// allowed, this fails the task.
-    #[doc(hidden)]
-    pub fn discard_failure(&self, call: &Call, reason: &str) -> Result<(), WorkflowError> {
-        let problem = format!("its earlier failure can't be rebuilt ({reason})");
-        if self.is_strict() || !self.run().history().discard_failure(call.id()) {
-            return Err(call.fail_task(format!(
-                "{problem}; catch that error inside the step. To then repeat the step and everything after it, run {}",
-                self.redo_command(call.name())
-            )));
-        }
-        self.warn(&format!(
-            "step `{}` runs again, because {problem}; catch that error inside the step",
-            call.name()
-        ));
-        Ok(())
     }
 
     /// Ends the run, because the handler needs part of a replayed exception that wasn't saved. The next run
-    /// [discards](Task::discard_failure) it.
+    /// [discards](Call::discard_failure) it.
     #[doc(hidden)]
     pub fn start_over(&self, step: &str, reason: &str) -> WorkflowError {
-        self.run().history().mark_unusable(step, reason);
-        let halt = Failure::put_back(format!(
-            "the failure of step `{step}` can't be rebuilt ({reason}); release the task"
-        ));
-        let error = self.run().halt_with(halt);
+        let error = self.run().replay().start_over(step, reason);
         if self.is_in_worker() {
             WorkflowError::Suspended
         } else {
@@ -208,20 +221,20 @@ impl Task {
         }
     }
 
-    /// Saves a step's result, which is JSON text.
+    /// Saves a step's result, which is JSON text, and waits until the handler may have it.
     #[doc(hidden)]
     #[boxed]
     pub async fn save_step(&self, call: &Call, result: String) -> Result<(), WorkflowError> {
-        call.keep_name();
-        let request = SaveTimedStep::new(
-            self.finish_request(self.save_request(call), result),
-            millis(call.elapsed()),
-        );
+        let request = SaveStep {
+            total: self.run().replay().number_result(call.name()),
+            ..self.save_request(call)
+        };
+        let request = SaveTimedStep::new(self.finish_request(request, result), millis(call.elapsed()));
         let save = async { Ok(self.patient_client().run(request).await.map(drop)?) };
         self.within_session(save).await.map_err(|error| call.escalate(error))?;
 
-        self.run().history().record_saved(call.name());
-        self.run().headway().has_saved_step = true;
+        call.record(Event::Saved)?;
+        call.wait_for_turn().await;
         Ok(())
     }
 
@@ -240,16 +253,20 @@ impl Task {
         if is_held { Ok(()) } else { Err(self.stale_claim_error()) }
     }
 
-    pub(super) async fn open_in_rust(&self, kind: StepKind, name: &str) -> Result<Call, WorkflowError> {
+    pub(super) async fn open_in_rust(&self, method: Method, name: &str) -> Result<Call, WorkflowError> {
         let enclosing = ENCLOSING_STEP.try_with(Clone::clone).ok();
         let caller = Caller {
             enclosing: enclosing
                 .filter(|(token, _)| *token == self.token())
                 .map(|(_, step)| step),
             is_side_branch: false,
+            is_spawned: self
+                .worker_mode
+                .get()
+                .is_some_and(|mode| mode.handler != tokio::task::try_id()),
         };
 
-        let opened = self.open_call(kind, name, caller);
+        let opened = self.open_call(method, name, caller);
         if opened.is_err() {
             self.refused_calls.record().await;
         }

@@ -8,7 +8,7 @@ use agentcoord_core::op::Verb;
 use agentcoord_core::task::WaitCause;
 use agentcoord_core::task::{CreateTaskBatch, TaskSpec};
 use agentcoord_core::time::Deadline;
-use agentcoord_core::workflow::{SaveStep, SavedStep, SpawnBatch, SpawnSubtasks, StepKind};
+use agentcoord_core::workflow::{SaveStep, SavedStep, SpawnBatch, SpawnSubtasks};
 use agentcoord_core::{Error, Noun, Result, boxed, json, limits};
 use futures_util::future::BoxFuture;
 
@@ -16,7 +16,8 @@ use crate::session::timeout_millis;
 use crate::task::Task;
 use crate::task::failure::is_truncated;
 use crate::task::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
-use crate::workflow::replay::{Call, WorkflowError};
+use crate::workflow::replay::{Event, Method, WorkflowError};
+use crate::workflow::run::Call;
 
 /// The subtasks that hadn't completed when the wait ended, by short ID. This is the step's saved value, because those
 /// can still change. A completed task can't, so its result is read again on each replay.
@@ -76,41 +77,14 @@ impl Task {
         tasks: Vec<TaskSpec>,
         timeout: Duration,
     ) -> Result<Vec<TaskOutcome>, WorkflowError> {
-        let outcomes = self.within_session(self.fan_out_once(call, tasks, timeout));
-        let mut outcomes = outcomes.await.map_err(|error| call.escalate(error))?;
-
+        let mut outcomes = self.run_wait(call, self.fan_out_once(call, tasks, timeout)).await?;
         for outcome in &mut outcomes {
             match &outcome.kind {
                 OutcomeKind::Completed { result } => outcome.is_cut = result.as_deref().is_some_and(is_truncated),
-                _ => call.record_bad_outcome(&outcome.id),
+                _ => call.record(Event::Disappointed(&outcome.id))?,
             }
         }
-        if !outcomes.iter().all(TaskOutcome::is_completed) {
-            call.let_earlier_calls_end().await;
-        }
         Ok(outcomes)
-    }
-
-    /// Records a new list of subtasks, or compares it with the one that the subtasks were created from.
-    async fn check_list(&self, call: &Call, tasks: &[TaskSpec]) -> Result<(), WorkflowError> {
-        let digest = digest_list(tasks);
-        let saved = self.find_saved(call).await?;
-        let Some(saved) = saved.filter(|saved| saved.value.is_some() || !saved.targets.is_empty()) else {
-            self.run().history().record_subtask_list(call.name(), digest);
-            return Ok(());
-        };
-
-        // An earlier release has only saved the length.
-        let earlier = self.run().history().subtask_list(call.name());
-        if saved.total == count(tasks.len()) && earlier.is_none_or(|earlier| earlier == digest) {
-            return Ok(());
-        }
-        let mistake = format!(
-            "its list of subtasks has changed, so the outcomes belong to the earlier one; make the list in a step. To \
-             use the new list, run {}",
-            self.redo_command(call.name())
-        );
-        self.report_mistake(call, &mistake)
     }
 
     async fn fan_out_once(
@@ -119,8 +93,14 @@ impl Task {
         tasks: Vec<TaskSpec>,
         timeout: Duration,
     ) -> Result<Vec<TaskOutcome>, WorkflowError> {
-        self.check_list(call, &tasks).await?;
+        self.find_saved(call).await?;
+        call.record(Event::Listed {
+            count: count(tasks.len()),
+            digest: digest_list(&tasks),
+        })?;
+
         let saved = self.prepare_wait(call).await?;
+        let saved = saved.as_deref();
         if let Some(saved) = saved
             && let Some(value) = &saved.value
         {
@@ -204,7 +184,7 @@ impl Task {
                     .into()
             }
         };
-        self.run().history().record_saved(call.name());
+        call.record(Event::Saved)?;
 
         for mut batch in batches {
             batch.spawn.after = keys.last().cloned();
@@ -387,8 +367,9 @@ impl<'a> IntoFuture for SubtasksBuilder<'a> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let call = self.task.open_in_rust(StepKind::Subtasks, &self.name).await?;
-            self.task.run_subtasks(&call, self.tasks, self.timeout).await
+            let call = self.task.open_in_rust(Method::Subtasks, &self.name).await?;
+            call.watch(self.task.run_subtasks(&call, self.tasks, self.timeout))
+                .await
         })
     }
 }

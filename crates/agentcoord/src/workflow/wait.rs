@@ -1,5 +1,6 @@
 //! What all kinds of wait have in common.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::Result;
@@ -8,20 +9,34 @@ use agentcoord_core::time::{Deadline, NEVER};
 use agentcoord_core::workflow::SavedStep;
 
 use crate::task::Task;
-use crate::workflow::replay::{Call, WorkflowError};
+use crate::workflow::replay::{Event, WorkflowError};
+use crate::workflow::run::Call;
 
 impl Task {
+    /// Carries out a wait for as long as the session lasts, and returns its outcome once the handler may have it.
+    pub(super) async fn run_wait<T>(
+        &self,
+        call: &Call,
+        wait: impl Future<Output = Result<T, WorkflowError>>,
+    ) -> Result<T, WorkflowError> {
+        let outcome = self.within_session(wait).await.map_err(|error| call.escalate(error))?;
+        call.wait_for_turn().await;
+        Ok(outcome)
+    }
+
     /// Returns what has been saved for a wait. Unless the task has been past it before, this first lets the running
     /// steps finish, and checks that the task holds no lock.
-    pub(super) async fn prepare_wait<'a>(&'a self, call: &'a Call) -> Result<Option<&'a SavedStep>, WorkflowError> {
+    pub(super) async fn prepare_wait(&self, call: &Call) -> Result<Option<Arc<SavedStep>>, WorkflowError> {
         let saved = self.find_saved(call).await?;
-        if saved.is_some_and(|saved| saved.value.is_some() && saved.retried_at.is_none()) {
+        if saved
+            .as_ref()
+            .is_some_and(|saved| saved.value.is_some() && saved.retried_at.is_none())
+        {
             return Ok(saved);
         }
 
-        call.wait_for_turn().await?;
+        call.wait_until_alone().await?;
         self.check_locks(call)?;
-        self.run().history().keep_place(call.name());
         self.start_call(call).await?;
         Ok(saved)
     }
@@ -38,7 +53,7 @@ impl Task {
             return Err(call.fail_task(describe(path)));
         }
         match locks.find_taken_by(self.token()) {
-            Some(path) if self.is_in_worker() => self.report_mistake(call, &describe(path)),
+            Some(path) if self.is_in_worker() => call.record(Event::Suspect(&describe(path))),
             _ => Ok(()),
         }
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use agentcoord::approver::{KeyList, Roll};
 use agentcoord::purge::Purge;
-use agentcoord::{Approvers, Asked, Config, NewTask, StepKind, TempWorkspace};
+use agentcoord::{Approvers, Asked, Config, NewTask, TempWorkspace};
 use agentcoord_testkit::redis_server::RedisServer;
 use walkdir::{DirEntry, WalkDir};
 
@@ -133,8 +133,12 @@ async fn debug_is_short_and_hides_the_password() {
     check!(client.wait_task(&id), client.wait_tasks(vec![&id; 1_000]));
     check!(
         client.watch_task(id.as_ref()).await.unwrap(),
-        task.open_call(StepKind::Step, "draft", agentcoord::WorkflowCaller::default())
-            .unwrap(),
+        task.open_call(
+            agentcoord::workflow::Method::Step,
+            "draft",
+            agentcoord::WorkflowCaller::default()
+        )
+        .unwrap(),
         task.approval("publish", "Publish the draft"),
         task.subtasks("reviews", [NewTask::titled("Review")])
     );

@@ -1,12 +1,13 @@
 //! The entries of a task's call log, as they're stored. [`super::history`] has the rules.
 
+use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use agentcoord_core::time::millis;
 use serde::{Deserialize, Serialize};
 
-use crate::task::failure::{Failure, RetryPolicy};
+use crate::task::failure::{Failure, PANIC_PREFIX, RetryPolicy};
 
 /// What a replay needs besides the saved steps.
 #[derive(Default, Serialize, Deserialize)]
@@ -20,12 +21,40 @@ pub(super) struct CallLog {
     pub(super) forgotten: BTreeMap<String, usize>,
     /// The steps whose failures can't be rebuilt, and why.
     pub(super) unusable: BTreeMap<String, String>,
-    /// The saved steps that a replay doesn't reach, such as those inside another step.
+    /// The saved steps that a replay mustn't expect: those inside another step, and those that were cancelled.
     pub(super) unreached: BTreeSet<String>,
     /// A digest of each list of subtasks, by the call's name.
     pub(super) subtask_lists: BTreeMap<String, String>,
     /// The original place of each wait that a retry has reopened. Saving it again has moved it behind later steps.
     pub(super) places: BTreeMap<usize, String>,
+    /// How many steps had been saved when the first call inside each step began to act.
+    pub(super) starts: BTreeMap<String, usize>,
+    /// The [order](super::order) of concurrent outcomes, by their enclosing step. Earlier releases don't store it.
+    pub(super) order: Option<BTreeMap<String, StoredOrder>>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct StoredOrder {
+    pub(super) outcomes: Vec<Outcome>,
+    /// The ones that replays have stopped expecting.
+    pub(super) skipped: Vec<Outcome>,
+}
+
+/// Something that a call has given the handler.
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(super) enum Outcome {
+    /// The result of the step with this name, or the end of the wait.
+    Result(String),
+    /// One try of the step's failure with this [number](FailedTry::number).
+    Failure(String, u32),
+}
+
+impl Outcome {
+    pub(super) fn step(&self) -> &str {
+        let (Self::Result(step) | Self::Failure(step, _)) = self;
+        step
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -75,9 +104,15 @@ pub(super) struct FailedTry {
     pub(super) is_concurrent: bool,
     pub(super) is_side_branch: bool,
     pub(super) fault: Fault,
+    /// Identifies it in the order of outcomes, if it had rivals.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) number: Option<u32>,
     /// The IDs of this run's calls that have had this outcome.
     #[serde(skip)]
     pub(super) calls: Vec<String>,
+    /// When its call was opened, if that was in this run.
+    #[serde(skip)]
+    pub(super) opened_at: u64,
     /// When the handler last received it, on this run's clock.
     #[serde(skip)]
     pub(super) seen_at: Option<u64>,
@@ -90,6 +125,12 @@ impl FailedTry {
         matches!(self.fault, Fault::Cancelled { .. })
     }
 
+    /// Returns whether the next try can share this entry.
+    pub(super) fn is_repeated_by(&self, next: &Self) -> bool {
+        (&self.step, &self.fault, self.saved_before) == (&next.step, &next.fault, next.saved_before)
+            && self.number.is_some() == next.number.is_some()
+    }
+
     pub(super) fn is_among(&self, causes: &[String]) -> bool {
         self.calls.iter().any(|call| causes.contains(call))
     }
@@ -99,12 +140,35 @@ impl FailedTry {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(in crate::workflow) enum Fault {
-    /// A [`Failure`] of a Rust function.
-    Error { reason: String, policy: SavedPolicy },
+    /// A [`Failure`] of a Rust function, or its panic. Earlier releases replay a panic as an error.
+    Error {
+        reason: String,
+        policy: SavedPolicy,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_panic: bool,
+    },
     /// An exception, as the Python package encodes it.
     Exception(String),
     /// The handler cancelled the step, this long after the run's first call.
     Cancelled { after_ms: u64 },
+}
+
+impl Fault {
+    pub(in crate::workflow) fn from_panic(panic: &(dyn Any + Send)) -> Self {
+        Self::Error {
+            reason: Failure::from_panic(panic).reason().to_owned(),
+            policy: SavedPolicy::Retry,
+            is_panic: true,
+        }
+    }
+
+    /// Returns the message of a panic.
+    pub(in crate::workflow) fn panic_message(&self) -> Option<&str> {
+        match self {
+            Self::Error { reason, is_panic, .. } if *is_panic => reason.strip_prefix(PANIC_PREFIX),
+            _ => None,
+        }
+    }
 }
 
 impl From<&Failure> for Fault {
@@ -116,7 +180,11 @@ impl From<&Failure> for Fault {
             RetryPolicy::PutBack | RetryPolicy::Wait(_) => SavedPolicy::PutBack,
         };
         let reason = failure.reason().to_owned();
-        Self::Error { reason, policy }
+        Self::Error {
+            reason,
+            policy,
+            is_panic: false,
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 mod approvals;
 mod failures;
 mod messages;
+mod oracle;
 mod steps;
 mod subtasks;
 

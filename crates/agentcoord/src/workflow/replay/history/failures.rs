@@ -4,7 +4,9 @@
 //! *escaped* if it's the cause of the error or the snooze that ended the handler.
 
 use super::History;
-use crate::workflow::replay::log::{Entry, FailedTry, Fault, Role};
+use crate::workflow::replay::log::{Entry, FailedTry, Fault, Outcome, Role};
+
+const MAX_QUOTED_CHARS: usize = 200;
 
 impl History {
     /// Returns the failures, with their places in the log.
@@ -13,18 +15,14 @@ impl History {
         entries.filter_map(|(index, entry)| Some((index, entry.as_failure()?)))
     }
 
-    fn failures_mut(&mut self) -> impl Iterator<Item = &mut FailedTry> {
+    pub(super) fn failures_mut(&mut self) -> impl Iterator<Item = &mut FailedTry> {
         self.log.entries.iter_mut().filter_map(|entry| match entry {
             Entry::Failed(tried) => Some(tried),
             Entry::Started { .. } => None,
         })
     }
 
-    pub(in crate::workflow) fn has_failures(&self) -> bool {
-        self.failures().next().is_some()
-    }
-
-    fn find_failure(&self, call: &str) -> Option<(usize, &FailedTry)> {
+    pub(in crate::workflow::replay) fn find_failure(&self, call: &str) -> Option<(usize, &FailedTry)> {
         self.failures()
             .find(|(_, tried)| tried.calls.iter().any(|id| id == call))
     }
@@ -78,16 +76,23 @@ impl History {
     /// Logs a failure. For any steps inside the one that failed, this is the end of a try, with these `causes`.
     pub(in crate::workflow::replay) fn record_failure(&mut self, mut tried: FailedTry, causes: &[String]) {
         self.log.entries.retain(|entry| !entry.is_start_of(&tried.step));
+        let panic = match &tried.fault {
+            Fault::Error { reason, .. } if causes.is_empty() => self.find_quoted_panic(reason),
+            _ => None,
+        };
         self.forget(|history, index, inner| {
             let is_inside = inner.enclosing.as_ref() == Some(&tried.step);
-            is_inside && (inner.is_among(causes) || history.first_settler(index).is_none())
+            // A call in another thread or task doesn't know which step it's in.
+            let may_be_inside = is_inside || inner.seen_at > Some(tried.opened_at);
+            // Steps beside each other may well panic with the same message.
+            let has_panicked = inner.is_among(panic.as_slice()) && (is_inside || tried.fault.panic_message().is_none());
+            let is_cause = inner.is_among(causes) || has_panicked;
+            (may_be_inside && is_cause) || (is_inside && history.first_settler(index).is_none())
         });
 
         tried.saved_before = self.saved.len();
         match self.log.entries.last_mut() {
-            Some(Entry::Failed(last))
-                if (&last.step, &last.fault, last.saved_before) == (&tried.step, &tried.fault, tried.saved_before) =>
-            {
+            Some(Entry::Failed(last)) if last.is_repeated_by(&tried) => {
                 last.count += 1;
                 last.calls.append(&mut tried.calls);
             }
@@ -97,7 +102,7 @@ impl History {
     }
 
     /// Gives a call the next failure of its step that this run hasn't replayed, or the one that it already has.
-    pub(in crate::workflow) fn replay_failure(&mut self, step: &str, call: &str) -> Option<Fault> {
+    pub(in crate::workflow::replay) fn replay_failure(&mut self, step: &str, call: &str) -> Option<Fault> {
         if let Some((_, tried)) = self.find_failure(call) {
             return Some(tried.fault.clone());
         }
@@ -118,36 +123,32 @@ impl History {
         }
     }
 
-    /// Returns the calls that had ended before this one failed, if they may have been running beside it.
-    pub(in crate::workflow::replay) fn ended_before(&self, call: &str) -> Vec<String> {
-        let Some((index, tried)) = self.find_failure(call).filter(|(_, tried)| tried.is_concurrent) else {
-            return Vec::new();
+    /// Returns the call whose panic an error quotes. Nothing else links the two, whether the panic has unwound the
+    /// handler or has become a `JoinError`.
+    pub(in crate::workflow::replay) fn find_quoted_panic(&self, reason: &str) -> Option<String> {
+        let reason = strip_quoting(reason);
+        let is_quoted = |message| {
+            // The error may have been cut short.
+            let start: String = strip_quoting(message).chars().take(MAX_QUOTED_CHARS).collect();
+            reason.contains("panic") && reason.contains(&start)
         };
-        let errors = self
-            .failures()
-            .filter(|(at, other)| *at < index && !other.is_cancellation());
-        let names = self
-            .saved
-            .iter()
-            .take(tried.saved_before)
-            .chain(errors.map(|(_, other)| &other.step));
-        names
-            .filter(|name| **name != tried.step && !self.log.unreached.contains(*name))
-            .cloned()
-            .collect()
+        let seen = self.failures().filter(|(_, tried)| tried.seen_at.is_some());
+        let quoted = seen.filter(|(_, tried)| tried.fault.panic_message().is_some_and(is_quoted));
+        let (_, latest) = quoted.max_by_key(|(_, tried)| tried.seen_at)?;
+        latest.calls.last().cloned()
     }
 
-    pub(in crate::workflow) fn why_unusable(&self, step: &str) -> Option<String> {
+    pub(in crate::workflow::replay) fn why_unusable(&self, step: &str) -> Option<String> {
         self.log.unusable.get(step).cloned()
     }
 
-    pub(in crate::workflow) fn mark_unusable(&mut self, step: &str, reason: &str) {
+    pub(in crate::workflow::replay) fn mark_unusable(&mut self, step: &str, reason: &str) {
         self.log.unusable.insert(step.to_owned(), reason.to_owned());
         self.changes += 1;
     }
 
     /// Forgets the failure that a call has been given, and returns `true`, unless a denial has followed it.
-    pub(in crate::workflow) fn discard_failure(&mut self, call: &str) -> bool {
+    pub(in crate::workflow::replay) fn discard_failure(&mut self, call: &str) -> bool {
         let found = self.find_failure(call).map(|(index, _)| index);
         if found.is_some_and(|index| self.is_before_answer(index)) {
             return false;
@@ -157,20 +158,20 @@ impl History {
     }
 
     /// Returns the steps whose failures have escaped.
-    pub(in crate::workflow) fn escaped_steps(&self, causes: &[String]) -> Vec<String> {
+    pub(in crate::workflow::replay) fn escaped_steps(&self, causes: &[String]) -> Vec<String> {
         let escaped = self.failures().filter(|(_, tried)| tried.is_among(causes));
         escaped.map(|(_, tried)| tried.step.clone()).collect()
     }
 
     /// Returns a step whose failure has escaped and would be forgotten, and a later step that may have undone something.
-    pub(in crate::workflow) fn find_undone(&self, causes: &[String]) -> Option<(String, String)> {
+    pub(in crate::workflow::replay) fn find_undone(&self, causes: &[String]) -> Option<(String, String)> {
         self.failures()
             .filter(|(index, tried)| tried.is_among(causes) && !self.is_before_answer(*index))
             .find_map(|(index, tried)| Some((tried.step.clone(), self.find_undo(index, tried)?.clone())))
     }
 
     /// Forgets the failures that have escaped, unless a denial has followed them, and the cancellations next to those.
-    pub(in crate::workflow) fn forget_escaped(&mut self, causes: &[String]) {
+    pub(in crate::workflow::replay) fn forget_escaped(&mut self, causes: &[String]) {
         let has_escaped =
             |history: &Self, index, tried: &FailedTry| tried.is_among(causes) && !history.is_before_answer(index);
         let escaped = self
@@ -186,7 +187,7 @@ impl History {
     }
 
     /// Forgets the failures that haven't been settled, and returns the step of the last one.
-    pub(in crate::workflow) fn forget_unsettled(&mut self) -> Option<String> {
+    pub(in crate::workflow::replay) fn forget_unsettled(&mut self) -> Option<String> {
         self.forget(|history, index, _| history.first_settler(index).is_none())
     }
 
@@ -197,7 +198,13 @@ impl History {
             .collect();
 
         for (index, step, saved_before) in found.iter().rev() {
-            self.log.entries.remove(*index);
+            if let Entry::Failed(FailedTry {
+                number: Some(number), ..
+            }) = self.log.entries.remove(*index)
+            {
+                let forgotten = Outcome::Failure(step.clone(), number);
+                self.order.retain(|outcome| *outcome != forgotten);
+            }
             let place = self.log.forgotten.entry(step.clone()).or_insert(*saved_before);
             *place = (*place).min(*saved_before);
             self.changes += 1;
@@ -206,7 +213,7 @@ impl History {
     }
 
     /// Returns the last step whose failure this run has replayed, and the next run will too, and the steps saved since.
-    pub(in crate::workflow) fn last_replayed(&self) -> Option<(String, Vec<String>)> {
+    pub(in crate::workflow::replay) fn last_replayed(&self) -> Option<(String, Vec<String>)> {
         let is_replayed = |tried: &FailedTry| !tried.is_new && !tried.calls.is_empty();
         let (_, tried) = self
             .failures()
@@ -216,4 +223,12 @@ impl History {
             self.saved.iter().skip(tried.saved_before).cloned().collect(),
         ))
     }
+}
+
+/// Reduces a text to what stays the same if it's quoted with `{:?}`.
+fn strip_quoting(text: &str) -> String {
+    let text = ["\\n", "\\r", "\\t"]
+        .iter()
+        .fold(text.to_owned(), |text, escape| text.replace(escape, ""));
+    text.chars().filter(|character| character.is_alphanumeric()).collect()
 }

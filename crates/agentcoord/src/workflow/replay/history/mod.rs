@@ -1,14 +1,19 @@
 //! What a task has done in all its runs, kept up to date in memory. Nothing here talks to the backend.
 
+mod cut;
 mod failures;
+mod implied_order;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
+use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::record::TaskRecord;
-use agentcoord_core::workflow::{CallLogRecord, FailureSite, SavedStep};
+use agentcoord_core::workflow::{CallLogRecord, FailureSite, SavedStep, StepKind};
 use agentcoord_core::{Error, Result, json, limits};
 
-use super::log::{CallLog, Entry, Fault};
+use super::log::{CallLog, Fault, Outcome};
+use super::order::Order;
 
 /// How many failed steps the record names. Each version of it is copied into the event log.
 const MAX_LISTED_FAILURES: usize = 20;
@@ -20,6 +25,9 @@ const CROWDED_BYTES: usize = 256 * 1024;
 pub(in crate::workflow) struct History {
     record: CallLogRecord,
     log: CallLog,
+    pub(super) order: Order,
+    /// What earlier runs have saved. A run uses each name once, so it never has to look up its own steps.
+    earlier: HashMap<String, Arc<SavedStep>>,
     /// The steps that have succeeded and the waits that have begun, in order.
     saved: Vec<String>,
     /// The approvals among those that haven't been granted.
@@ -28,8 +36,6 @@ pub(in crate::workflow) struct History {
     answered: HashSet<String>,
     /// The numbers of the messages that those have taken. `--from-step` can leave gaps.
     read_messages: HashSet<u32>,
-    /// The wait for a message that this run has begun, and hasn't seen the end of.
-    open_receive: Option<String>,
     /// How often this run has changed the log, and how many of those changes have been stored.
     changes: u64,
     stored_changes: u64,
@@ -39,11 +45,15 @@ pub(in crate::workflow) struct History {
 pub(in crate::workflow) struct Draft {
     pub(in crate::workflow) record: CallLogRecord,
     pub(in crate::workflow) entries: String,
-    pub(in crate::workflow) changes: u64,
+    pub(in crate::workflow) version: u64,
 }
 
 impl History {
-    pub(in crate::workflow) fn new(steps: &[SavedStep], record: CallLogRecord, entries: Option<&str>) -> Result<Self> {
+    pub(in crate::workflow) fn new(
+        steps: Vec<SavedStep>,
+        record: CallLogRecord,
+        entries: Option<&str>,
+    ) -> Result<Self> {
         let log: CallLog =
             serde_json::from_str(entries.unwrap_or("{}")).map_err(|error| Error::corrupt("the call log", error))?;
 
@@ -53,26 +63,53 @@ impl History {
                 saved[*place..=later].rotate_right(1);
             }
         }
-        Ok(Self {
+        let names = |is_included: fn(&SavedStep) -> bool| {
+            let included = steps.iter().filter(|step| step.value.is_some() && is_included(step));
+            included.map(|step| step.name.clone()).collect()
+        };
+        let mut history = Self {
             record,
             log,
             saved,
-            answered: steps
-                .iter()
-                .filter(|step| step.is_receive() && step.value.is_some())
-                .map(|step| step.name.clone())
-                .collect(),
-            read_messages: SavedStep::list_read_messages(steps),
+            denied: names(|step| step.kind == StepKind::Approval && !is_granted(step)),
+            answered: names(SavedStep::is_receive),
+            read_messages: SavedStep::list_read_messages(&steps),
             ..Self::default()
-        })
+        };
+        let by_name = steps.into_iter().map(|step| (step.name.clone(), Arc::new(step)));
+        history.earlier = by_name.collect();
+        history.load_order(entries.is_some());
+        Ok(history)
+    }
+
+    /// Lists the approvals whose [verdicts](History::record_verdict) have to be read. A failure may be replayed before
+    /// the handler gets to them.
+    pub(in crate::workflow) fn list_unread_verdicts(&self) -> Vec<Arc<SavedStep>> {
+        let has_failures = self.failures().next().is_some();
+        let is_unread =
+            |step: &&Arc<SavedStep>| has_failures && step.kind == StepKind::Approval && step.value.is_none();
+        self.earlier.values().filter(is_unread).cloned().collect()
+    }
+
+    pub(super) fn earlier(&self, name: &str) -> Option<&Arc<SavedStep>> {
+        self.earlier.get(name)
+    }
+
+    pub(super) fn earlier_steps(&self) -> impl ExactSizeIterator<Item = &Arc<SavedStep>> {
+        self.earlier.values()
+    }
+
+    pub(super) fn is_stored(&self) -> bool {
+        self.changes == self.stored_changes
     }
 
     /// Returns what to store, unless the stored log is up to date.
-    pub(in crate::workflow) fn draft(&mut self) -> Result<Option<Draft>> {
-        if self.changes == self.stored_changes {
+    pub(super) fn draft(&mut self) -> Result<Option<Draft>> {
+        if self.is_stored() {
             return Ok(None);
         }
 
+        self.commit_order();
         let mut seen = HashSet::new();
         let failed = self.failures().map(|(_, tried)| &tried.step);
         let mut failed: Vec<String> = failed.filter(|step| seen.insert(*step)).cloned().collect();
@@ -80,13 +117,61 @@ impl History {
         self.record.revision += 1;
         Ok(Some(Draft {
             record: self.record.clone(),
-            entries: json::encode("call log", &self.log)?,
-            changes: self.changes,
+            entries: self.encode()?,
+            version: self.changes,
         }))
     }
 
-    pub(in crate::workflow) fn mark_stored(&mut self, changes: u64) {
-        self.stored_changes = changes;
+    fn encode(&mut self) -> Result<String> {
+        self.log.order = Some(self.order.to_stored());
+        let entries = json::encode("call log", &self.log)?;
+        if entries.len() > limits::STEP_BYTES {
+            let limit = limits::STEP_BYTES >> 20;
+            let allowed = format!("at most {limit} MiB; catch these errors inside their steps");
+            return Err(Error::invalid(
+                "saved failures",
+                format!("{} bytes", entries.len()),
+                allowed,
+            ));
+        }
+        Ok(entries)
+    }
+
+    pub(super) fn mark_stored(&mut self, version: u64) {
+        self.stored_changes = version;
+    }
+
+    /// Makes the next draft include any change in the order. That can wait until something depends on it.
+    pub(super) fn commit_order(&mut self) {
+        self.changes += u64::from(self.order.take_change());
+    }
+
+    /// Updates the log for a call that's about to act.
+    pub(super) fn prepare_action(&mut self, name: &str, enclosing: Option<&str>) {
+        self.commit_order();
+        self.set_ended_by(Vec::new());
+        self.set_advice(None);
+
+        let Some(enclosing) = enclosing else { return };
+        // Only earlier releases need this for a new step, so it isn't worth a write of its own.
+        self.log.unreached.insert(name.to_owned());
+        if !self.log.starts.contains_key(enclosing) {
+            self.log.starts.insert(enclosing.to_owned(), self.saved.len());
+            self.changes += 1;
+        }
+    }
+
+    /// Returns the number to save a concurrent step with.
+    pub(super) fn promise(&mut self, name: &str) -> u32 {
+        self.changes += u64::from(self.log.unreached.remove(name));
+        self.order.promise(name)
+    }
+
+    /// Takes an outcome out of the order for good, whatever number it has been saved with.
+    pub(super) fn withdraw(&mut self, scope: Option<&str>, outcome: &Outcome) {
+        if let (true, Outcome::Result(name)) = (self.order.withdraw(scope, outcome), outcome) {
+            self.log.unreached.insert(name.clone());
+        }
     }
 
     pub(super) fn is_saved(&self, name: &str) -> bool {
@@ -97,36 +182,23 @@ impl History {
         self.saved.last()
     }
 
-    /// Returns the calls that were saved before this one, and that a replay reaches.
-    pub(super) fn saved_before(&self, name: &str) -> Vec<String> {
-        let earlier = self.saved.iter().take_while(|saved| *saved != name);
-        earlier
-            .filter(|saved| !self.log.unreached.contains(*saved))
-            .cloned()
-            .collect()
-    }
-
     /// Returns the call that was saved next after an approval, if that was denied.
-    pub(in crate::workflow) fn saved_after_denial(&self, name: &str) -> Option<String> {
+    pub(super) fn saved_after_denial(&self, name: &str) -> Option<String> {
         let next = self.saved.iter().skip_while(|saved| *saved != name).nth(1);
         next.filter(|_| self.denied.contains(name)).cloned()
     }
 
-    /// Records that replays shouldn't wait for these steps. That only saves time, so it isn't worth a write of its own.
-    pub(super) fn mark_unreached(&mut self, names: impl IntoIterator<Item = String>) {
-        self.log.unreached.extend(names);
-    }
-
     /// Records that a step has succeeded, or that a wait has begun.
-    pub(in crate::workflow) fn record_saved(&mut self, name: &str) {
+    pub(super) fn record_saved(&mut self, name: &str) {
         if !self.is_saved(name) {
             self.saved.push(name.to_owned());
+            self.order.leave(name);
             self.update_refund();
         }
     }
 
     /// Records where a wait was among the steps, before it's saved again.
-    pub(in crate::workflow) fn keep_place(&mut self, name: &str) {
+    pub(super) fn keep_place(&mut self, name: &str) {
         let place = self.saved.iter().position(|saved| saved == name);
         if let Some(place) = place.filter(|place| place + 1 < self.saved.len()) {
             self.log.places.insert(place, name.to_owned());
@@ -142,7 +214,7 @@ impl History {
         }
     }
 
-    pub(in crate::workflow) fn first_unread_message(&self) -> u32 {
+    pub(super) fn first_unread_message(&self) -> u32 {
         let mut number = 1;
         while self.read_messages.contains(&number) {
             number += 1;
@@ -150,28 +222,22 @@ impl History {
         number
     }
 
-    /// Records that a wait for a message has begun. Returns an earlier one that the handler has abandoned.
-    pub(in crate::workflow) fn begin_receive(&mut self, name: &str) -> Option<String> {
-        self.open_receive.replace(name.to_owned())
-    }
-
-    pub(in crate::workflow) fn record_answer(&mut self, name: &str, message_number: Option<u32>) {
-        self.open_receive = None;
+    pub(super) fn record_answer(&mut self, name: &str, message_number: Option<u32>) {
         self.answered.insert(name.to_owned());
         self.read_messages.extend(message_number);
     }
 
-    pub(in crate::workflow) fn subtask_list(&self, name: &str) -> Option<String> {
-        self.log.subtask_lists.get(name).cloned()
+    pub(super) fn subtask_list(&self, name: &str) -> Option<&String> {
+        self.log.subtask_lists.get(name)
     }
 
-    pub(in crate::workflow) fn record_subtask_list(&mut self, name: &str, digest: String) {
+    pub(super) fn record_subtask_list(&mut self, name: &str, digest: String) {
         self.log.subtask_lists.insert(name.to_owned(), digest);
         self.changes += 1;
     }
 
     /// Adds a warning, and returns whether it's new. The oldest one makes room for it.
-    pub(in crate::workflow) fn warn(&mut self, warning: &str) -> bool {
+    pub(super) fn warn(&mut self, warning: &str) -> bool {
         let warnings = &mut self.record.warnings;
         if warnings.iter().any(|earlier| earlier == warning) {
             return false;
@@ -185,13 +251,13 @@ impl History {
     }
 
     /// Sets what a person should know before retrying the task.
-    pub(in crate::workflow) fn set_advice(&mut self, advice: Option<String>) {
+    pub(super) fn set_advice(&mut self, advice: Option<String>) {
         let advice = advice.unwrap_or_default();
         self.changes += u64::from(self.record.advice != advice);
         self.record.advice = advice;
     }
 
-    pub(in crate::workflow) fn set_failure_site(&mut self, task: &TaskRecord, site: FailureSite) {
+    pub(super) fn set_failure_site(&mut self, task: &TaskRecord, site: FailureSite) {
         self.changes += u64::from(site != FailureSite::default());
         self.record.set_failure_site(task, site);
     }
@@ -205,19 +271,19 @@ impl History {
         sizes.sum::<usize>() > CROWDED_BYTES
     }
 
-    pub(in crate::workflow) fn set_ended_by(&mut self, calls: Vec<String>) {
+    pub(super) fn set_ended_by(&mut self, calls: Vec<String>) {
         self.changes += u64::from(self.record.ended_by != calls);
         self.record.ended_by = calls;
     }
 
     /// Drops the charges for attempts that weren't used after all, because of a crash or a manual retry.
-    pub(in crate::workflow) fn begin_attempt(&mut self, attempt: u32) {
+    pub(super) fn begin_attempt(&mut self, attempt: u32) {
         self.changes += self.log.charges.split_off(&attempt).len() as u64;
         self.update_refund();
     }
 
     /// Records that an attempt was spent on a step. It's refunded once that step has succeeded.
-    pub(in crate::workflow) fn charge(&mut self, attempt: u32, step: &str) {
+    pub(super) fn charge(&mut self, attempt: u32, step: &str) {
         // Otherwise, a handler could fail for free forever.
         if !self.is_saved(step) {
             self.log.charges.insert(attempt, step.to_owned());
@@ -236,48 +302,12 @@ impl History {
         self.record.refunded_attempts = refunded;
     }
 
-    pub(in crate::workflow) fn counted_attempts(&self, attempt: u32) -> u32 {
+    pub(super) fn counted_attempts(&self, attempt: u32) -> u32 {
         self.record.counted_attempts(attempt)
     }
+}
 
-    /// Lists the saved calls by name, followed by the steps that have failed and never succeeded.
-    pub(in crate::workflow) fn names(&self) -> Vec<&str> {
-        let failed = self.failures().map(|(_, tried)| &tried.step);
-        let all = self.saved.iter().chain(failed).chain(self.log.forgotten.keys());
-
-        let mut seen = HashSet::new();
-        all.map(String::as_str).filter(|name| seen.insert(*name)).collect()
-    }
-
-    /// Forgets a call, from its first try on, and everything after it. Returns the steps and the entries that are left.
-    pub(in crate::workflow) fn cut_at(mut self, name: &str) -> Result<(Vec<String>, String)> {
-        let mut place = self
-            .saved
-            .iter()
-            .position(|saved| saved == name)
-            .unwrap_or(self.saved.len());
-        // A failure that has been forgotten only leaves its place.
-        let forgotten = self.log.forgotten.get(name).copied();
-        let first_try = self.failures().find(|(_, tried)| tried.step == name);
-        let first_try = first_try.map(|(index, tried)| (index, tried.saved_before));
-        if let Some((index, saved_before)) = first_try {
-            self.log.entries.truncate(index);
-            place = place.min(saved_before);
-        } else if let Some(saved_before) = forgotten.filter(|_| !self.is_saved(name)) {
-            place = place.min(saved_before);
-        }
-
-        let Self { mut saved, mut log, .. } = self;
-        saved.truncate(place);
-        log.entries.retain(|entry| match entry {
-            Entry::Failed(tried) => tried.saved_before <= place,
-            Entry::Started { name, .. } => saved.contains(name),
-        });
-        log.subtask_lists.retain(|name, _| saved.contains(name));
-        log.places.retain(|_, name| saved.contains(name));
-        log.charges.clear();
-        log.forgotten.clear();
-        log.unusable.clear();
-        Ok((saved, json::encode("call log", &log)?))
-    }
+fn is_granted(approval: &SavedStep) -> bool {
+    let status = approval.value.as_deref().map(serde_json::from_str);
+    matches!(status, Some(Ok(ApprovalStatus::Approved)))
 }

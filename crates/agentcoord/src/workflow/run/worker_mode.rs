@@ -10,5 +10,7 @@ use super::cache::StepCache;
 #[derive(Clone, Default)]
 pub(crate) struct WorkerMode {
     pub(crate) is_strict: bool,
+    /// The Tokio task that runs the handler.
+    pub(in crate::workflow) handler: Option<tokio::task::Id>,
     pub(in crate::workflow) steps: Arc<Mutex<StepCache>>,
 }

@@ -1,0 +1,148 @@
+//! The end of a run: which failures the next one repeats, and what to tell whoever retries the task.
+
+use std::collections::BTreeSet;
+
+use agentcoord_core::record::TaskRecord;
+use agentcoord_core::workflow::FailureSite;
+
+use super::Replay;
+use crate::task::failure::{Failure, RetryPolicy};
+
+impl Replay {
+    /// Updates the call log for a run that has completed its task.
+    pub(in crate::workflow) fn end_with_success(&mut self) {
+        self.history.set_advice(None);
+
+        let unfinished = self.history.earlier_steps().filter(|step| step.value.is_none());
+        let skipped = unfinished
+            .map(|step| &step.name)
+            .filter(|name| !self.tries.contains_key(*name));
+        if let Some(wait) = skipped.min() {
+            self.warn(&format!(
+                "the task completed without reaching `{wait}`, which it had been waiting for; decide whether to wait \
+                 in a step, so that every run does the same"
+            ));
+        }
+    }
+
+    /// Updates the call log for a run that has ended in any other way, and returns the failure to record.
+    pub(in crate::workflow) fn end_with_failure(&mut self, task: &TaskRecord, mut failure: Failure) -> Failure {
+        if failure.causes().is_empty() {
+            let panic = self.history.find_quoted_panic(failure.reason());
+            failure = failure.with_cause_ids(Vec::from_iter(panic));
+        }
+        if matches!(failure.policy(), RetryPolicy::Retry | RetryPolicy::Fatal) {
+            self.history.set_failure_site(task, self.find_site(&failure));
+        }
+
+        match failure.policy() {
+            // A run without any call only records where it failed.
+            _ if self.tries.is_empty() => {}
+            RetryPolicy::Wait(_) => {}
+            RetryPolicy::PutBack => self.history.forget_escaped(failure.causes()),
+            RetryPolicy::Retry | RetryPolicy::Fatal | RetryPolicy::Snooze(_) => failure = self.end_try(failure),
+        }
+        self.history.commit_order();
+        failure
+    }
+
+    fn find_site(&self, failure: &Failure) -> FailureSite {
+        let step = self.history.escaped_steps(failure.causes()).into_iter().next();
+        let waits = self.find_escaped_waits(failure);
+        let has_rejection = waits.iter().any(|wait| self.rejected_waits.contains(wait));
+
+        let mut site = FailureSite::default();
+        site.is_rejected = step.is_none() && !failure.is_retry() && has_rejection;
+        site.step = step.or(waits.into_iter().next());
+        site.location = failure.location().map(str::to_owned);
+        site
+    }
+
+    /// Returns the waits whose denial or failed subtasks have caused a failure.
+    fn find_escaped_waits(&self, failure: &Failure) -> BTreeSet<String> {
+        // `?` can't look inside the error of `TaskOutcome::result`, but its text has the subtask's unique ID. That
+        // also works if a step has read the result.
+        let text = failure.reason().replace('`', "");
+        let is_named = |id: &str| failure.is_retry() && text.contains(&format!("task {id} "));
+
+        let escaped = self.bad_outcomes.iter();
+        let escaped = escaped.filter(|(id, _)| failure.causes().contains(id) || is_named(id));
+        escaped.map(|(_, wait)| wait.clone()).collect()
+    }
+
+    /// Decides which steps the next try repeats, after an error or a snooze.
+    fn end_try(&mut self, failure: Failure) -> Failure {
+        let steps = self.history.escaped_steps(failure.causes());
+        let waits = self.find_escaped_waits(&failure);
+        self.history.set_ended_by(steps.iter().chain(&waits).cloned().collect());
+
+        if let Some(mistake) = self.find_undo_mistake(&failure) {
+            if self.is_strict {
+                self.history.forget_unsettled();
+                return Failure::fatal(format!("{mistake}. The error was: {failure}"));
+            }
+            self.warn(&mistake);
+        }
+
+        self.history.forget_escaped(failure.causes());
+        let unsettled = self.history.forget_unsettled();
+        let failed_step = steps.into_iter().next().or(unsettled);
+        if let Some(step) = failed_step.as_ref().filter(|_| failure.is_retry()) {
+            self.history.charge(self.attempt, step);
+            self.headway.failed_step = Some(step.clone());
+        }
+
+        let advice = match waits.first() {
+            Some(wait) => self.advise_about_denial(wait),
+            None if self.halt.is_some() => None,
+            None => self.advise_about_replay(failed_step.as_deref()),
+        };
+        self.history.set_advice(advice.clone());
+        match advice {
+            // The program has chosen any other reason, and may rely on it.
+            Some(advice) if failure.is_retry() => Failure::retry(format!("{failure} ({advice})")),
+            _ => failure,
+        }
+    }
+
+    fn find_undo_mistake(&self, failure: &Failure) -> Option<String> {
+        if matches!(failure.policy(), RetryPolicy::Snooze(_)) {
+            return None;
+        }
+        let (step, undo) = self.history.find_undone(failure.causes())?;
+        Some(format!(
+            "the error of step `{step}` escaped after step `{undo}` had run. If that undid something, a retry doesn't \
+             restore it, so raise a fatal error instead, and use `--from-step` with the step that was undone. If it \
+             didn't, let the error escape before the next step, or use a worker that isn't strict"
+        ))
+    }
+
+    fn advise_about_denial(&self, wait: &str) -> Option<String> {
+        let next = self.history.saved_after_denial(wait)?;
+        Some(format!(
+            "a retry asks for `{wait}` again, but `{next}` has run since. If that undid something, use `--from-step` \
+             with the step that was undone"
+        ))
+    }
+
+    /// Says that a saved failure may be why the run went badly, since an ordinary retry won't change that.
+    fn advise_about_replay(&self, failed_step: Option<&str>) -> Option<String> {
+        let (step, later) = self.history.last_replayed()?;
+        if let Some(failed) = failed_step.filter(|failed| *failed != step) {
+            return Some(format!(
+                "an ordinary retry resumes at `{failed}`; the earlier failure of `{step}` stays saved unless you use \
+                 `--from-step`"
+            ));
+        }
+
+        let repeated = match later.as_slice() {
+            [first, .., last] => format!("everything from `{first}` to `{last}`"),
+            _ => format!("`{}`", later.concat()),
+        };
+        Some(format!(
+            "an earlier failure of step `{step}` was replayed, and an ordinary retry keeps it. If the handler has undone \
+             a step since, use `--from-step` with that step. Otherwise, to forget the failure along with {repeated}, run {}",
+            self.redo_command(&step)
+        ))
+    }
+}

@@ -1,0 +1,178 @@
+//! What can happen to a call between its opening and its end.
+
+use agentcoord_core::approval::ApprovalStatus;
+
+use super::log::{FailedTry, Fault};
+use super::turns::Handover;
+use super::{Method, Replay, WorkflowError};
+use crate::task::failure::Failure;
+
+/// Something that has happened to an open call.
+pub(in crate::workflow) enum Event<'a> {
+    /// A step's result has been saved, or a wait has begun.
+    Saved,
+    /// A step has failed, or the handler has given up on it. `causes` are the IDs of the calls that led to that.
+    Failed { fault: Fault, causes: &'a [String] },
+    /// The failure that this try was given can't be replayed, for this reason.
+    Unusable(&'a str),
+    /// People have decided the request with this short ID.
+    Decided { id: &'a str, status: ApprovalStatus },
+    /// A wait has taken the message with this number, or has timed out.
+    Answered(Option<u32>),
+    /// The wait returns a subtask with this ID that hasn't completed, or has the ID of its own call and no message.
+    Disappointed(&'a str),
+    /// The handler has asked for `count` subtasks, with this digest.
+    Listed { count: u32, digest: String },
+    /// The handler has reworded the request with this short ID, whose description is all that people saw.
+    Reworded(&'a str),
+    /// The handler has probably made this mistake.
+    Suspect(&'a str),
+}
+
+impl Replay {
+    /// Records an event. Fails if that has ended the run.
+    pub(in crate::workflow) fn record(&mut self, name: &str, event: Event<'_>) -> Result<(), WorkflowError> {
+        match event {
+            Event::Saved => {
+                self.history.record_saved(name);
+                self.headway.has_saved_step |= self.open[name].method == Method::Step;
+            }
+            Event::Failed { fault, causes } => self.record_fault(name, fault, causes),
+            Event::Unusable(reason) => return self.discard_failure(name, reason),
+            Event::Decided { id, status } => {
+                self.history.record_verdict(name, status == ApprovalStatus::Approved);
+                if status == ApprovalStatus::Rejected {
+                    self.rejected_waits.insert(name.to_owned());
+                }
+                if status != ApprovalStatus::Approved {
+                    self.bad_outcomes.insert(id.to_owned(), name.to_owned());
+                }
+            }
+            Event::Answered(number) => {
+                self.open_receive = None;
+                self.history.record_answer(name, number);
+            }
+            Event::Disappointed(id) => drop(self.bad_outcomes.insert(id.to_owned(), name.to_owned())),
+            Event::Listed { count, digest } => return self.check_list(name, count, digest),
+            Event::Reworded(id) => {
+                let mistake = format!(
+                    "its description differs from the one that people saw in approval {id}; make the details in a \
+                     step, and pass them as the payload. To ask again, run {}",
+                    self.redo_command(name)
+                );
+                return self.report_mistake(name, &mistake);
+            }
+            Event::Suspect(mistake) => return self.report_mistake(name, mistake),
+        }
+        Ok(())
+    }
+
+    fn record_fault(&mut self, name: &str, fault: Fault, causes: &[String]) {
+        let is_cancellation = matches!(fault, Fault::Cancelled { .. });
+        let was_held = is_cancellation && self.cancel_turn(name);
+        if self.is_over() {
+            return;
+        }
+
+        let now = self.tick();
+        let call = &self.open[name];
+        let mut tried = FailedTry {
+            step: name.to_owned(),
+            enclosing: call.caller.enclosing.clone(),
+            count: 1,
+            saved_before: 0,
+            is_concurrent: self.is_concurrent,
+            is_side_branch: call.caller.is_side_branch,
+            fault,
+            number: None,
+            calls: vec![call.id.clone()],
+            opened_at: call.opened_at,
+            seen_at: Some(now),
+            is_new: true,
+        };
+        if is_cancellation {
+            self.last_cancelled = Some(call.id.clone());
+        } else if call.has_rivals {
+            tried.number = Some(self.history.order.number_failure());
+        }
+
+        // A saved result that has lost a race has to lose it in later runs too.
+        if call.has_started || (was_held && call.has_result && call.has_rivals) {
+            self.history.record_failure(tried, causes);
+        } else if self.has_history {
+            self.cancel_unstarted(tried);
+        } else {
+            self.early_cancellations.push(tried);
+        }
+    }
+
+    /// Logs the cancellation of a step whose function hadn't been called. Returns `false` if it has a saved result.
+    pub(super) fn cancel_unstarted(&mut self, tried: FailedTry) -> bool {
+        let call = &tried.calls[0];
+        if self.history.replay_failure(&tried.step, call).is_some() {
+            self.history.mark_seen(call, tried.seen_at.unwrap_or(self.clock));
+        } else if self.history.is_saved(&tried.step) {
+            return false;
+        } else {
+            self.history.record_failure(tried, &[]);
+        }
+        true
+    }
+
+    /// Forgets the failure that a call has been given, so that its step runs again. If that isn't allowed, this fails
+    /// the task.
+    pub(super) fn discard_failure(&mut self, name: &str, reason: &str) -> Result<(), WorkflowError> {
+        let problem = format!("its earlier failure can't be rebuilt ({reason})");
+        if self.is_strict || !self.history.discard_failure(&self.open[name].id) {
+            let redo = self.redo_command(name);
+            let reason = format!(
+                "{problem}; catch that error inside the step. To then repeat the step and everything after it, run {redo}"
+            );
+            return Err(self.fail_task(name, reason));
+        }
+
+        self.call_mut(name).handover = Handover::default();
+        self.warn(&format!(
+            "step `{name}` runs again, because {problem}; catch that error inside the step"
+        ));
+        Ok(())
+    }
+
+    /// Ends the run, because the handler needs part of a replayed exception that wasn't saved. The next run discards
+    /// that failure.
+    pub(in crate::workflow) fn start_over(&mut self, step: &str, reason: &str) -> WorkflowError {
+        self.history.mark_unusable(step, reason);
+        self.halt_with(Failure::put_back(format!(
+            "the failure of step `{step}` can't be rebuilt ({reason}); release the task"
+        )))
+    }
+
+    /// Records a new list of subtasks, or compares it with the one that the subtasks were created from.
+    fn check_list(&mut self, name: &str, count: u32, digest: String) -> Result<(), WorkflowError> {
+        let saved = self.history.earlier(name);
+        let Some(saved) = saved.filter(|saved| saved.value.is_some() || !saved.targets.is_empty()) else {
+            self.history.record_subtask_list(name, digest);
+            return Ok(());
+        };
+
+        // An earlier release has only saved the length.
+        if saved.total == count && self.history.subtask_list(name).is_none_or(|earlier| *earlier == digest) {
+            return Ok(());
+        }
+        let mistake = format!(
+            "its list of subtasks has changed, so the outcomes belong to the earlier one; make the list in a step, and \
+             sort it if it comes from a set or a hash map. To use the new list, run {}",
+            self.redo_command(name)
+        );
+        self.report_mistake(name, &mistake)
+    }
+
+    /// Reports a likely mistake. In a strict worker, that fails the task.
+    fn report_mistake(&mut self, name: &str, mistake: &str) -> Result<(), WorkflowError> {
+        if self.is_strict {
+            return Err(self.fail_task(name, mistake));
+        }
+        self.warn(&format!("step `{name}`: {mistake}"));
+        Ok(())
+    }
+}

@@ -1,0 +1,65 @@
+//! What's left of a task's history when it's retried from one of its calls.
+
+use std::collections::HashSet;
+
+use agentcoord_core::Result;
+
+use super::History;
+use crate::workflow::replay::log::Entry;
+
+impl History {
+    /// Lists the saved calls by name, followed by the steps that have been tried and never succeeded.
+    pub(in crate::workflow) fn names(&self) -> Vec<&str> {
+        let failed = self.failures().map(|(_, tried)| &tried.step);
+        let all = self.saved.iter().chain(failed);
+        let all = all.chain(self.log.forgotten.keys()).chain(self.log.starts.keys());
+
+        let mut seen = HashSet::new();
+        all.map(String::as_str).filter(|name| seen.insert(*name)).collect()
+    }
+
+    /// Forgets a call from where it began, and everything after that. Returns the steps and the entries that are left.
+    pub(in crate::workflow) fn cut_at(mut self, name: &str) -> Result<(Vec<String>, String)> {
+        let mut place = self
+            .saved
+            .iter()
+            .position(|saved| saved == name)
+            .unwrap_or(self.saved.len());
+        // A failure that has been forgotten only leaves its place.
+        let forgotten = self.log.forgotten.get(name).copied();
+        let first_try = self.failures().find(|(_, tried)| tried.step == name);
+        let first_try = first_try.map(|(index, tried)| (index, tried.saved_before));
+        if let Some((index, saved_before)) = first_try {
+            self.log.entries.truncate(index);
+            place = place.min(saved_before);
+        } else if let Some(saved_before) = forgotten.filter(|_| !self.is_saved(name)) {
+            place = place.min(saved_before);
+        }
+
+        let start = self.log.starts.get(name).copied();
+        place = place.min(start.unwrap_or(place));
+        self.saved.truncate(place);
+
+        let Self {
+            saved, log, earlier, ..
+        } = &mut self;
+        log.starts.retain(|_, start| *start < place);
+        log.entries.retain(|entry| match entry {
+            Entry::Failed(tried) => {
+                let is_inside_cut = |step: &String| start.is_some() && !log.starts.contains_key(step);
+                tried.saved_before <= place && !tried.enclosing.as_ref().is_some_and(is_inside_cut)
+            }
+            Entry::Started { name, .. } => saved.contains(name),
+        });
+        log.subtask_lists.retain(|name, _| saved.contains(name));
+        log.places.retain(|_, name| saved.contains(name));
+        log.charges.clear();
+        log.forgotten.clear();
+        log.unusable.clear();
+        earlier.retain(|name, _| saved.contains(name));
+
+        self.prune_order();
+        let entries = self.encode()?;
+        Ok((self.saved, entries))
+    }
+}

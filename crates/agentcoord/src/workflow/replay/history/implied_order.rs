@@ -1,0 +1,85 @@
+//! Rebuilds the [`Order`] of a task's outcomes from its call log and its saved steps.
+
+use std::collections::HashSet;
+
+use agentcoord_core::workflow::{SavedStep, StepKind};
+
+use super::History;
+use crate::workflow::replay::log::Outcome;
+use crate::workflow::replay::order::{Order, UNNUMBERED, UNORDERED};
+
+impl History {
+    /// Call this once, when the steps and the log have been read.
+    pub(super) fn load_order(&mut self, has_log: bool) {
+        let stored = self.log.order.take();
+        let numbers = || self.earlier.values().filter_map(|step| number_of(step));
+        let last_promise = numbers().max().unwrap_or_default();
+        // Only an earlier release leaves out the order, or saves a step without a number.
+        let is_older = stored.is_none() && (has_log || numbers().any(|number| number == UNNUMBERED));
+
+        let mut last_failure = self.failures().filter_map(|(_, tried)| tried.number).max().unwrap_or(0);
+        let mut failures = Vec::new();
+        for tried in self.failures_mut().filter(|_| is_older) {
+            if tried.is_concurrent && tried.enclosing.is_none() && !tried.is_cancellation() {
+                last_failure += 1;
+                tried.number = Some(last_failure);
+                let tries = std::iter::repeat_n(Outcome::Failure(tried.step.clone(), last_failure), tried.count);
+                failures.extend(tries.map(|outcome| (tried.saved_before, outcome)));
+            }
+        }
+
+        let implied = self.list_implied(failures, is_older);
+        self.order = Order::new(stored.unwrap_or_default(), implied, last_promise, last_failure);
+        self.prune_order();
+    }
+
+    /// Sorts the outcomes that the log needn't list. Each of `failures` comes with the number of steps before it.
+    fn list_implied(&self, failures: Vec<(usize, Outcome)>, includes_waits: bool) -> Vec<Outcome> {
+        let mut failures = failures.into_iter().peekable();
+        let mut implied = Vec::new();
+        // Whatever has no number of its own stays behind the results that were saved before it.
+        let mut highest = UNNUMBERED;
+
+        for (place, name) in self.saved.iter().enumerate() {
+            while let Some((_, failure)) = failures.next_if(|(saved_before, _)| *saved_before <= place) {
+                implied.push((highest, failure));
+            }
+            let number = match number_of(&self.earlier[name]) {
+                _ if self.log.unreached.contains(name) || !self.is_replayed(name) => continue,
+                Some(UNORDERED) => continue,
+                None if !includes_waits => continue,
+                None | Some(UNNUMBERED) => highest,
+                Some(number) => number,
+            };
+            highest = highest.max(number);
+            implied.push((number, Outcome::Result(name.clone())));
+        }
+
+        implied.extend(failures.map(|(_, failure)| (highest, failure)));
+        implied.sort_by_key(|(number, _)| *number);
+        implied.into_iter().map(|(_, outcome)| outcome).collect()
+    }
+
+    /// Drops whatever no longer has an outcome to replay.
+    pub(super) fn prune_order(&mut self) {
+        let failures: HashSet<u32> = self.failures().filter_map(|(_, tried)| tried.number).collect();
+        let mut order = std::mem::take(&mut self.order);
+        order.retain(|outcome| match outcome {
+            Outcome::Result(name) => self.is_replayed(name),
+            Outcome::Failure(_, number) => failures.contains(number),
+        });
+        self.saved.iter().for_each(|step| order.leave(step));
+        self.order = order;
+    }
+
+    /// Returns whether an earlier run has finished a call, and no retry has reopened it.
+    fn is_replayed(&self, name: &str) -> bool {
+        let step = self.earlier.get(name);
+        step.is_some_and(|step| step.value.is_some() && (step.kind == StepKind::Step || step.retried_at.is_none()))
+    }
+}
+
+/// Returns the number that a step's result was saved with, or `None` for a wait.
+fn number_of(step: &SavedStep) -> Option<u32> {
+    (step.kind == StepKind::Step).then_some(step.total)
+}

@@ -1,0 +1,177 @@
+//! The order in which a handler has got the outcomes of concurrent calls.
+//!
+//! It has to be stored before the next call acts, but that would usually be a write too many. So a concurrent step is
+//! saved with a number, which is a *promise* that the handler will get its result in that order. The call log only has
+//! to be stored if a promise is broken, or for a failure or a wait. It then lists the whole order so far, and the
+//! results that it doesn't list follow by their numbers.
+//!
+//! The calls inside a step have an order of their own, since a replay skips them once that step has been saved.
+
+use std::collections::{BTreeMap, HashSet, VecDeque};
+
+use super::log::{Outcome, StoredOrder};
+
+/// The number of every result that an earlier release has saved. The order of saving is all that's known about those.
+pub(super) const UNNUMBERED: u32 = 0;
+/// The number of a result without a promise. Promises come after this.
+pub(super) const UNORDERED: u32 = 1;
+
+/// The enclosing step, or `None` for the handler's own calls.
+type Scope<'a> = Option<&'a str>;
+
+#[derive(Default)]
+pub(super) struct Order {
+    /// By scope. The handler's own has an empty name.
+    queues: BTreeMap<String, Queue>,
+    last_promise: u32,
+    last_failure: u32,
+    /// Whether the stored log and numbers would give another order.
+    is_changed: bool,
+}
+
+#[derive(Default)]
+struct Queue {
+    /// What this run has got.
+    received: Vec<Outcome>,
+    /// What earlier runs got after that.
+    expected: VecDeque<Outcome>,
+    /// The results that this run is saving, or has yet to get.
+    promised: VecDeque<Outcome>,
+    /// What a replay has waited for in vain. Their order matters again if they were only late.
+    skipped: Vec<Outcome>,
+}
+
+impl Queue {
+    fn retain(&mut self, keep: impl Fn(&Outcome) -> bool) -> bool {
+        let count = |queue: &Self| queue.received.len() + queue.expected.len() + queue.skipped.len();
+        let before = count(self);
+        self.received.retain(&keep);
+        self.expected.retain(&keep);
+        self.skipped.retain(&keep);
+        count(self) < before
+    }
+}
+
+impl Order {
+    /// Combines the stored lists with the outcomes that follow them. The last two arguments are the highest numbers in
+    /// use.
+    pub(super) fn new(
+        stored: BTreeMap<String, StoredOrder>,
+        mut implied: Vec<Outcome>,
+        last_promise: u32,
+        last_failure: u32,
+    ) -> Self {
+        let mut queues = BTreeMap::<String, Queue>::new();
+        for (scope, StoredOrder { outcomes, skipped }) in stored {
+            let listed: HashSet<_> = outcomes.iter().chain(&skipped).collect();
+            implied.retain(|outcome| !listed.contains(outcome));
+
+            let queue = queues.entry(scope).or_default();
+            (queue.expected, queue.skipped) = (outcomes.into(), skipped);
+        }
+        if !implied.is_empty() {
+            queues.entry(String::new()).or_default().expected.extend(implied);
+        }
+        Self {
+            queues,
+            last_promise,
+            last_failure,
+            is_changed: false,
+        }
+    }
+
+    pub(super) fn to_stored(&self) -> BTreeMap<String, StoredOrder> {
+        let store = |(scope, queue): (&String, &Queue)| {
+            let outcomes = queue.received.iter().chain(&queue.expected).cloned().collect();
+            let skipped = queue.skipped.clone();
+            (scope.clone(), StoredOrder { outcomes, skipped })
+        };
+        self.queues.iter().map(store).collect()
+    }
+
+    /// Returns whether the log has to be stored, and assumes that it will be.
+    pub(super) fn take_change(&mut self) -> bool {
+        std::mem::take(&mut self.is_changed)
+    }
+
+    /// Returns the next outcome to replay.
+    pub(super) fn next(&self, scope: Scope<'_>) -> Option<&Outcome> {
+        self.queues.get(scope.unwrap_or_default())?.expected.front()
+    }
+
+    pub(super) fn expects(&self, scope: Scope<'_>, outcome: &Outcome) -> bool {
+        let queue = self.queues.get(scope.unwrap_or_default());
+        queue.is_some_and(|queue| queue.expected.contains(outcome))
+    }
+
+    /// Returns the number to save one of the handler's own steps with.
+    pub(super) fn promise(&mut self, step: &str) -> u32 {
+        self.queue(None).promised.push_back(Outcome::Result(step.to_owned()));
+        self.last_promise = self.last_promise.max(UNORDERED) + 1;
+        self.last_promise
+    }
+
+    pub(super) fn number_failure(&mut self) -> u32 {
+        self.last_failure += 1;
+        self.last_failure
+    }
+
+    /// Records that the handler has got an outcome.
+    pub(super) fn receive(&mut self, scope: Scope<'_>, outcome: Outcome, has_rivals: bool) {
+        let place = self.remove(scope, &outcome);
+        if place.is_some() || has_rivals {
+            self.is_changed |= place != Some(0);
+            self.queue(scope).received.push(outcome);
+        }
+    }
+
+    /// Records that the handler won't get an outcome after all. Returns whether it was in the order.
+    pub(super) fn withdraw(&mut self, scope: Scope<'_>, outcome: &Outcome) -> bool {
+        let was_there = self.remove(scope, outcome).is_some();
+        self.is_changed |= was_there;
+        was_there
+    }
+
+    /// Stops expecting the next outcome.
+    pub(super) fn skip(&mut self, scope: Scope<'_>) {
+        let queue = self.queue(scope);
+        queue.skipped.extend(queue.expected.pop_front());
+        self.is_changed = true;
+    }
+
+    /// Expects the skipped outcomes again, if this one is among them.
+    pub(super) fn welcome_back(&mut self, scope: Scope<'_>, outcome: &Outcome) {
+        let queue = self.queues.get_mut(scope.unwrap_or_default());
+        if let Some(queue) = queue.filter(|queue| queue.skipped.contains(outcome)) {
+            queue.expected = queue.skipped.drain(..).chain(queue.expected.drain(..)).collect();
+            self.is_changed = true;
+        }
+    }
+
+    /// Drops the outcomes that have been forgotten.
+    pub(super) fn retain(&mut self, keep: impl Fn(&Outcome) -> bool) {
+        for queue in self.queues.values_mut() {
+            self.is_changed |= queue.retain(&keep);
+        }
+    }
+
+    /// Drops the order of the calls inside a step that has been saved.
+    pub(super) fn leave(&mut self, step: &str) {
+        self.queues.remove(step);
+    }
+
+    /// Removes an outcome from those that are still to come, and returns how many were ahead of it.
+    fn remove(&mut self, scope: Scope<'_>, outcome: &Outcome) -> Option<usize> {
+        let Queue { expected, promised, .. } = self.queues.get_mut(scope.unwrap_or_default())?;
+        let place = expected.iter().chain(&*promised).position(|other| other == outcome)?;
+        match place.checked_sub(expected.len()) {
+            Some(place) => promised.remove(place),
+            None => expected.remove(place),
+        };
+        Some(place)
+    }
+
+    fn queue(&mut self, scope: Scope<'_>) -> &mut Queue {
+        self.queues.entry(scope.unwrap_or_default().to_owned()).or_default()
+    }
+}

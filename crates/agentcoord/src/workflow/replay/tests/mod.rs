@@ -1,0 +1,162 @@
+//! The tables and lists of `docs/reference/semantics/workflows.md`, row by row.
+#![allow(clippy::unwrap_used)]
+
+mod script;
+
+use self::script::Player;
+
+const REFERENCE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../docs/reference/semantics/workflows.md"
+);
+
+/// How a row of the reference starts, a [script], and the transcript of its last run. `…` stands for any text.
+type Row = (&'static str, &'static str, &'static str);
+
+#[rustfmt::skip]
+const ROWS: &[Row] = &[
+    ("A replay reports progress", "a b | progress a progress b progress", "replaying=true a replaying=true b replaying=false"),
+    ("Several approvals are open", "+yes:v +yes:w +a holdups:w", "V W A behind=v"),
+    ("Other steps are still running", "+a +sleep:w holdups:w -a holdups:w", "A W behind=a"),
+    ("Other steps are still running", "+a drain a/b c", "A A/B suspended"),
+    ("A Rust handler ignores", "a a b", "A fatal(…twice…) fatal(…twice…)"),
+    ("A later run passes other", "subtasks:w | other:w", "w"),
+    ("It's retried by hand", "no:w a error:w ended", "W A Retry(…a retry asks for `w` again…) ended=w"),
+    ("It's retried from a step", "a b c | from:b | a b c", "a B C"),
+    ("It's retried from a step", "a b! c b | from:b | a b c", "a B C"),
+    ("It's retried from a step", "a +b b/c! +b/d b/d/e -b/d -b | from:b | a +b b/c +b/d b/d/e", "a B B/C B/D B/D/E"),
+    ("It's retried from a step", "+a a/b! a/c -a | from:a/c | +a a/b a/c", "A a/b! A/C"),
+    ("It's retried from a step", "+a +b -b -a | from:a | +a +b -b", "A b"),
+    ("`NoMessage` escapes", "silence:w error:w ended", "W Retry(down) ended=w"),
+    ("`--from-step` or `--from-start` forgets", "a receive:w | from:w | a receive:w", "a W"),
+
+    ("A step fails or snoozes", "a! +b | a b", "a! B"),
+    ("A step fails or snoozes", "a! | a", "A"),
+    ("The same name is tried again", "a! a! a b | a a a b", "a! a! a b"),
+    ("An error or a snooze ends", "a! b c! error | a b c", "a! b C"),
+    ("An error or a snooze ends", "a! sleep:w error | a", "A"),
+    ("An error or a snooze ends", "a! b snooze:a | a b", "A b"),
+    ("An error or a snooze ends", "a! no:w error:a | a", "a!"),
+    ("An error or a snooze ends", "a! receive:w error:a | a", "a!"),
+    ("An error or a snooze ends", "a! b | a b error", "a! b Retry(…an earlier failure of step `a` was replayed…)"),
+    ("The handler cancels a step", "a~ b | a~ b", "a~ b"),
+    ("The handler cancels a step", "+a +b -a! -b~ c error:a | a b c", "A B c"),
+    ("The handler cancels a step", "a~ b | +a unusable:a done warnings", "step `a` runs again…"),
+    ("A step panics", "a!panic b error | a b", "a! b"),
+    ("A step panics", "a!panic b!panic c quote:a | a b c", "A b! c"),
+    ("The claim is lost, or", "+a +b shutdown -a! -b~ done | a b", "A B"),
+    ("A step that cost attempts", "a! error:a | a! error:a | counted a counted", "counted=3 A counted=1"),
+
+    ("Calls were open side by side", "+a +b -b -a | +a +b -a -b -a", "a? b a"),
+    ("Calls were open side by side", "+a +b +c -b -a d -c e writes", "A B C D E writes=0"),
+    ("Calls were open side by side", "+a +b =a =b -b -a +c | +a +b -a -b -a c", "a? b a C"),
+    ("Calls were open side by side", "+a +b +c =a =b =c -c -b -a d e writes", "A B C D E writes=1"),
+    ("Calls were open side by side", "+a +b +c -c -b! -a d | +a +b +c -a -b -c -a -b -a", "a? b? c a? b! a"),
+    ("Calls were open side by side", "+a yes:w -a b | +a +b -a", "a?"),
+    ("Calls were open side by side", "+o +o/a +o/b -o/b -o/a +o/c | +o +o/a +o/b -o/a -o/b -o/a", "O o/a? o/b o/a"),
+    ("Calls were open side by side", "+o +p +o/a +o/b -o/a -o/b -o -p | +o +p -o -p", "o p"),
+    ("A step has to run again", "+a +b -b c | +a +b -a -b ?a c -a", "A a? b a? c"),
+    ("A step has lost a race", "+a +b =a =b -a -b~ c | +a +b -b~ -a c", "b~ a c"),
+    ("A step has lost a race", "+a +b =a =b | +a +b -b -a -b~ c | +a +b -a -b~ c", "a b~ c"),
+    ("A step has lost a race", "+a +b =b =a -a -b~ error | +a +b -b -a", "b? a"),
+    ("A replay doesn't make", "+a +b -a -b | b skip:b -b", "b? b"),
+    ("A replay doesn't make", "+a +b -a -b | b skip:b -b +c | b", "b"),
+    ("A replay doesn't make", "+a +b +c -b -a -c | c skip:c -c +a +b -a -b -a", "c? c a? b a"),
+    ("A replay doesn't make", "a b c | c b", "c b"),
+    ("A timeout fires while", "+a +b -a -b | b -b~ c error", "b? fatal(…) PutBack(step `b` was cancelled while…)"),
+    ("A timeout fires while", "+a +b -a -b | b -b~ error | b", "b"),
+    ("The handler isn't polling", "+a =a +b | +a b skip:b -b -a c | +a +b -a -b -a", "a? b a"),
+    ("A timeout has cancelled", "+a +b -a~ -b c | +a +b -b -a~", "b a~"),
+    ("An earlier release saved", "older +a +b -b -a | upgrade +a +b -a -b -a", "a? b a"),
+    ("An earlier release saved", "older +a +b -b -a! no:w | upgrade +a +b -a -b no:w -a", "a? b w? a!"),
+
+    ("A replay changes the description", "yes:w | reworded:w done warnings", "w …its description differs…"),
+    ("A replay changes the titles", "subtasks:w +a | other:w done warnings", "w …its list of subtasks has changed…sort…"),
+    ("An error escapes after", "a! b error:a warnings", "A B Retry(down) the error of step `a` escaped after step `b`…"),
+    ("A task completes without", "+sleep:w | done warnings", "the task completed without reaching `w`…"),
+
+    ("A name is used twice", "a a", "A fatal(the step name `a` was used twice…)"),
+    ("A name is used twice", "sleep:w | receive:w", "fatal(…saved this name with `sleep`…)"),
+    ("A `receive` follows one", "+receive:v -v~ receive:w", "V fatal(…`v` was cancelled, and may have taken…)"),
+    ("Two waits overlap", "+sleep:v yes:w", "V fatal(`w` waits at the same time as `v`…)"),
+    ("A step's function waits", "+a sleep:a/w", "A fatal(`a/w` waits inside step `a`…)"),
+];
+
+/// What a strict worker does instead.
+#[rustfmt::skip]
+const STRICT_ROWS: &[Row] = &[
+    ("The handler cancels a step", "a~ b | +a unusable:a", "fatal(…its earlier failure can't be rebuilt…)"),
+    ("A replay changes the description", "yes:w | reworded:w", "fatal(…its description differs…)"),
+    ("A replay changes the titles", "subtasks:w +a | other:w", "fatal(…its list of subtasks has changed…)"),
+    ("An error escapes after", "a! b error:a", "A B Fatal(the error of step `a` escaped…)"),
+    ("An error escapes after", "a! b error:a | a b", "a! b"),
+];
+
+/// The rows that depend on the backend, on a clock or on what a call contains. Integration tests cover those.
+const OTHER_ROWS: &[&str] = &[
+    "A step is saved",
+    "A worker runs a task again",
+    "The claim is lost |",
+    "Redis is down or full",
+    "A subtask ",
+    "`Denied` escapes",
+    "The task is cancelled",
+    "History is pruned",
+    "A message arrives after",
+    "A `key` is repeated",
+    "The task has finished or",
+    "A wait releases a lock",
+    "A result can't be stored",
+    "The handler waits inside",
+    "A Rust handler waits while",
+    "An approval's payload",
+];
+
+fn matches(transcript: &str, pattern: &str) -> bool {
+    let Some((start, rest)) = pattern.split_once('…') else {
+        return transcript == pattern;
+    };
+    let Some(transcript) = transcript.strip_prefix(start) else {
+        return false;
+    };
+    let starts = transcript.char_indices().map(|(at, _)| at).chain([transcript.len()]);
+    starts.into_iter().any(|at| matches(&transcript[at..], rest))
+}
+
+#[test]
+fn every_row_holds() {
+    let mut wrong = Vec::new();
+    for (rows, is_strict) in [(ROWS, false), (STRICT_ROWS, true)] {
+        for (row, script, expected) in rows {
+            let transcript = Player::new(is_strict).play(script);
+            if !matches(&transcript, expected) {
+                wrong.push(format!("{row}: `{script}` gave `{transcript}`"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn the_rows_are_those_of_the_reference() {
+    let reference = std::fs::read_to_string(REFERENCE).unwrap();
+    let (_, rules) = reference.split_once("| When |").unwrap();
+    let rows = rules.lines().filter_map(|line| {
+        let (marker, text) = line.split_once(' ')?;
+        let is_row = ["|", "-"].contains(&marker) || marker.trim_end_matches('.').parse::<u8>().is_ok();
+        (is_row && !text.starts_with("When |")).then_some(text)
+    });
+    let rows = Vec::from_iter(rows);
+    let tested = ROWS
+        .iter()
+        .chain(STRICT_ROWS)
+        .map(|(start, ..)| start)
+        .chain(OTHER_ROWS);
+
+    for row in &rows {
+        assert!(tested.clone().any(|start| row.starts_with(start)), "no test for: {row}");
+    }
+    for start in tested {
+        assert!(rows.iter().any(|row| row.starts_with(start)), "no such row: {start}");
+    }
+}

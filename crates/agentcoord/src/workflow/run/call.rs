@@ -1,0 +1,160 @@
+//! A step or a wait that's in progress.
+
+use std::fmt::{self, Display};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use agentcoord_core::time::millis;
+use agentcoord_core::{Error, limits};
+use agentcoord_redis::is_out_of_memory;
+use tokio::time::Instant;
+
+use super::Run;
+use super::poll_watch::PollWatch;
+use crate::session::MarkGuard;
+use crate::task::failure::Failure;
+use crate::workflow::replay::{Caller, Event, Fault, Method, Opened, WorkflowError};
+
+/// A step or a wait, which is in progress until this is dropped. That's also when the handler counts as having got its
+/// outcome.
+pub struct Call {
+    pub(super) run: Arc<Run>,
+    pub(super) opened: Opened,
+    method: Method,
+    name: String,
+    /// When it began to act, which a replayed call never does.
+    started_at: OnceLock<Instant>,
+    /// Names a step in the heartbeats.
+    pub(in crate::workflow) mark: OnceLock<Option<MarkGuard>>,
+}
+
+impl fmt::Debug for Call {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Call").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+impl Call {
+    pub(in crate::workflow) fn open(
+        run: &Arc<Run>,
+        method: Method,
+        name: &str,
+        caller: Caller,
+    ) -> Result<Self, WorkflowError> {
+        let opened = run.replay().open(method, name, caller)?;
+        run.first_call_at.get_or_init(Instant::now);
+        Ok(Self {
+            run: Arc::clone(run),
+            opened,
+            method,
+            name: name.to_owned(),
+            started_at: OnceLock::new(),
+            mark: OnceLock::new(),
+        })
+    }
+
+    /// Runs the call for a Rust handler, which has to poll it. The other calls can tell if it doesn't.
+    pub(in crate::workflow) fn watch<F: Future + Unpin>(&self, work: F) -> impl Future<Output = F::Output> {
+        let watch = Arc::new(PollWatch::default());
+        self.run.watches.lock().insert(self.name.clone(), Arc::clone(&watch));
+        watch.run(work)
+    }
+
+    pub(in crate::workflow) fn method(&self) -> Method {
+        self.method
+    }
+
+    /// Returns the step's name.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Identifies this try of the step, as the cause of a failure.
+    #[must_use]
+    pub fn id(&self) -> &str {
+        &self.opened.id
+    }
+
+    /// Returns the ID of the step that the handler cancelled just before it made this call, if any.
+    #[must_use]
+    pub fn after_cancelled(&self) -> Option<&str> {
+        self.opened.after_cancelled.as_deref()
+    }
+
+    /// Returns whether this call's exception should be saved without its bulky parts.
+    #[must_use]
+    pub fn is_log_crowded(&self) -> bool {
+        self.run.replay().is_log_crowded()
+    }
+
+    /// Ends the run, and makes the task fail without a retry.
+    pub fn fail_task(&self, reason: impl Display) -> WorkflowError {
+        self.run.replay().fail_task(&self.name, reason)
+    }
+
+    /// Makes an error fatal if another attempt would only repeat it, and snoozes the task if Redis is full.
+    pub(in crate::workflow) fn escalate(&self, error: WorkflowError) -> WorkflowError {
+        match error {
+            WorkflowError::Backend(
+                error @ (Error::Invalid { .. } | Error::NotFound { .. } | Error::Refused { .. }),
+            ) => self.fail_task(error),
+            WorkflowError::Backend(error) if is_out_of_memory(&error) => {
+                let reason = format!("Redis is too full to start `{}`", self.name);
+                tracing::warn!(%error, "`{}` can't start, so its task will try again later", self.name);
+                let snooze = Failure::snooze(Duration::from_millis(limits::FULL_SNOOZE), reason);
+                self.run.replay().halt_with(snooze)
+            }
+            other => other,
+        }
+    }
+
+    /// Records that the call is about to do something that no earlier run has finished.
+    pub(in crate::workflow) fn start(&self) -> Result<(), WorkflowError> {
+        self.run.replay().start(&self.name)?;
+        self.started_at.get_or_init(Instant::now);
+        Ok(())
+    }
+
+    /// Returns how long the call has been acting.
+    pub(in crate::workflow) fn elapsed(&self) -> Duration {
+        self.started_at.get().map(Instant::elapsed).unwrap_or_default()
+    }
+
+    /// Records what has happened to the call. Fails if that has ended the run.
+    pub(in crate::workflow) fn record(&self, event: Event<'_>) -> Result<(), WorkflowError> {
+        self.run.replay().record(&self.name, event)
+    }
+
+    /// Records that a step's function has raised an exception. `causes` are the IDs of the calls that led to it.
+    pub fn record_exception(&self, exception: String, causes: &[String]) {
+        self.record_fault(Fault::Exception(exception), causes);
+    }
+
+    /// Records that the handler has given up on a step.
+    pub fn record_cancellation(&self) {
+        let after_ms = self.run.first_call_at.get().map_or(0, |at| millis(at.elapsed()));
+        self.record_fault(Fault::Cancelled { after_ms }, &[]);
+    }
+
+    pub(in crate::workflow) fn record_fault(&self, fault: Fault, causes: &[String]) {
+        // The handler is about to get this failure. If the run has ended, its next call says so.
+        drop(self.record(Event::Failed { fault, causes }));
+    }
+
+    /// Gives up on the failure that has been replayed, so that the step runs again. If that isn't allowed, this fails
+    /// the task.
+    pub fn discard_failure(&self, reason: &str) -> Result<(), WorkflowError> {
+        self.record(Event::Unusable(reason))
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        // Once it's closed, another call may take its name.
+        self.run.watches.lock().remove(&self.name);
+        let next = self.run.replay().close(&self.name);
+        self.run.held.wake(next.as_deref());
+        self.run.changed.notify_waiters();
+    }
+}

@@ -1,0 +1,82 @@
+//! Shares one run of a handler between its concurrent calls, and makes them wait for each other where they have to.
+//!
+//! Every decision is the [`Replay`]'s. This adds the lock, the wake-ups and the timers.
+
+mod cache;
+mod call;
+mod handover;
+mod holdups;
+mod poll_watch;
+mod refused_calls;
+mod turns;
+mod worker_mode;
+
+use std::collections::HashMap;
+use std::sync::{Arc, OnceLock};
+
+use agentcoord_core::workflow::KnownSteps;
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::{Notify, OnceCell};
+use tokio::time::Instant;
+
+pub use self::call::Call;
+use self::handover::Handovers;
+use self::poll_watch::PollWatch;
+pub(crate) use self::refused_calls::RefusedCalls;
+use self::turns::HeldCalls;
+pub(crate) use self::worker_mode::WorkerMode;
+use super::replay::{Replay, Stage};
+
+pub(crate) struct Run {
+    // Never held across an await.
+    replay: Mutex<Replay>,
+    /// Set once the replay has the task's history.
+    pub(super) loaded: OnceCell<()>,
+    /// Held while the call log is being stored.
+    pub(super) storing: tokio::sync::Mutex<()>,
+    /// The steps of this run and the earlier ones, for the worker to keep.
+    pub(super) known: Mutex<KnownSteps>,
+    first_call_at: OnceLock<Instant>,
+    /// Announces the end of each call, and each new stage.
+    changed: Notify,
+    held: HeldCalls,
+    handovers: Handovers,
+    /// For each open call of a Rust handler.
+    watches: Mutex<HashMap<String, Arc<PollWatch>>>,
+}
+
+impl Run {
+    pub(super) fn new(replay: Replay) -> Self {
+        Self {
+            replay: Mutex::new(replay),
+            loaded: OnceCell::new(),
+            storing: tokio::sync::Mutex::default(),
+            known: Mutex::default(),
+            first_call_at: OnceLock::new(),
+            changed: Notify::new(),
+            held: HeldCalls::default(),
+            handovers: Handovers::default(),
+            watches: Mutex::default(),
+        }
+    }
+
+    pub(super) fn replay(&self) -> MutexGuard<'_, Replay> {
+        self.replay.lock()
+    }
+
+    pub(super) fn advance(&self, stage: Stage) {
+        self.replay().advance(stage);
+        self.changed.notify_waiters();
+    }
+
+    /// Waits until the replay meets a condition.
+    pub(super) async fn wait_until(&self, is_met: impl Fn(&Replay) -> bool) {
+        loop {
+            let changed = self.changed.notified();
+            if is_met(&self.replay()) {
+                return;
+            }
+            changed.await;
+        }
+    }
+}

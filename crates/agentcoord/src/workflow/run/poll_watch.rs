@@ -1,0 +1,60 @@
+//! Notices a call that's ready to go on, but that its handler isn't polling.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Wake, Waker};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::Run;
+
+#[derive(Default)]
+pub(super) struct PollWatch(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    /// The handler's waker, until it has been woken.
+    waker: Option<Waker>,
+    is_woken: bool,
+    is_polling: bool,
+    /// When someone first saw that it had been woken. A waker may be called where the runtime's clock isn't available.
+    noticed_at: Option<Instant>,
+}
+
+impl PollWatch {
+    pub(super) fn run<F: Future + Unpin>(self: Arc<Self>, mut work: F) -> impl Future<Output = F::Output> {
+        let waker = Waker::from(Arc::clone(&self));
+        poll_fn(move |context| {
+            *self.0.lock() = State {
+                waker: Some(context.waker().clone()),
+                is_polling: true,
+                ..State::default()
+            };
+            let poll = Pin::new(&mut work).poll(&mut Context::from_waker(&waker));
+            self.0.lock().is_polling = false;
+            poll
+        })
+    }
+}
+
+impl Wake for PollWatch {
+    fn wake(self: Arc<Self>) {
+        let mut state = self.0.lock();
+        state.is_woken = true;
+        let waker = state.waker.take();
+        drop(state);
+        waker.into_iter().for_each(Waker::wake);
+    }
+}
+
+impl Run {
+    /// If a call has been woken and not polled since, returns for how long that has been known.
+    pub(super) fn unpolled_for(&self, call: &str) -> Option<Duration> {
+        let watches = self.watches.lock();
+        let mut state = watches.get(call)?.0.lock();
+        (state.is_woken && !state.is_polling).then(|| state.noticed_at.get_or_insert_with(Instant::now).elapsed())
+    }
+}

@@ -1,0 +1,97 @@
+//! Holds back a call's outcome until it's the one that the handler should get next.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use agentcoord_core::boxed;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+use super::Call;
+use crate::workflow::replay::Turn;
+
+/// Patience is counted in ticks, which only pass while the call is being polled and its process is running.
+pub(super) const TICK: Duration = Duration::from_millis(50);
+
+/// How long a replay stands still for a call that hasn't been made. A deploy may have removed it.
+const PATIENCE_WITH_MISSING: u32 = 10;
+/// How long it stands still for a call that the handler has stopped polling, and never got the outcome of.
+const PATIENCE_WITH_UNPOLLED: u32 = 40;
+/// Once it has waited in vain, there are usually more such calls.
+const PATIENCE_AFTERWARDS: u32 = 2;
+
+/// The calls whose outcomes are being held back.
+#[derive(Default)]
+pub(super) struct HeldCalls {
+    /// Each call has its own wake-up, because there may be a thousand of them.
+    wake_ups: Mutex<HashMap<String, Arc<Notify>>>,
+    has_given_up_on_missing: AtomicBool,
+    has_given_up_on_unpolled: AtomicBool,
+}
+
+impl HeldCalls {
+    /// Wakes the call whose turn it is, or all of them if there's nothing left to replay.
+    pub(super) fn wake(&self, next: Option<&str>) {
+        let mut wake_ups = self.wake_ups.lock();
+        match next {
+            Some(name) => wake_ups.remove(name).iter().for_each(|call| call.notify_one()),
+            None => wake_ups.drain().for_each(|(_, call)| call.notify_one()),
+        }
+    }
+}
+
+impl Call {
+    /// Waits until the handler may have this call's outcome. Nothing else may be awaited before the call is dropped.
+    #[boxed]
+    pub async fn wait_for_turn(&self) {
+        if self.run.replay().turn(self.name()) != Turn::Now {
+            tokio::task::yield_now().await;
+            self.wait_for_earlier_outcomes().await;
+        }
+        if self.run.watches.lock().contains_key(self.name()) {
+            self.run.handovers.begin().await;
+        }
+    }
+
+    async fn wait_for_earlier_outcomes(&self) {
+        let held = &self.run.held;
+        let wake_up = Arc::new(Notify::new());
+        let (mut clock, mut ticks) = (0, 0);
+
+        loop {
+            held.wake_ups
+                .lock()
+                .insert(self.name().to_owned(), Arc::clone(&wake_up));
+            let (turn, now) = {
+                let mut replay = self.run.replay();
+                (replay.turn(self.name()), replay.clock())
+            };
+            if std::mem::replace(&mut clock, now) != now {
+                ticks = 0;
+            }
+
+            let (patience, has_given_up) = match turn {
+                Turn::Now | Turn::Soon => return,
+                Turn::AfterMissing => (PATIENCE_WITH_MISSING, &held.has_given_up_on_missing),
+                Turn::After(other) => {
+                    // Any other call will get there, even if it has to wait out an outage.
+                    if self.run.unpolled_for(&other).is_none() {
+                        ticks = 0;
+                    }
+                    (PATIENCE_WITH_UNPOLLED, &held.has_given_up_on_unpolled)
+                }
+            };
+
+            if ticks >= patience || (ticks >= PATIENCE_AFTERWARDS && has_given_up.load(Ordering::Relaxed)) {
+                has_given_up.store(true, Ordering::Relaxed);
+                let next = self.run.replay().stop_waiting(self.name());
+                held.wake(next.as_deref());
+            } else if timeout(TICK, wake_up.notified()).await.is_err() {
+                ticks += 1;
+            }
+        }
+    }
+}

@@ -1,0 +1,230 @@
+//! Runs a generated handler.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::panic::{AssertUnwindSafe, resume_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentcoord::{Failure, NewTask, Task, WorkflowError};
+use futures_util::future::{BoxFuture, join_all};
+use futures_util::stream::{self, BoxStream, FuturesUnordered};
+use futures_util::{FutureExt, StreamExt};
+use rustix::process::{Signal, getpid, kill_process};
+use tokio::task::JoinSet;
+use tokio::time::{interval, sleep, timeout};
+
+use super::journal::{Event, Journal};
+use super::program::{Call, Combinator, Fault, Program, Statement, Verdict};
+
+const MOMENT: Duration = Duration::from_millis(20);
+
+/// What the handler learns from a call, unless that ends it.
+type Outcome = Result<String, Failure>;
+
+pub(super) async fn handle(task: Arc<Task>, journal: Journal) -> Result<u64, Failure> {
+    let program: Program = task.payload()?;
+    let lane = Lane {
+        task,
+        journal: journal.clone(),
+        kills: program.kills,
+        seen: 0,
+    };
+
+    let returned = AssertUnwindSafe(lane.run(&program.body)).catch_unwind().await;
+    match &returned {
+        Ok(Ok(_)) => {}
+        Ok(Err(failure)) if failure.reason() == WorkflowError::Suspended.to_string() => {}
+        _ => journal.record(&Event::GaveUp),
+    }
+    returned.unwrap_or_else(|panic| resume_unwind(panic))
+}
+
+/// A part of the handler that does one thing after another.
+#[derive(Clone)]
+struct Lane {
+    task: Arc<Task>,
+    journal: Journal,
+    kills: Vec<usize>,
+    /// A digest of every outcome that it has seen, in order.
+    seen: u64,
+}
+
+impl Lane {
+    fn run(mut self, statements: &[Statement]) -> BoxFuture<'_, Result<u64, Failure>> {
+        Box::pin(async move {
+            for statement in statements {
+                self.run_statement(statement).await?;
+            }
+            Ok(self.seen)
+        })
+    }
+
+    fn note(&mut self, outcome: impl Hash) {
+        let mut hasher = DefaultHasher::new();
+        (self.seen, outcome).hash(&mut hasher);
+        self.seen = hasher.finish();
+    }
+
+    async fn run_statement(&mut self, statement: &Statement) -> Result<(), Failure> {
+        let task = Arc::clone(&self.task);
+        match statement {
+            Statement::Step(call) => self.note(self.call(call).await?),
+            Statement::Retry(call) => while !self.call(call).await?.contains("worked") {},
+            Statement::Progress(call) => self.note(self.call_with_progress(call).await?),
+            Statement::Timeout(name) => {
+                let hanging = task.step(name, std::future::pending::<Result<(), Failure>>);
+                timeout(MOMENT, hanging).await.unwrap_or(Ok(()))?;
+            }
+            Statement::Select(left, right) => self.note(tokio::select! {
+                outcome = self.call(left) => outcome?,
+                outcome = self.call(right) => outcome?,
+            }),
+            Statement::Join(left, right) => {
+                let (left, right) = tokio::join!(self.clone().run(left), self.clone().run(right));
+                self.note((left?, right?));
+            }
+            Statement::FanOut { how, calls, body } => {
+                let mut outcomes = self.fan_out(*how, calls).await.enumerate();
+                while let Some((number, outcome)) = outcomes.next().await {
+                    self.note(outcome?);
+                    if let Some(body) = body {
+                        self.call(&Call::working(format!("{body}-{number}"))).await?;
+                    }
+                }
+            }
+            Statement::Nested(name, body) => self.note(self.step(name, || self.clone().run(body)).await?),
+            Statement::Sleep(name) => task.sleep(name, MOMENT).await?,
+            Statement::Receive(name) if name.starts_with("silence") => {
+                match task.receive::<String>(name).timeout(MOMENT).await {
+                    Err(WorkflowError::NoMessage { .. }) => {}
+                    received => self.note(received?),
+                }
+            }
+            Statement::Receive(name) => self.note(task.receive::<String>(name).await?),
+            Statement::Approvals(questions) => {
+                let ask = |(name, verdict): &(String, Verdict)| self.clone().ask(name.clone(), *verdict);
+                let mut answers: FuturesUnordered<_> = questions.iter().map(ask).collect();
+                while let Some(answer) = answers.next().await {
+                    self.note(answer?);
+                }
+            }
+            Statement::Subtasks(name) => {
+                let part = NewTask::titled("part").payload(self.seen)?;
+                self.note(task.subtasks(name, [part]).await?[0].result::<u64>()?);
+            }
+        }
+        Ok(())
+    }
+
+    async fn ask(self, name: String, verdict: Verdict) -> Outcome {
+        let request = self.task.approval(&name, format!("{verdict:?}")).payload(self.seen);
+        match request.await {
+            Err(WorkflowError::Denied { .. }) if verdict == Verdict::Reject => Ok(format!("{name} was rejected")),
+            outcome => Ok(outcome.map(|_| name)?),
+        }
+    }
+
+    async fn fan_out(&self, how: Combinator, calls: &[Call]) -> BoxStream<'static, Outcome> {
+        let start = |call: &Call| {
+            let (lane, call) = (self.clone(), call.clone());
+            async move {
+                match how {
+                    Combinator::JoinSet => lane.call_unguarded(&call).await,
+                    _ => lane.call(&call).await,
+                }
+            }
+            .boxed()
+        };
+        let calls: Vec<_> = calls.iter().map(start).collect();
+
+        match how {
+            Combinator::JoinAll => stream::iter(join_all(calls).await).boxed(),
+            Combinator::Buffered => stream::iter(calls).buffered(3).boxed(),
+            Combinator::BufferUnordered => stream::iter(calls).buffer_unordered(3).boxed(),
+            Combinator::JoinSet => {
+                let mut set: JoinSet<_> = calls.into_iter().collect();
+                let joined = stream::poll_fn(move |context| set.poll_join_next(context));
+                let outcomes = joined.map(|joined| match joined {
+                    Err(error) if error.to_string().contains("caught") => Ok(panic_text(&*error.into_panic())),
+                    joined => joined?,
+                });
+                outcomes.boxed()
+            }
+        }
+    }
+
+    async fn call_with_progress(&self, call: &Call) -> Outcome {
+        let mut running = std::pin::pin!(self.call(call));
+        let mut ticks = interval(5 * MOMENT);
+        loop {
+            tokio::select! {
+                outcome = &mut running => return outcome,
+                _ = ticks.tick() => self.task.progress("still going", None).await?,
+            }
+        }
+    }
+
+    async fn call(&self, call: &Call) -> Outcome {
+        match AssertUnwindSafe(self.call_unguarded(call)).catch_unwind().await {
+            Ok(outcome) => outcome,
+            Err(panic) if call.is_caught => Ok(panic_text(&*panic)),
+            Err(panic) => resume_unwind(panic),
+        }
+    }
+
+    /// Like [`Lane::call`], but never catches a panic.
+    async fn call_unguarded(&self, call: &Call) -> Outcome {
+        match self.step(&call.name, || self.act(call)).await {
+            Err(WorkflowError::Failed { source, .. }) if call.is_caught => Ok(source.to_string()),
+            outcome => Ok(outcome.map(|number| format!("{} worked on call {number}", call.name))?),
+        }
+    }
+
+    /// Runs a step, and records what goes in and what comes out.
+    async fn step<F>(&self, name: &str, function: impl FnOnce() -> F) -> Result<u64, WorkflowError>
+    where
+        F: Future<Output = Result<u64, Failure>>,
+    {
+        let input = self.seen;
+        let record_and_run = || {
+            let step = name.to_owned();
+            self.journal.record(&Event::Called { step, input });
+            function().map(move |result| result.map(|value| (input, value)))
+        };
+        let (echo, value) = self.task.step(name, record_and_run).await?;
+
+        let step = name.to_owned();
+        self.journal.record(&Event::Got { step, input, echo });
+        Ok(value)
+    }
+
+    /// Fails or works, depending on how often it has been called. Returns that number.
+    async fn act(&self, call: &Call) -> Result<u64, Failure> {
+        let events = self.journal.read();
+        let is_own = |event: &&Event| matches!(event, Event::Called { step, .. } if *step == call.name);
+        let number = events.iter().filter(is_own).count();
+
+        let opportunity = events.iter().filter(|event| **event == Event::Opportunity).count();
+        self.journal.record(&Event::Opportunity);
+        if self.kills.contains(&opportunity) {
+            kill_process(getpid(), Signal::KILL)?;
+        }
+        if call.millis > 0 {
+            sleep(Duration::from_millis(call.millis)).await;
+        }
+
+        let fate = if call.is_caught { "caught" } else { "escaping" };
+        let reason = format!("a planned, {fate} failure of \"{}\" on call {number}", call.name);
+        match call.fault {
+            _ if number > call.fails => Ok(number as u64),
+            Fault::Error => Err(Failure::retry(reason)),
+            Fault::Fatal => Err(Failure::fatal(reason)),
+            Fault::Snooze => Err(Failure::snooze(Duration::from_millis(1), reason)),
+            Fault::Panic => panic!("{reason}"),
+        }
+    }
+}
+
+fn panic_text(panic: &(dyn std::any::Any + Send)) -> String {
+    panic.downcast_ref::<String>().unwrap().clone()
+}

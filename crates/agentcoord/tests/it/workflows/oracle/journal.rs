@@ -1,0 +1,75 @@
+//! What a generated handler has done in all its runs, kept in a file that outlives the worker.
+
+use std::collections::HashMap;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum Event {
+    /// A step's function was called. Its input sums up what the handler had seen.
+    Called { step: String, input: u64 },
+    /// The handler got a step's result, which repeats the input that produced it.
+    Got { step: String, input: u64, echo: u64 },
+    /// The worker could have been killed here.
+    Opportunity,
+    /// An error or a panic ended the handler.
+    GaveUp,
+}
+
+#[derive(Clone)]
+pub(super) struct Journal(PathBuf);
+
+impl Journal {
+    pub(super) fn of(directory: &Path, task: &str) -> Self {
+        Self(directory.join(format!("{task}.events")))
+    }
+
+    pub(super) fn record(&self, event: &Event) {
+        let line = serde_json::to_string(event).unwrap() + "\n";
+        let mut file = std::fs::File::options()
+            .create(true)
+            .append(true)
+            .open(&self.0)
+            .unwrap();
+        file.write_all(line.as_bytes()).unwrap();
+    }
+
+    pub(super) fn read(&self) -> Vec<Event> {
+        let text = std::fs::read_to_string(&self.0).unwrap_or_default();
+        // Another thread may be halfway through a line.
+        let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+        lines.map(|line| serde_json::from_str(line).unwrap()).collect()
+    }
+
+    /// Returns the first sign that a replay has changed what the handler does.
+    pub(super) fn find_violation(&self) -> Option<String> {
+        let mut finished = Vec::new();
+        let mut inputs = HashMap::new();
+
+        for event in self.read() {
+            match event {
+                Event::Called { step, .. } if finished.contains(&step) => {
+                    return Some(format!("`{step}` ran again after the handler had got its result"));
+                }
+                Event::Called { step, input } => {
+                    if inputs
+                        .insert(step.clone(), input)
+                        .is_some_and(|earlier| earlier != input)
+                    {
+                        return Some(format!("`{step}` was resumed with another input"));
+                    }
+                }
+                Event::Got { step, input, echo } if input != echo => {
+                    return Some(format!("`{step}` returned the result for another input"));
+                }
+                Event::Got { step, .. } => finished.push(step),
+                // Failures may be forgotten now, so the steps that weren't saved may get other inputs.
+                Event::GaveUp => inputs.clear(),
+                Event::Opportunity => {}
+            }
+        }
+        None
+    }
+}

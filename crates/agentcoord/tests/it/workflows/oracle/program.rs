@@ -1,0 +1,189 @@
+//! Generates a handler, as a list of statements for the interpreter.
+
+use agentcoord_testkit::random::Random;
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Program {
+    pub(super) body: Vec<Statement>,
+    /// The numbers of the opportunities at which the worker is killed.
+    pub(super) kills: Vec<usize>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Statement {
+    Step(Call),
+    /// Tries a step under the same name until it works.
+    Retry(Call),
+    /// Reports progress from a `select!` loop while a step runs.
+    Progress(Call),
+    /// A step that hangs, inside a Tokio timeout.
+    Timeout(String),
+    Select(Call, Call),
+    Join(Vec<Statement>, Vec<Statement>),
+    /// Runs steps side by side. With a `body`, each outcome goes to a step that's numbered by its arrival.
+    FanOut {
+        how: Combinator,
+        calls: Vec<Call>,
+        body: Option<String>,
+    },
+    Nested(String, Vec<Statement>),
+    Sleep(String),
+    /// A message is sent once the task waits for it, unless the name says that it's a silence.
+    Receive(String),
+    /// Asks for all of them with `FuturesUnordered`.
+    Approvals(Vec<(String, Verdict)>),
+    Subtasks(String),
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) enum Combinator {
+    JoinAll,
+    Buffered,
+    BufferUnordered,
+    JoinSet,
+}
+
+/// A step whose function fails a few times, and then works.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Call {
+    pub(super) name: String,
+    pub(super) millis: u64,
+    pub(super) fails: usize,
+    pub(super) fault: Fault,
+    /// Whether the handler carries on after a failure.
+    pub(super) is_caught: bool,
+}
+
+impl Call {
+    pub(super) fn working(name: String) -> Self {
+        Self {
+            name,
+            millis: 0,
+            fails: 0,
+            fault: Fault::Error,
+            is_caught: false,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) enum Fault {
+    Error,
+    Fatal,
+    Snooze,
+    Panic,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum Verdict {
+    Approve,
+    /// The handler carries on.
+    Reject,
+    /// That fails the task. After a retry by hand, the request is approved.
+    RejectOnce,
+}
+
+pub(super) fn generate(seed: u64) -> Program {
+    let mut generator = Generator {
+        random: Random::new(seed),
+        names: 0,
+        catches_all: false,
+    };
+    let body = (0..generator.choose(&[2, 3, 4])).map(|_| generator.main_statement());
+    Program {
+        body: body.collect(),
+        kills: (0..generator.choose(&[0, 0, 1, 2]))
+            .map(|_| generator.random.below(30))
+            .collect(),
+    }
+}
+
+struct Generator {
+    random: Random,
+    names: usize,
+    catches_all: bool,
+}
+
+impl Generator {
+    fn choose<T: Copy>(&mut self, from: &[T]) -> T {
+        from[self.random.below(from.len())]
+    }
+
+    fn name(&mut self, kind: &str) -> String {
+        self.names += 1;
+        format!("{kind}-{}", self.names)
+    }
+
+    fn call(&mut self) -> Call {
+        Call {
+            name: self.name("step"),
+            millis: self.choose(&[0, 0, 1, 3, 8, 20]),
+            fails: self.choose(&[0, 0, 0, 1, 1, 2]),
+            fault: self.choose(&[Fault::Error, Fault::Error, Fault::Fatal, Fault::Snooze, Fault::Panic]),
+            is_caught: self.catches_all || !self.random.one_in(4),
+        }
+    }
+
+    /// Returns any statement. A wait is only beside caught failures, since a denial would make the others permanent.
+    fn main_statement(&mut self) -> Statement {
+        match self.random.below(8) {
+            0 | 1 => self.wait(),
+            2 => {
+                self.catches_all = true;
+                let statement = Statement::Join(vec![self.wait()], self.block(1));
+                self.catches_all = false;
+                statement
+            }
+            _ => self.statement(0),
+        }
+    }
+
+    fn wait(&mut self) -> Statement {
+        match self.random.below(6) {
+            0 => Statement::Sleep(self.name("sleep")),
+            1 => Statement::Receive(self.name("reply")),
+            2 => Statement::Receive(self.name("silence")),
+            3 => Statement::Subtasks(self.name("parts")),
+            4 => {
+                let verdict = self.choose(&[Verdict::Approve, Verdict::Reject, Verdict::RejectOnce]);
+                Statement::Approvals(vec![(self.name("ask"), verdict)])
+            }
+            _ => Statement::Approvals(vec![
+                (self.name("ask"), Verdict::Reject),
+                (self.name("ask"), Verdict::Approve),
+            ]),
+        }
+    }
+
+    fn block(&mut self, depth: usize) -> Vec<Statement> {
+        (0..self.choose(&[1, 2])).map(|_| self.statement(depth)).collect()
+    }
+
+    /// Returns a statement without any waits.
+    fn statement(&mut self, depth: usize) -> Statement {
+        match self.random.below(if depth < 2 { 13 } else { 10 }) {
+            0 => Statement::Step(self.call()),
+            1 => Statement::Retry(Call {
+                is_caught: true,
+                ..self.call()
+            }),
+            2 => Statement::Progress(self.call()),
+            3 => Statement::Timeout(self.name("hang")),
+            4 => Statement::Select(self.call(), self.call()),
+            5..10 => Statement::FanOut {
+                how: self.choose(&[
+                    Combinator::JoinAll,
+                    Combinator::Buffered,
+                    Combinator::BufferUnordered,
+                    Combinator::BufferUnordered,
+                    Combinator::JoinSet,
+                ]),
+                calls: (0..self.choose(&[2, 4, 7])).map(|_| self.call()).collect(),
+                body: (!self.random.one_in(3)).then(|| self.name("body")),
+            },
+            10 => Statement::Nested(self.name("outer"), self.block(depth + 1)),
+            _ => Statement::Join(self.block(depth + 1), self.block(depth + 1)),
+        }
+    }
+}
