@@ -67,6 +67,15 @@ def test_bad_options_are_refused_and_create_nothing(coord):
     assert coord.create_tasks([]) == []
 
 
+def test_a_key_ignores_the_order_of_a_dict(coord):
+    first = coord.create_task("Order", payload={"tea": 2, "mug": 1}, key="order-7")
+
+    assert coord.create_task("Order", payload={"mug": 1, "tea": 2}, key="order-7") == first
+    assert coord.create_tasks([NewTask("Order", payload={"mug": 1, "tea": 2}, key="order-7")]) == [first]
+    with pytest.raises(Refused, match="order-7"):
+        coord.create_task("Order", payload={"mug": 1, "tea": 3}, key="order-7")
+
+
 def test_a_cancelled_task_can_be_redriven(coord):
     task_id = coord.create_task("undecided")
 

@@ -24,7 +24,7 @@ function task.expire_key(fresh_key, fresh)
 end
 
 -- Finds the task that a creation with a key repeats. If there's none, the key is free for the new task.
-function task.find_by_key(new)
+function task.find_by_key(new, guards_old_keys)
     local fresh_key = key_kinds.TaskKey.prefix .. new.key
     local fresh = get('key', fresh_key)
     if fresh and fresh.expires > now then
@@ -46,6 +46,8 @@ function task.find_by_key(new)
     end
     if is_held and kept.digest == new.digest then
         return kept
+    elseif is_held and guards_old_keys then
+        refuse_policy('key_reused', kept_key)
     end
     delete('key', kept_key)
 end

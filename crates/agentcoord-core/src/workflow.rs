@@ -265,7 +265,7 @@ impl SpawnBatch {
     /// Makes `spawn` create the tasks of `batch`.
     #[must_use]
     pub fn new(spawn: SpawnSubtasks, batch: CreateTaskBatch) -> Self {
-        let CreateTaskBatch { tasks, options } = batch;
+        let CreateTaskBatch { tasks, options, .. } = batch;
         let spawn = SpawnSubtasks { tasks, ..spawn };
         Self { spawn, options }
     }

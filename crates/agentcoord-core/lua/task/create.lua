@@ -1,10 +1,10 @@
 -- task/create: adds tasks. Each goes to the longest-waiting matching claim, or is queued if there is none.
--- request {tasks, options}
+-- request {tasks, options, guards_old_keys}
 -- returns {items = {{key, duplicate} ..}}
 
-local function create_task(new, created_by, options)
+local function create_task(new, created_by, options, guards_old_keys)
     local idempotency_key = new.key and key_kinds.TaskKey.prefix .. new.key
-    local existing = new.key and task.find_by_key(new)
+    local existing = new.key and task.find_by_key(new, guards_old_keys)
     if existing then
         return {key = existing.key, duplicate = true}
     end
@@ -18,7 +18,7 @@ return run_transaction(function(request)
     local created_by = require_principal()
     local items = {}
     for i, new in ipairs(request.tasks) do
-        items[i] = create_task(new, created_by, request.options and request.options[i])
+        items[i] = create_task(new, created_by, request.options and request.options[i], request.guards_old_keys)
     end
     return {items = items}
 end)

@@ -249,6 +249,13 @@ impl Error {
         }
     }
 
+    /// Returns whether a request was refused because its idempotency key has been used for different content.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_key_reused(&self) -> bool {
+        matches!(self, Self::Refused { policy, .. } if *policy == Policy::KeyReused.word())
+    }
+
     /// Returns whether the operation was refused, didn't happen, or may have happened.
     #[must_use]
     pub fn disposition(&self) -> Disposition {

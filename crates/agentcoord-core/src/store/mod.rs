@@ -19,6 +19,7 @@ mod inbox;
 mod limiter;
 mod lock;
 mod pending;
+mod repeats;
 mod schedule;
 mod search;
 mod steps;

@@ -130,9 +130,16 @@ impl NewTask {
         }
     }
 
+    /// Returns whether the task has both an idempotency key and a payload.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_keyed_payload(&self) -> bool {
+        self.key.is_some() && self.payload.is_some()
+    }
+
     /// Sorts the lists and computes the derived fields. Called by [`CreateTasks::new`].
     #[must_use]
-    pub(super) fn seal(mut self) -> Self {
+    pub(crate) fn seal(mut self) -> Self {
         // Normalize IDs, or two spellings would give different digests and a repeated key would be refused. Invalid IDs
         // are left as they are, for the error message.
         for id in &mut self.depends_on {

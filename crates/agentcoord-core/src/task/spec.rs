@@ -118,6 +118,7 @@ impl TaskOptions {
 /// - `a_task_joins_its_group_once_it_could_run`.
 /// - `an_edit_keeps_a_task_in_its_group`.
 /// - `an_idempotency_key_covers_the_group_but_not_its_limit`.
+/// - `a_guarded_old_key_refuses_different_content`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct CreateTaskBatch {
@@ -126,6 +127,10 @@ pub struct CreateTaskBatch {
     /// Their options, in the same order. It's empty if no task has any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub options: Vec<TaskOptions>,
+    /// Whether a key that's over a day old refuses different content too, instead of passing to the new task.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub guards_old_keys: bool,
 }
 
 impl CreateTaskBatch {
@@ -143,7 +148,11 @@ impl CreateTaskBatch {
         if options.iter().all(|options| *options == TaskOptions::default()) {
             options.clear();
         }
-        Self { tasks, options }
+        Self {
+            tasks,
+            options,
+            guards_old_keys: false,
+        }
     }
 
     /// Splits any number of tasks into as few requests as possible.

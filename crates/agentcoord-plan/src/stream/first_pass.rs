@@ -54,7 +54,7 @@ impl JsonLines {
             match parse_line(root, line) {
                 Ok(Some(parsed)) => {
                     task_count += 1;
-                    keys.add(line.number, &parsed);
+                    keys.add(line, &parsed);
                     references.add(line.number, parsed.references);
                 }
                 Ok(None) => {}
@@ -74,7 +74,7 @@ impl JsonLines {
         if keys.has_unchecked_keys() {
             keys.check_against_store(&open_store().await?, &mut invalid).await?;
         }
-        let keys = keys.into_index();
+        let (keys, reordered) = keys.finish();
         keys.check_for_repeats(&mut invalid);
 
         // Stop before resolving references, or every line that depends on an invalid one would be reported too.
@@ -92,6 +92,7 @@ impl JsonLines {
             root: root.to_owned(),
             task_count,
             resolver,
+            reordered,
         })
     }
 

@@ -1,19 +1,26 @@
 //! Finds idempotency keys that are repeated within a file, or that already belong to a different task.
 //!
-//! A file can have millions of keys, so only a hash and a line number stay in memory for each.
+//! A file can have millions of keys, so only a hash and a line number stay in memory for each, and two digests for a line
+//! that repeats a task with its payload in another order.
 
+use std::collections::BTreeMap;
 use std::mem;
 
 use agentcoord::Store;
-use agentcoord::core::boxed;
 use agentcoord::core::op::sha256;
+use agentcoord::core::task::NewTask;
+use agentcoord::core::{boxed, limits};
 
 use crate::error::PlanError;
 use crate::formats::json_lines::ParsedLine;
 use crate::invalid_entries::InvalidEntries;
+use crate::source::Line;
 
 /// The number of keys in one lookup.
 pub(super) const LOOKUP_BATCH_KEYS: usize = 1_000;
+
+/// A lookup is also made once its lines add up to this size.
+const LOOKUP_BATCH_BYTES: usize = 4 * limits::BLOB_BYTES;
 
 /// Half of a key's SHA-256. It's an array because a `u128` would pad each [`KeyUse`] from 20 bytes to 32.
 type KeyHash = [u8; 16];
@@ -33,15 +40,38 @@ struct UncheckedKey {
     task_digest: String,
 }
 
+/// The lines that repeat a stored task, apart from the order in their payload.
+#[derive(Debug, Default)]
+pub(super) struct ReorderedLines {
+    /// The digest of each line, and the digest that its key was stored with.
+    digests: BTreeMap<usize, (String, String)>,
+}
+
+impl ReorderedLines {
+    /// Gives such a line's task the stored digest, so that it counts as a duplicate from here on.
+    pub(super) fn align(&self, line: usize, task: &mut NewTask) {
+        // The file may have changed since the first pass.
+        if let Some((own, stored)) = self.digests.get(&line)
+            && *own == task.digest
+        {
+            task.digest.clone_from(stored);
+        }
+    }
+}
+
 /// Collects the keys while the lines are read.
 #[derive(Debug, Default)]
 pub(super) struct KeyCollector {
     uses: Vec<KeyUse>,
     unchecked: Vec<UncheckedKey>,
+    /// The task for each of those keys, with its references as written, since that's what its digest covers.
+    unchecked_tasks: Vec<NewTask>,
+    unchecked_bytes: usize,
+    reordered: ReorderedLines,
 }
 
 impl KeyCollector {
-    pub(super) fn add(&mut self, line: usize, parsed: &ParsedLine) {
+    pub(super) fn add(&mut self, line: Line<'_>, parsed: &ParsedLine) {
         // A generated key contains its line number, so it can't be repeated.
         let Some(key) = parsed.task.key.as_ref().filter(|_| parsed.has_own_key) else {
             return;
@@ -49,17 +79,22 @@ impl KeyCollector {
 
         self.uses.push(KeyUse {
             hash: hash_key(key),
-            line: u32::try_from(line).unwrap_or(u32::MAX),
+            line: u32::try_from(line.number).unwrap_or(u32::MAX),
         });
         self.unchecked.push(UncheckedKey {
             key: key.clone(),
-            line,
+            line: line.number,
             task_digest: parsed.task.digest.clone(),
         });
+        self.unchecked_tasks.push(NewTask {
+            depends_on: parsed.references.clone(),
+            ..parsed.task.clone()
+        });
+        self.unchecked_bytes += line.bytes.len();
     }
 
     pub(super) fn has_full_batch(&self) -> bool {
-        self.unchecked.len() >= LOOKUP_BATCH_KEYS
+        self.unchecked.len() >= LOOKUP_BATCH_KEYS || self.unchecked_bytes >= LOOKUP_BATCH_BYTES
     }
 
     pub(super) fn has_unchecked_keys(&self) -> bool {
@@ -74,20 +109,30 @@ impl KeyCollector {
         invalid: &mut InvalidEntries,
     ) -> Result<(), PlanError> {
         let unchecked = mem::take(&mut self.unchecked);
+        let mut tasks = mem::take(&mut self.unchecked_tasks);
+        self.unchecked_bytes = 0;
+        if tasks.iter().any(NewTask::has_keyed_payload) {
+            store.align_repeated_tasks(&mut tasks).await?;
+        }
+
         let keys: Vec<&str> = unchecked.iter().map(|entry| entry.key.as_str()).collect();
         let records = store.task_keys(&keys).await?;
 
-        for (entry, record) in unchecked.iter().zip(records) {
-            if record.is_some_and(|record| record.digest != entry.task_digest) {
+        for ((entry, task), record) in unchecked.into_iter().zip(tasks).zip(records) {
+            if record.is_some_and(|record| record.digest != task.digest) {
                 invalid.add(entry.line, "key: a different task with this key already exists");
+            } else if task.digest != entry.task_digest {
+                self.reordered
+                    .digests
+                    .insert(entry.line, (entry.task_digest, task.digest));
             }
         }
         Ok(())
     }
 
-    pub(super) fn into_index(mut self) -> KeyIndex {
+    pub(super) fn finish(mut self) -> (KeyIndex, ReorderedLines) {
         self.uses.sort_unstable();
-        KeyIndex { sorted: self.uses }
+        (KeyIndex { sorted: self.uses }, self.reordered)
     }
 }
 

@@ -8,7 +8,7 @@ use agentcoord::core::op::Actor;
 use agentcoord::{Connection, Store};
 
 use super::dependencies::DependencyResolver;
-use super::keys::LOOKUP_BATCH_KEYS;
+use super::keys::{LOOKUP_BATCH_KEYS, ReorderedLines};
 use super::writer::{BatchWriter, TaskIds};
 use crate::error::PlanError;
 use crate::formats::json_lines::{ParsedLine, parse_line};
@@ -23,6 +23,7 @@ pub struct ValidLines {
     pub(super) root: PathBuf,
     pub(super) task_count: u64,
     pub(super) resolver: DependencyResolver,
+    pub(super) reordered: ReorderedLines,
 }
 
 impl ValidLines {
@@ -36,8 +37,10 @@ impl ValidLines {
             let parsed = parse_line(&self.root, line).map_err(|error| PlanError::ChangedDuringPreview {
                 reason: error.to_string(),
             })?;
+            let Some(mut parsed) = parsed else { continue };
+            self.reordered.align(line.number, &mut parsed.task);
 
-            batch.extend(parsed);
+            batch.push(parsed);
             if batch.len() == LOOKUP_BATCH_KEYS {
                 drain_into_preview(store, &mut batch, &mut preview).await?;
             }
@@ -62,7 +65,8 @@ impl ValidLines {
         let mut lines = self.source.lines()?;
         while let Some(line) = lines.next_line()? {
             let parsed = parse_line(&self.root, line).map_err(|error| file_changed(&file, line.number, error))?;
-            let Some(parsed) = parsed else { continue };
+            let Some(mut parsed) = parsed else { continue };
+            self.reordered.align(line.number, &mut parsed.task);
 
             let resolved = self
                 .resolver

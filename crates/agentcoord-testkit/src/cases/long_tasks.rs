@@ -3,7 +3,7 @@
 use agentcoord_core::history::{EraseRecord, PruneHistory};
 use agentcoord_core::limits;
 use agentcoord_core::table::Range;
-use agentcoord_core::task::{CreateTasks, NewTask, TaskStatus};
+use agentcoord_core::task::{CreateTaskBatch, CreateTasks, NewTask, TaskStatus};
 use agentcoord_core::time::Clock;
 
 use super::history::{PRUNE_ALL, prune};
@@ -66,6 +66,26 @@ pub async fn a_key_lasts_while_its_task_is_unfinished(scene: Scene) {
             .iter()
             .all(|entry| !entry.key().ends_with("/report"))
     );
+}
+
+/// Checks that the refusal leaves the key with its task, and that a key that has run out is free all the same.
+pub async fn a_guarded_old_key_refuses_different_content(scene: Scene) {
+    let grace = scene.human("grace").await;
+    let guarded = |title: &str| {
+        let mut batch = CreateTaskBatch::new(vec![NewTask::titled(title).key("report").into()]);
+        batch.guards_old_keys = true;
+        batch
+    };
+    let first = create_keyed(&scene, "energy", None).await;
+    scene.advance(2 * DAY).await;
+
+    assert_refused(grace.run(guarded("water")).await, "key_reused");
+    let repeated = grace.run(guarded("energy")).await.expect("the same content");
+    assert_eq!(repeated.items[0].key, first);
+
+    scene.agent("ada").await.start_run(&first).await.complete().await;
+    let other = grace.run(guarded("water")).await.expect("a free key");
+    assert!(!other.items[0].duplicate);
 }
 
 /// Checks that a job that was scheduled ahead isn't created again after it has run, even if it has been pruned.

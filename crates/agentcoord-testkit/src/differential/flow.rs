@@ -20,7 +20,9 @@ impl Generator {
                 _ => spec.group_limit(40),
             }
         });
-        CreateTaskBatch::new(specs.collect())
+        let mut batch = CreateTaskBatch::new(specs.collect());
+        batch.guards_old_keys = batch.tasks.len().is_multiple_of(2);
+        batch
     }
 
     /// Pauses are short, or few tasks would ever run.

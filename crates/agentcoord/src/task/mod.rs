@@ -7,6 +7,7 @@
 //! [`CoordinationClient::wait_tasks`] returns each task's [`TaskOutcome`]. To list tasks, use the [`TaskQueue`].
 
 mod complete_and_claim;
+mod creation;
 pub(crate) mod failure;
 mod fate;
 mod idle;

@@ -88,7 +88,8 @@ impl CoordinationClient {
         self.resolve_touches(&mut tasks)?;
 
         for batch in CreateTaskBatch::split(tasks) {
-            created.extend(self.run(batch).await?.items);
+            let _call = self.begin_call();
+            created.extend(self.connection().create_tasks(self.actor(), batch).await?.items);
         }
         Ok(())
     }

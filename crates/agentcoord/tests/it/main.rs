@@ -40,6 +40,7 @@ mod log;
 mod owners;
 mod races;
 mod reopening;
+mod reordered_payloads;
 mod semaphore;
 mod sessions;
 mod sharing;

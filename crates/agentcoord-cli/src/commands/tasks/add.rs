@@ -53,7 +53,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
 
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let body = CreateTaskBatch::new(vec![spec]);
-    let created = context.connection().await?.run(&actor, body).await?;
+    let created = context.connection().await?.create_tasks(&actor, body).await?;
 
     let key = created.items.first().map_or("", |task| &task.key);
     let is_duplicate = created.items.iter().any(|task| task.duplicate);

@@ -313,6 +313,44 @@ fn key_conflict_is_detected_before_anything_is_written() {
 }
 
 #[test]
+fn reordered_payload_repeats_its_task() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let write = |payload: &str, last_line: &str| {
+        let pack = format!(r#"{{"title":"pack","key":"pack","payload":{payload}}}"#);
+        let ship = format!(r#"{{"title":"ship","key":"ship","depends_on":["pack"],"payload":{payload}}}"#);
+        std::fs::write(
+            repository.root().join("plan.jsonl"),
+            format!("{pack}\n{ship}\n{last_line}"),
+        )
+        .unwrap();
+    };
+    write(r#"{"tea":2,"mug":1}"#, "");
+    terminal.data(&["tasks", "import", "plan.jsonl"]);
+
+    write(r#"{"mug":1,"tea":2}"#, r#"{"title":"bill","depends_on":["ship"]}"#);
+    for arguments in [
+        &["tasks", "import", "plan.jsonl", "--dry-run"][..],
+        &["tasks", "import", "plan.jsonl"],
+    ] {
+        let report = terminal.data(arguments);
+        assert_eq!(
+            (&report["created"], &report["duplicates"]),
+            (&json!(1), &json!(2)),
+            "{report}"
+        );
+    }
+
+    write(r#"{"mug":1,"tea":3}"#, "");
+    let output = terminal.run(&["tasks", "import", "plan.jsonl"]);
+    assert!(
+        output.stderr.contains("line 2: key: a different task"),
+        "{}",
+        output.stderr
+    );
+}
+
+#[test]
 fn invalid_value_is_reported_with_its_field_and_the_allowed_values() {
     let repository = Repository::new();
     let terminal = repository.terminal();

@@ -218,6 +218,11 @@ fn reused_key_returns_the_same_task_or_is_refused_if_it_differs() {
 
     let other = terminal.run(&["tasks", "add", "Weekly", "--key", "nightly-1"]);
     assert_eq!(other.exit, 5, "{}", other.stderr);
+
+    let add_order = |payload| terminal.data(&["tasks", "add", "Order", "--key", "order-7", "--payload", payload]);
+    let first = add_order(r#"{"tea": 2, "mug": 1}"#);
+    let reordered = add_order(r#"{"mug": 1, "tea": 2}"#);
+    assert_eq!(first["task"]["id"], reordered["task"]["id"]);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! it then, it moves to `kept-task/`, where it only matches the same content. It stays there for as long as the task,
 //! and only gets an expiry if it has to outlast it.
 
+use crate::error::Policy;
 use crate::key_table::KeyKind;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
@@ -11,7 +12,11 @@ use crate::task::NewTask;
 use crate::time::NEVER;
 
 /// Finds the task that a creation repeats. If there's none, the key is free for the new task.
-pub(super) fn find_by_key(txn: &mut Transaction<'_>, new: &NewTask) -> TransactionResult<Option<KeyRecord>> {
+pub(super) fn find_by_key(
+    txn: &mut Transaction<'_>,
+    new: &NewTask,
+    guards_old_keys: bool,
+) -> TransactionResult<Option<KeyRecord>> {
     let Some(name) = &new.key else {
         return Ok(None);
     };
@@ -34,6 +39,9 @@ pub(super) fn find_by_key(txn: &mut Transaction<'_>, new: &NewTask) -> Transacti
     };
     if is_held && kept.digest == new.digest {
         return Ok(Some(kept));
+    }
+    if is_held && guards_old_keys {
+        return Err(Policy::KeyReused.refuse_value(&kept_key).into());
     }
 
     txn.delete::<KeyRecord>(&kept_key)?;

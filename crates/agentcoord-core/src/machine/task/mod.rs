@@ -49,7 +49,8 @@ pub(super) fn create(txn: &mut Transaction<'_>, request: CreateTaskBatch) -> Tra
     let created_by = txn.require_principal()?;
     let mut items = Vec::with_capacity(request.tasks.len());
     for (index, task) in request.tasks.into_iter().enumerate() {
-        items.push(create_task(txn, task, request.options.get(index), &created_by)?);
+        let options = request.options.get(index);
+        items.push(create_task(txn, task, options, &created_by, request.guards_old_keys)?);
     }
     Ok(Created { items })
 }
@@ -59,9 +60,10 @@ fn create_task(
     new: NewTask,
     options: Option<&TaskOptions>,
     created_by: &str,
+    guards_old_keys: bool,
 ) -> TransactionResult<CreatedTask> {
     let idempotency_key = new.key.as_deref().map(|key| KeyKind::TaskKey.key(key));
-    if let Some(existing) = keys::find_by_key(txn, &new)? {
+    if let Some(existing) = keys::find_by_key(txn, &new, guards_old_keys)? {
         return Ok(CreatedTask {
             key: existing.key,
             duplicate: true,

@@ -137,10 +137,15 @@ impl Connection {
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn request_approval(&self, actor: &Actor, mut body: RequestApproval) -> Result<Asked> {
         body.signed |= self.config().approvers.is_some();
-        let body = body.seal();
+        let mut body = body.seal();
 
-        let reply = self.run(actor, body.clone()).await?;
-        Ok(Asked::from_request(body, reply))
+        let mut reply = self.run(actor, body.clone()).await;
+        if reply.as_ref().is_err_and(Error::is_key_reused)
+            && self.store().await?.align_repeated_approval(&mut body).await?
+        {
+            reply = self.run(actor, body.clone()).await;
+        }
+        Ok(Asked::from_request(body, reply?))
     }
 
     /// Casts a person's vote on an approval as it was shown to them, and writes it to the audit log.
