@@ -55,6 +55,7 @@ mod test_env;
 mod upgrades;
 mod upkeep;
 mod waits;
+mod web_service;
 mod worker;
 mod worker_batches;
 mod worker_fates;
