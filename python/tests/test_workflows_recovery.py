@@ -231,6 +231,37 @@ def test_a_replayed_denial_does_not_overtake_the_tool_beside_it(coord):
     assert seen == [5, 5]
 
 
+@pytest.mark.parametrize("seed", range(3))
+def test_a_replay_gets_concurrent_outcomes_in_their_first_order(coord, seed):
+    sent, delays = [], random.Random(seed)
+
+    async def write(number):
+        await asyncio.sleep(delays.choice([0, 0, 0.002, 0.02]))
+        if number % 5 == 0:
+            raise ConnectionError(number)
+        return number
+
+    async def draft(task, number):
+        try:
+            return await task.step(f"draft-{number}", write, number)
+        except ConnectionError:
+            return number
+
+    async def handle(task):
+        letters = []
+        for place, drafted in enumerate(asyncio.as_completed([draft(task, number) for number in range(12)])):
+            letters.append(await drafted)
+            assert await task.step(f"file-{place}", int, letters[-1]) == letters[-1]
+
+        for place, letter in enumerate(letters):
+            await task.step(f"send-{place}", sent.append, letter)
+            if place % 4 == 0:
+                await task.approval(f"more-{place}", "Send some more")
+
+    task = finish(coord, handle, strict=True)
+    assert (task.status, task.error, sorted(sent)) == ("completed", None, list(range(12)))
+
+
 def test_a_timeout_around_a_task_group_is_retried(coord):
     async def ask(task):
         async with anyio.create_task_group() as group:

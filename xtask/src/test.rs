@@ -25,12 +25,13 @@ pub(crate) const OPTIMIZED: [&str; 1] = ["--config=profile.test.package.agentcoo
 const MODELS: &str = "_model::";
 
 /// The tests that feed generated text or data to a library. They take their seeds from `size::seeds`.
-pub(crate) const FUZZERS: [&str; 5] = [
+pub(crate) const FUZZERS: [&str; 6] = [
     "differential::commands_that_only_read",
     "differential::prediction_lists",
     "fuzz::",
     "random_work::",
     "ticking::only_the_marks",
+    "workflows::oracle::",
 ];
 
 /// The tests that take the CLI through generated commits, landings and runs. They also use `size::seeds`.
@@ -68,7 +69,15 @@ const CLI: &str = "agentcoord-cli";
 const JOURNEYS: [&str; 2] = ["readme::", "::journey_"];
 
 /// The other kinds of test that it leaves to the check tier: searches for rare failures, and the house rules.
-const SLOW: [&str; 6] = ["_model", "crashes::", "differential::", "fuzz::", "races::", "tidy::"];
+const SLOW: [&str; 7] = [
+    "_model",
+    "crashes::",
+    "differential::",
+    "fuzz::",
+    "oracle::",
+    "races::",
+    "tidy::",
+];
 
 /// The end-to-end tests of `land` and `team`. There are hundreds, so they have a stage in the full tier.
 const LAND_AND_TEAM: [&str; 3] = ["land::", "land_histories::", "team::"];

@@ -52,6 +52,7 @@ mod tampering;
 mod task_lifecycle;
 mod task_waits;
 mod test_env;
+mod unpolled;
 mod upgrades;
 mod upkeep;
 mod waits;

@@ -68,6 +68,8 @@ pub(super) struct OpenCall {
     pub(super) opened_at: u64,
     /// Whether another call's outcome could reach the handler first.
     pub(super) has_rivals: bool,
+    /// Whether that was so in the run that saved it.
+    pub(super) had_rivals: bool,
     /// Whether it has begun to act, which a replayed call never does.
     pub(super) has_started: bool,
     pub(super) handover: Handover,
@@ -95,12 +97,22 @@ impl Replay {
         let has_neighbors = self.open.len() > usize::from(caller.enclosing.is_some());
         self.is_concurrent |= has_neighbors;
         let mut has_rivals = caller.is_spawned && caller.enclosing.is_none();
-        for other in self.open.values_mut() {
+        for (other_name, other) in &mut self.open {
             if other.caller.enclosing == caller.enclosing {
+                let is_being_saved = other.has_started && (other.has_result || other.method != Method::Step);
+                if is_being_saved && !other.has_rivals {
+                    self.history.mark_unpromised(other_name);
+                }
                 other.has_rivals = true;
                 has_rivals = true;
             }
         }
+
+        if has_rivals {
+            self.concurrent_scopes.insert(caller.enclosing.clone());
+        }
+        // A stream may leave a step unpolled until the others have ended, and yet poll it earlier in a replay.
+        has_rivals |= method == Method::Step && self.concurrent_scopes.contains(&caller.enclosing);
 
         self.used_names.insert(name.to_owned());
         if method == Method::Step {
@@ -118,6 +130,7 @@ impl Replay {
             caller,
             opened_at: self.tick(),
             has_rivals,
+            had_rivals: false,
             has_started: false,
             handover: Handover::default(),
             has_result: false,
@@ -169,8 +182,13 @@ impl Replay {
         &mut self,
         name: &str,
     ) -> Result<(Option<Fault>, Option<Arc<SavedStep>>), WorkflowError> {
-        let OpenCall { method, id, .. } = &self.open[name];
+        let OpenCall { method, id, caller, .. } = &self.open[name];
         let (method, id) = (*method, id.clone());
+        if self.history.had_rivals(caller.enclosing.as_deref(), name) {
+            self.concurrent_scopes.insert(caller.enclosing.clone());
+            let call = self.call_mut(name);
+            (call.had_rivals, call.has_rivals) = (true, true);
+        }
 
         let saved = self.history.earlier(name).cloned();
         if let Some(step) = &saved
@@ -226,10 +244,18 @@ impl Replay {
 
         self.advance(Stage::Acting);
         self.call_mut(name).has_started = true;
-        let OpenCall { caller, opened_at, .. } = &self.open[name];
+        let OpenCall {
+            caller,
+            opened_at,
+            has_rivals,
+            ..
+        } = &self.open[name];
         self.history.prepare_action(name, caller.enclosing.as_deref());
         if method != Method::Step {
             self.history.keep_place(name);
+            if *has_rivals {
+                self.history.mark_unpromised(name);
+            }
         }
 
         let role = match method {

@@ -21,7 +21,7 @@ pub(super) struct CallLog {
     pub(super) forgotten: BTreeMap<String, usize>,
     /// The steps whose failures can't be rebuilt, and why.
     pub(super) unusable: BTreeMap<String, String>,
-    /// The saved steps that a replay mustn't expect: those inside another step, and those that were cancelled.
+    /// The saved steps that a replay doesn't reach, such as those inside another step.
     pub(super) unreached: BTreeSet<String>,
     /// A digest of each list of subtasks, by the call's name.
     pub(super) subtask_lists: BTreeMap<String, String>,
@@ -31,6 +31,10 @@ pub(super) struct CallLog {
     pub(super) starts: BTreeMap<String, usize>,
     /// The [order](super::order) of concurrent outcomes, by their enclosing step. Earlier releases don't store it.
     pub(super) order: Option<BTreeMap<String, StoredOrder>>,
+    /// The calls that had rivals and no promise. Unless the order lists them, the handler has never got their outcomes.
+    pub(super) unpromised: BTreeSet<String>,
+    /// How many runs were ended because the handler had cancelled a call while its outcome was held back.
+    pub(super) false_starts: u32,
 }
 
 #[derive(Serialize, Deserialize)]

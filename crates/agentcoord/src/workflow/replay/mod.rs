@@ -74,6 +74,8 @@ pub(super) struct Replay {
     passed_names: HashSet<String>,
     /// Whether any calls have been open side by side.
     is_concurrent: bool,
+    /// The steps inside which calls have had rivals, with `None` for the handler itself.
+    concurrent_scopes: HashSet<Option<String>>,
     /// The name of the wait for each denied approval and incomplete subtask, by its short ID.
     bad_outcomes: HashMap<String, String>,
     rejected_waits: HashSet<String>,

@@ -13,8 +13,10 @@ use super::log::{Outcome, StoredOrder};
 
 /// The number of every result that an earlier release has saved. The order of saving is all that's known about those.
 pub(super) const UNNUMBERED: u32 = 0;
-/// The number of a result without a promise. Promises come after this.
-pub(super) const UNORDERED: u32 = 1;
+/// The number of a result that had no rivals when it was saved.
+pub(super) const ALONE: u32 = 1;
+/// The number of a result that had rivals, but that only the call log can place. Promises come after this.
+pub(super) const UNPROMISED: u32 = 2;
 
 /// The enclosing step, or `None` for the handler's own calls.
 type Scope<'a> = Option<&'a str>;
@@ -99,15 +101,16 @@ impl Order {
         self.queues.get(scope.unwrap_or_default())?.expected.front()
     }
 
-    pub(super) fn expects(&self, scope: Scope<'_>, outcome: &Outcome) -> bool {
+    /// Returns whether an outcome is expected, or has been skipped.
+    pub(super) fn knows(&self, scope: Scope<'_>, outcome: &Outcome) -> bool {
         let queue = self.queues.get(scope.unwrap_or_default());
-        queue.is_some_and(|queue| queue.expected.contains(outcome))
+        queue.is_some_and(|queue| queue.expected.contains(outcome) || queue.skipped.contains(outcome))
     }
 
     /// Returns the number to save one of the handler's own steps with.
     pub(super) fn promise(&mut self, step: &str) -> u32 {
         self.queue(None).promised.push_back(Outcome::Result(step.to_owned()));
-        self.last_promise = self.last_promise.max(UNORDERED) + 1;
+        self.last_promise = self.last_promise.max(UNPROMISED) + 1;
         self.last_promise
     }
 

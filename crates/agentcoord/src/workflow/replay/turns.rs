@@ -3,8 +3,11 @@
 use super::Replay;
 use super::calls::OpenCall;
 use super::log::Outcome;
-use super::order::UNORDERED;
+use super::order::{ALONE, UNPROMISED};
 use crate::task::failure::Failure;
+
+/// After this many, a task's outcomes are no longer held back.
+const MAX_FALSE_STARTS: u32 = 3;
 
 /// Whether the handler may have a call's outcome.
 #[derive(Debug, PartialEq, Eq)]
@@ -31,12 +34,15 @@ pub(super) enum Handover {
 impl Replay {
     /// Returns the number to save a step's result with, which tells later runs when the handler will have got it.
     pub(in crate::workflow) fn number_result(&mut self, name: &str) -> u32 {
+        self.history.record_saving(name);
         let call = self.call_mut(name);
         call.has_result = true;
-        if call.has_rivals && call.caller.enclosing.is_none() && call.handover != Handover::Cancelled {
-            self.history.promise(name)
+        if !call.has_rivals {
+            ALONE
+        } else if call.caller.enclosing.is_some() || call.handover == Handover::Cancelled {
+            UNPROMISED
         } else {
-            UNORDERED
+            self.history.promise(name)
         }
     }
 
@@ -56,7 +62,7 @@ impl Replay {
 
     fn find_turn(&mut self, name: &str) -> Turn {
         let call = &self.open[name];
-        let is_waiting = matches!(call.handover, Handover::NotReady | Handover::Held) && !self.is_over();
+        let is_waiting = matches!(call.handover, Handover::NotReady | Handover::Held) && self.keeps_order();
         let Some(outcome) = self.outcome_of(name, call).filter(|_| is_waiting) else {
             return Turn::Now;
         };
@@ -67,9 +73,10 @@ impl Replay {
             return Turn::Now;
         };
 
-        if call.handover == Handover::NotReady {
+        // A saved result doesn't yield if it's next, since a deadline around it may have passed long ago.
+        if call.handover == Handover::NotReady && (call.has_started || matches!(outcome, Outcome::Failure(..))) {
             Turn::Soon
-        } else if next.step() == name || !(call.has_rivals || self.history.order.expects(scope, &outcome)) {
+        } else if next.step() == name || (call.has_started && !call.has_rivals) {
             Turn::Now
         } else if self.is_coming(next) {
             Turn::After(next.step().to_owned())
@@ -101,30 +108,61 @@ impl Replay {
     pub(super) fn cancel_turn(&mut self, name: &str) -> bool {
         let call = &self.open[name];
         let was_held = matches!(call.handover, Handover::Held | Handover::Due);
-        let outcome = self.outcome_of(name, call);
+        let (scope, outcome) = (call.caller.enclosing.clone(), self.outcome_of(name, call));
 
-        if let Some(outcome) = outcome.filter(|_| !self.is_over() && (was_held || call.has_started)) {
-            let scope = call.caller.enclosing.clone();
-            // A timeout has fired in a wait that the first run didn't have, so the handler is about to go astray.
-            let is_astray =
-                self.history.order.expects(scope.as_deref(), &outcome) && self.find_turn(name) == Turn::AfterMissing;
-            if is_astray {
+        if let Some(outcome) = outcome.filter(|_| self.keeps_order() && (was_held || call.has_started)) {
+            let is_replayed = self.history.order.knows(scope.as_deref(), &outcome);
+            let is_behind_missing = is_replayed && self.find_turn(name) == Turn::AfterMissing;
+            if is_behind_missing {
                 self.skip_missing(name);
-                self.halt_with(Failure::put_back(format!(
-                    "step `{name}` was cancelled while the replay was waiting for an earlier call; release the task"
-                )));
             }
-            self.history.withdraw(scope.as_deref(), &outcome);
+
+            // If it had lost a race, that would have been logged before any later call acted.
+            let has_later_calls = self
+                .history
+                .last_saved()
+                .is_some_and(|last| !self.tries.contains_key(last));
+            if is_behind_missing || (is_replayed && has_later_calls) {
+                self.record_false_start(name);
+            } else {
+                self.history.withdraw(scope.as_deref(), &outcome);
+            }
         }
         self.call_mut(name).handover = Handover::Cancelled;
         was_held
     }
 
+    /// Ends the run, because the handler is about to go on without an outcome that it has had before. A timeout has
+    /// probably fired while that was held back.
+    fn record_false_start(&mut self, name: &str) {
+        self.history.record_false_start();
+        self.halt_with(Failure::put_back(format!(
+            "step `{name}` was cancelled while its saved outcome was waiting for its turn; release the task"
+        )));
+        if self.history.false_starts() == MAX_FALSE_STARTS {
+            self.warn(&format!(
+                "concurrent results may now be replayed in another order, because the handler keeps cancelling `{name}` \
+                 before its turn; put the timeout inside the step"
+            ));
+        }
+    }
+
+    fn keeps_order(&self) -> bool {
+        !self.is_over() && self.history.false_starts() < MAX_FALSE_STARTS
+    }
+
     /// Records whether the handler has got the outcome of a call that has ended. Returns the call that's due next.
     pub(super) fn pass_turn(&mut self, name: &str, call: &OpenCall) -> Option<String> {
         let scope = call.caller.enclosing.as_deref();
-        match (call.handover, self.outcome_of(name, call).filter(|_| !self.is_over())) {
-            (Handover::Due, Some(outcome)) => self.history.order.receive(scope, outcome, call.has_rivals),
+        match (
+            call.handover,
+            self.outcome_of(name, call).filter(|_| self.keeps_order()),
+        ) {
+            (Handover::Due, Some(outcome)) => {
+                self.history
+                    .order
+                    .receive(scope, outcome, call.has_rivals || !call.has_started)
+            }
             (Handover::Held, Some(outcome)) => self.history.withdraw(scope, &outcome),
             _ => {}
         }
@@ -136,11 +174,11 @@ impl Replay {
         Some(next.step().to_owned())
     }
 
-    /// Returns how a call appears in the order. A failure only does if it had rivals.
+    /// Returns how a call appears in the order. A replayed one only does if it had rivals.
     fn outcome_of(&self, name: &str, call: &OpenCall) -> Option<Outcome> {
         match self.history.find_failure(&call.id) {
             Some((_, tried)) => Some(Outcome::Failure(name.to_owned(), tried.number?)),
-            None => Some(Outcome::Result(name.to_owned())),
+            None => (call.has_started || call.had_rivals).then(|| Outcome::Result(name.to_owned())),
         }
     }
 

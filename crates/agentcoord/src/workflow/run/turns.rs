@@ -47,8 +47,11 @@ impl Call {
     /// Waits until the handler may have this call's outcome. Nothing else may be awaited before the call is dropped.
     #[boxed]
     pub async fn wait_for_turn(&self) {
-        if self.run.replay().turn(self.name()) != Turn::Now {
+        let turn = self.run.replay().turn(self.name());
+        if turn == Turn::Soon {
             tokio::task::yield_now().await;
+        }
+        if turn != Turn::Now {
             self.wait_for_earlier_outcomes().await;
         }
         if self.run.watches.lock().contains_key(self.name()) {

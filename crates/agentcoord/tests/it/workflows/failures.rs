@@ -1,4 +1,4 @@
-//! Saved failures, as Rust handlers meet them. The Python package's oracle tests the rules that both share.
+//! Saved failures, as Rust handlers meet them. The oracles and the replay's own tests cover the rules.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -53,6 +53,7 @@ impl History {
         });
         log.subtask_lists.retain(|name, _| saved.contains(name));
         log.places.retain(|_, name| saved.contains(name));
+        log.unpromised.retain(|name| saved.contains(name));
         log.charges.clear();
         log.forgotten.clear();
         log.unusable.clear();

@@ -40,6 +40,11 @@ impl History {
         self.settlers(index).next().map(|(index, ..)| index)
     }
 
+    fn may_be_settled(&self, index: usize) -> bool {
+        let is_saving = |entry: &Entry| matches!(entry, Entry::Started { name, .. } if self.saving.contains(name));
+        self.first_settler(index).is_some() || self.log.entries[index..].iter().any(is_saving)
+    }
+
     fn is_before_answer(&self, index: usize) -> bool {
         self.settlers(index)
             .any(|(_, name, _)| self.denied.contains(name) || self.answered.contains(name))
@@ -75,20 +80,23 @@ impl History {
 
     /// Logs a failure. For any steps inside the one that failed, this is the end of a try, with these `causes`.
     pub(in crate::workflow::replay) fn record_failure(&mut self, mut tried: FailedTry, causes: &[String]) {
-        self.log.entries.retain(|entry| !entry.is_start_of(&tried.step));
+        if !self.saving.contains(&tried.step) {
+            self.log.entries.retain(|entry| !entry.is_start_of(&tried.step));
+        }
         let panic = match &tried.fault {
             Fault::Error { reason, .. } if causes.is_empty() => self.find_quoted_panic(reason),
             _ => None,
         };
-        self.forget(|history, index, inner| {
-            let is_inside = inner.enclosing.as_ref() == Some(&tried.step);
+        let is_inside = |inner: &FailedTry| inner.enclosing.as_ref() == Some(&tried.step);
+        let is_cause = |_: &Self, _, inner: &FailedTry| {
             // A call in another thread or task doesn't know which step it's in.
-            let may_be_inside = is_inside || inner.seen_at > Some(tried.opened_at);
+            let may_be_inside = is_inside(inner) || inner.seen_at > Some(tried.opened_at);
             // Steps beside each other may well panic with the same message.
-            let has_panicked = inner.is_among(panic.as_slice()) && (is_inside || tried.fault.panic_message().is_none());
-            let is_cause = inner.is_among(causes) || has_panicked;
-            (may_be_inside && is_cause) || (is_inside && history.first_settler(index).is_none())
-        });
+            let may_have_panicked = is_inside(inner) || tried.fault.panic_message().is_none();
+            may_be_inside && (inner.is_among(causes) || (may_have_panicked && inner.is_among(panic.as_slice())))
+        };
+        self.forget_with_cancellations(is_cause, is_inside);
+        self.forget(|history, index, inner| is_inside(inner) && !history.may_be_settled(index));
 
         tried.saved_before = self.saved.len();
         match self.log.entries.last_mut() {
@@ -174,6 +182,15 @@ impl History {
     pub(in crate::workflow::replay) fn forget_escaped(&mut self, causes: &[String]) {
         let has_escaped =
             |history: &Self, index, tried: &FailedTry| tried.is_among(causes) && !history.is_before_answer(index);
+        self.forget_with_cancellations(has_escaped, |_| true);
+    }
+
+    /// Forgets the failures that have escaped, and the cancellations next to them that they may have caused.
+    fn forget_with_cancellations(
+        &mut self,
+        has_escaped: impl Fn(&Self, usize, &FailedTry) -> bool,
+        may_be_caused: impl Fn(&FailedTry) -> bool,
+    ) {
         let escaped = self
             .failures()
             .filter(|(index, tried)| has_escaped(self, *index, tried));
@@ -181,14 +198,14 @@ impl History {
         let settlers: Vec<_> = escaped.map(|(index, _)| self.first_settler(index)).collect();
 
         self.forget(|history, index, tried| {
-            has_escaped(history, index, tried)
-                || (tried.is_cancellation() && settlers.contains(&history.first_settler(index)))
+            let is_beside = || may_be_caused(tried) && settlers.contains(&history.first_settler(index));
+            has_escaped(history, index, tried) || (tried.is_cancellation() && is_beside())
         });
     }
 
     /// Forgets the failures that haven't been settled, and returns the step of the last one.
     pub(in crate::workflow::replay) fn forget_unsettled(&mut self) -> Option<String> {
-        self.forget(|history, index, _| history.first_settler(index).is_none())
+        self.forget(|history, index, _| !history.may_be_settled(index))
     }
 
     fn forget(&mut self, matches: impl Fn(&Self, usize, &FailedTry) -> bool) -> Option<String> {

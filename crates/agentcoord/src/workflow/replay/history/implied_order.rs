@@ -6,7 +6,7 @@ use agentcoord_core::workflow::{SavedStep, StepKind};
 
 use super::History;
 use crate::workflow::replay::log::Outcome;
-use crate::workflow::replay::order::{Order, UNNUMBERED, UNORDERED};
+use crate::workflow::replay::order::{ALONE, Order, UNNUMBERED, UNPROMISED};
 
 impl History {
     /// Call this once, when the steps and the log have been read.
@@ -45,8 +45,9 @@ impl History {
                 implied.push((highest, failure));
             }
             let number = match number_of(&self.earlier[name]) {
-                _ if self.log.unreached.contains(name) || !self.is_replayed(name) => continue,
-                Some(UNORDERED) => continue,
+                _ if self.log.unpromised.contains(name) || !self.is_replayed(name) => continue,
+                Some(ALONE | UNPROMISED) => continue,
+                None | Some(UNNUMBERED) if self.log.unreached.contains(name) => continue,
                 None if !includes_waits => continue,
                 None | Some(UNNUMBERED) => highest,
                 Some(number) => number,
@@ -58,6 +59,15 @@ impl History {
         implied.extend(failures.map(|(_, failure)| (highest, failure)));
         implied.sort_by_key(|(number, _)| *number);
         implied.into_iter().map(|(_, outcome)| outcome).collect()
+    }
+
+    /// Returns whether a saved call has to wait for its turn. Any other returns at once.
+    pub(in crate::workflow::replay) fn had_rivals(&self, scope: Option<&str>, name: &str) -> bool {
+        self.earlier.get(name).is_some_and(|step| {
+            number_of(step) > Some(ALONE)
+                || self.log.unpromised.contains(name)
+                || self.order.knows(scope, &Outcome::Result(name.to_owned()))
+        })
     }
 
     /// Drops whatever no longer has an outcome to replay.

@@ -30,7 +30,9 @@ pub(in crate::workflow) struct History {
     earlier: HashMap<String, Arc<SavedStep>>,
     /// The steps that have succeeded and the waits that have begun, in order.
     saved: Vec<String>,
-    /// The approvals among those that haven't been granted.
+    /// The steps whose results have been sent. If one is cancelled then, it may be saved all the same.
+    saving: HashSet<String>,
+    /// The saved approvals that haven't been granted.
     denied: HashSet<String>,
     /// The waits that have ended with a message, or for lack of one.
     answered: HashSet<String>,
@@ -163,15 +165,29 @@ impl History {
 
     /// Returns the number to save a concurrent step with.
     pub(super) fn promise(&mut self, name: &str) -> u32 {
-        self.changes += u64::from(self.log.unreached.remove(name));
+        self.changes += u64::from(self.log.unpromised.remove(name));
         self.order.promise(name)
     }
 
     /// Takes an outcome out of the order for good, whatever number it has been saved with.
     pub(super) fn withdraw(&mut self, scope: Option<&str>, outcome: &Outcome) {
         if let (true, Outcome::Result(name)) = (self.order.withdraw(scope, outcome), outcome) {
-            self.log.unreached.insert(name.clone());
+            self.mark_unpromised(name);
         }
+    }
+
+    /// Records that a call has rivals, though whatever it's saved with doesn't say so.
+    pub(super) fn mark_unpromised(&mut self, name: &str) {
+        self.changes += u64::from(self.log.unpromised.insert(name.to_owned()));
+    }
+
+    pub(super) fn false_starts(&self) -> u32 {
+        self.log.false_starts
+    }
+
+    pub(super) fn record_false_start(&mut self) {
+        self.log.false_starts += 1;
+        self.changes += 1;
     }
 
     pub(super) fn is_saved(&self, name: &str) -> bool {
@@ -186,6 +202,10 @@ impl History {
     pub(super) fn saved_after_denial(&self, name: &str) -> Option<String> {
         let next = self.saved.iter().skip_while(|saved| *saved != name).nth(1);
         next.filter(|_| self.denied.contains(name)).cloned()
+    }
+
+    pub(super) fn record_saving(&mut self, name: &str) {
+        self.saving.insert(name.to_owned());
     }
 
     /// Records that a step has succeeded, or that a wait has begun.

@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `a`, `a!`, `a!panic`, `a~` | A step that would succeed, fail, panic or be cancelled. |
 //! | `+a`, `=a`, `-a` | The same in parts: open it, save its result early, and end it. `-a!` and `-a~` work too. |
+//! | `^a` | Send its result, without hearing that it's been saved. |
 //! | `?a`, `skip:a` | Ask whether `a` may end, which shows as `a?` if it's held back. Give up waiting. |
 //! | `sleep:w`, `yes:w`, `no:w`, `receive:w`, `subtasks:w` | A wait that ends at once. `+` leaves it open. |
 //! | `error`, `error:a`, `snooze:a`, `done`, `shutdown` | The end of the handler, with the call that caused it. |
@@ -20,6 +21,7 @@ use std::time::Duration;
 
 use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::record::TaskRecord;
+use agentcoord_core::task::NewTask;
 use agentcoord_core::workflow::{CallLogRecord, SavedStep};
 use serde_json::Value;
 
@@ -98,7 +100,8 @@ impl Player {
                 .extend(self.replay.holdups(name).map(|other| format!("behind={other}"))),
             "shutdown" => self.replay.advance(Stage::Interrupted),
             "drain" => self.replay.advance(Stage::Draining),
-            "skip" => drop(self.replay.stop_waiting(name)),
+            "skip" if self.replay.open.contains_key(name) => drop(self.replay.stop_waiting(name)),
+            "skip" => self.transcript.push(format!("closed={name}")),
             "unusable" => self.replay.record(name, Event::Unusable("gone"))?,
             "from" => self.cut_at(name),
             "error" | "snooze" | "quote" | "done" => self.end(verb, name),
@@ -109,17 +112,19 @@ impl Player {
     }
 
     fn step(&mut self, word: &str) -> Result<(), WorkflowError> {
-        let rest = word.trim_start_matches(['+', '-', '=', '?']);
+        let rest = word.trim_start_matches(['+', '-', '=', '^', '?']);
         let (name, fate) = rest.split_at(rest.find(['!', '~']).unwrap_or(rest.len()));
         match &word[..word.len() - rest.len()] {
             "+" => self.open(Method::Step, name)?,
-            "=" => self.save(Method::Step, name, Some("1")),
-            "?" => drop(self.is_due(name)),
-            "-" => self.finish(name, fate),
-            _ => {
+            "" => {
                 self.open(Method::Step, name)?;
                 self.finish(name, fate);
             }
+            _ if !self.replay.open.contains_key(name) => self.transcript.push(format!("closed={name}")),
+            "=" => self.save(Method::Step, name, Some("1")),
+            "^" => self.send(Method::Step, name, Some("1")),
+            "?" => drop(self.is_due(name)),
+            _ => self.finish(name, fate),
         }
         Ok(())
     }
@@ -219,6 +224,11 @@ impl Player {
     }
 
     fn save(&mut self, method: Method, name: &str, value: Option<&str>) {
+        self.send(method, name, value);
+        self.replay.record(name, Event::Saved).unwrap();
+    }
+
+    fn send(&mut self, method: Method, name: &str, value: Option<&str>) {
         let total = match method {
             Method::Step => self.replay.number_result(name) * u32::from(!self.is_older),
             Method::Receive | Method::Subtasks => 1,
@@ -226,7 +236,6 @@ impl Player {
         };
         self.steps.retain(|step| step.name != name);
         self.steps.push(SavedStep::sample(name, method.kind(), total, value));
-        self.replay.record(name, Event::Saved).unwrap();
     }
 
     fn store_log(&mut self) {
@@ -258,7 +267,9 @@ impl Player {
         };
 
         let failure = self.replay.halt().cloned().unwrap_or(failure);
-        let failure = self.replay.end_with_failure(&TaskRecord::default(), failure);
+        let failure = self
+            .replay
+            .end_with_failure(&TaskRecord::from(NewTask::titled("job")), failure);
         self.store_log();
         self.transcript.push(format!("{:?}({failure})", failure.policy()));
     }

@@ -27,7 +27,7 @@ impl Journal {
     }
 
     pub(super) fn record(&self, event: &Event) {
-        let line = serde_json::to_string(event).unwrap() + "\n";
+        let line = format!("\n{}", serde_json::to_string(event).unwrap());
         let mut file = std::fs::File::options()
             .create(true)
             .append(true)
@@ -38,9 +38,10 @@ impl Journal {
 
     pub(super) fn read(&self) -> Vec<Event> {
         let text = std::fs::read_to_string(&self.0).unwrap_or_default();
-        // Another thread may be halfway through a line.
-        let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
-        lines.map(|line| serde_json::from_str(line).unwrap()).collect()
+        // A kill can cut a line short, and another thread may be halfway through one.
+        text.lines()
+            .filter_map(|line| serde_json::from_str(line).ok())
+            .collect()
     }
 
     /// Returns the first sign that a replay has changed what the handler does.

@@ -1,0 +1,165 @@
+//! What the oracle leaves out: handlers that can't work, and deploys that change them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentcoord::{Failure, NewTask, Task, TaskStatus};
+use agentcoord_testkit::wait;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::sync::Notify;
+
+use super::{ask_model, run_once};
+use crate::test_env::TestEnv;
+
+#[tokio::test]
+async fn a_wait_behind_an_unpolled_step_fails_and_names_it() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("job").await.unwrap().key;
+
+    let task = run_once(&agent, &id, async |task: Arc<Task>| {
+        let is_answered = Notify::new();
+        let slow = async || Ok::<_, Failure>(is_answered.notified().await);
+        let mut slow = std::pin::pin!(task.step("slow", slow));
+        tokio::select! {
+            biased;
+            _ = &mut slow => unreachable!(),
+            fast = task.step("fast", ask_model) => fast?,
+        };
+
+        is_answered.notify_one();
+        tokio::time::pause();
+        let waited = task.sleep("pause", Duration::from_secs(1)).await;
+        tokio::time::resume();
+        Ok(waited?)
+    })
+    .await;
+
+    assert_eq!((task.status, task.attempt), (TaskStatus::Failed, 1));
+    let error = task.error.clone().unwrap();
+    for part in ["`pause`", "`slow`", "collect the stream"] {
+        assert!(error.contains(part), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn a_wait_outlasts_a_slow_step_that_is_being_polled() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+    agent.create_task("job").await.unwrap();
+    let task = agent.claim_task([]).await.unwrap().unwrap();
+
+    let slow = task.step("slow", async || {
+        tokio::time::pause();
+        tokio::time::sleep(Duration::from_secs(90)).await;
+        tokio::time::resume();
+        ask_model().await
+    });
+    tokio::try_join!(slow, task.sleep("pause", Duration::ZERO)).unwrap();
+}
+
+/// Runs steps side by side, and returns the order in which they end. When they act, that's c, b, a.
+async fn race(task: &Task, names: &[&'static str]) -> Vec<&'static str> {
+    let (ended, _) = tokio::sync::watch::channel("");
+    let run = async |name: &'static str| {
+        let before = match name {
+            "a" => "b",
+            "b" => "c",
+            _ => "",
+        };
+        let mut latest = ended.subscribe();
+        let follow = async || latest.wait_for(|latest| *latest == before).await.map(drop);
+        task.step(name, follow).await.unwrap();
+        ended.send_replace(name);
+        name
+    };
+    let running: FuturesUnordered<_> = names.iter().copied().map(run).collect();
+    running.collect().await
+}
+
+#[tokio::test]
+async fn a_replay_keeps_its_order_without_a_step_that_a_deploy_has_removed() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+    agent.create_task("job").await.unwrap();
+
+    for names in [&["a", "b", "c"][..], &["a", "b"], &["a", "b", "c"]] {
+        let task = agent.claim_task([]).await.unwrap().unwrap();
+        let order = race(&task, names).await;
+        assert_eq!(Vec::from_iter(order.into_iter().rev()), names);
+        task.release().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn saved_steps_outlast_a_deadline_that_has_passed() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("job").await.unwrap().key;
+
+    let worker = agent.worker([]).until_empty().run(async |task| {
+        let first_claim = task.step("plan", async || Ok::<_, Failure>(task.token())).await?;
+        let is_replay = first_claim != task.token();
+        let work = async { (task.step("alone", ask_model).await, race(&task, &["a", "b", "c"]).await) };
+        let is_in_time = tokio::select! {
+            biased;
+            _ = work => true,
+            () = std::future::ready(()), if is_replay => false,
+        };
+
+        task.step("report", ask_model).await?;
+        if !is_replay {
+            return Err(Failure::put_back("to cause a replay"));
+        }
+        Ok(is_in_time)
+    });
+    wait::for_future("the worker", worker).await.unwrap();
+    assert!(agent.wait_task(&id).await.unwrap().result::<bool>().unwrap());
+}
+
+#[tokio::test]
+async fn a_step_that_fails_repeats_the_inner_steps_that_its_error_dropped() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+    let job = NewTask::titled("job").backoff(Duration::from_millis(1));
+    agent.create_task(job).await.unwrap();
+
+    let worker = agent.worker([]).strict().until_empty().run(async |task| {
+        let is_first = task.attempt() == 1;
+        let body = async || {
+            let dropped = task.step("dropped", async || {
+                if is_first {
+                    std::future::pending::<()>().await;
+                }
+                ask_model().await
+            });
+            let flaky = task.step("flaky", async || if is_first { Err("down") } else { Ok(()) });
+            let both = tokio::try_join!(dropped, flaky);
+            task.step("log", ask_model).await?;
+            both
+        };
+        Ok(task.step("outer", body).await?)
+    });
+    assert_eq!(wait::for_future("the worker", worker).await.unwrap().completed, 1);
+}
+
+#[tokio::test]
+async fn a_retry_from_a_step_repeats_the_steps_inside_it() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("job").await.unwrap().key;
+
+    let mut runs = Vec::new();
+    for _ in 0..2 {
+        let task = agent.claim_task([]).await.unwrap().unwrap();
+        let outline = task.step("outline", ask_model).await.unwrap();
+        let draft = task.step("draft", || task.step("ask", ask_model)).await.unwrap();
+        runs.push((outline, draft));
+        task.fail(Failure::fatal("the draft is wrong")).await.unwrap();
+        agent.restart_task_from(&id, "draft").await.unwrap();
+    }
+
+    assert_eq!(runs[0].0, runs[1].0);
+    assert_ne!(runs[0].1, runs[1].1);
+}
