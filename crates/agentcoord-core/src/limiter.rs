@@ -2,7 +2,15 @@
 //!
 //! The client turns a call's cost into a *price*, which is how long the quota takes to earn that much. A limiter only
 //! stores how far ahead each quota has been spent, so there's nothing to configure, and an idle one stores nothing.
+//!
+//! Clients use `limiter/admit`, which charges a call as it starts. Earlier releases reserve a later time instead, with
+//! [`TakeQuota`]. Both spend the same quotas.
 
+mod admission;
+
+pub(crate) use admission::{ASKING_DELAY, OLDEST_CALLER_TTL, SURPLUS_TTL};
+#[doc(hidden)]
+pub use admission::{AdmitCalls, CallsAdmitted, ChargeCorrected, CorrectCharge, WaitingCall};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Result;
@@ -23,6 +31,15 @@ pub(crate) struct LimiterRecord {
     /// The same for tokens.
     pub(crate) tokens: u64,
     pub(crate) paused_until: LeaseMs,
+    /// The price of the refunded tokens that didn't fit in the burst.
+    pub(crate) surplus: u64,
+    pub(crate) refunded_at: LeaseMs,
+    /// The line of the oldest caller that's still waiting, or an empty string.
+    pub(crate) oldest_line: String,
+    /// When that caller began to wait.
+    pub(crate) oldest_since: LeaseMs,
+    /// When it's forgotten.
+    pub(crate) oldest_until: LeaseMs,
 }
 
 /// Reserves the earliest time at which a limiter's quotas allow a call.

@@ -19,7 +19,7 @@ macro_rules! include_lua {
 
 /// The library's shared files, in order. Each may use the ones before it, and names the file in `machine/` that has the
 /// same rules. The generated constants come first, and the record shapes after the prelude.
-const SHARED_FILES: [&str; 31] = include_lua![
+const SHARED_FILES: [&str; 32] = include_lua![
     "order",
     "prelude",
     "scans",
@@ -51,6 +51,7 @@ const SHARED_FILES: [&str; 31] = include_lua![
     "workflows",
     "calendar",
     "deletion",
+    "limiters",
 ];
 /// How many of those files make up a transaction's frame. Only they use Redis keys, arguments and commands.
 #[cfg(test)]

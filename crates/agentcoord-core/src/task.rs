@@ -11,6 +11,7 @@ pub mod facts;
 mod group;
 mod issue;
 mod pause;
+mod prolong;
 mod record;
 mod retry;
 mod setters;
@@ -36,6 +37,8 @@ pub use facts::{Hold, StepWait, TaskFacts, WaitCause};
 pub use group::{Group, Membership};
 pub use issue::Issue;
 pub use pause::{Pause, PauseTasks, ResumeTasks, SweepTasks, Swept, TaskScope};
+#[doc(hidden)]
+pub use prolong::{ProlongTask, Prolonged};
 pub use record::{FailedAttemptRecord, TaskRecord, TaskTicketRecord};
 pub use retry::{FailTask, RedriveTask};
 use serde::{Deserialize, Serialize};

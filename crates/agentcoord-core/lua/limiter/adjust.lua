@@ -9,13 +9,12 @@ local function charge(spent, price)
 end
 
 return run_transaction(function(request)
-    local limiter = key_table.get(key_kinds.Limiter, request.name) or {requests = 0, tokens = 0, paused_until = 0}
+    local limiter = limiters.load(request.name)
 
     limiter.requests = charge(limiter.requests, request.requests)
     limiter.tokens = charge(limiter.tokens, request.tokens)
     limiter.paused_until = math.max(limiter.paused_until, now + request.pause)
 
-    local paid_at = math.ceil(math.max(limiter.requests, limiter.tokens) / limits.MICROS_PER_MS)
-    key_table.put(key_kinds.Limiter, request.name, limiter, math.max(paid_at, limiter.paused_until))
+    limiters.save(request.name, limiter)
     return {paused_for = limiter.paused_until - now}
 end)

@@ -4,7 +4,7 @@
 
 return run_transaction(function(request)
     require_principal()
-    local limiter = key_table.get(key_kinds.Limiter, request.name) or {requests = 0, tokens = 0, paused_until = 0}
+    local limiter = limiters.load(request.name)
 
     -- A call that's larger than the burst would never fit, so it starts once the earlier ones have been paid for.
     local function fits_at(spent, price)
@@ -22,9 +22,7 @@ return run_transaction(function(request)
         -- Charge from the start rather than from now. Otherwise, calls that wait for one quota could overrun the other.
         limiter.requests = math.max(limiter.requests, start) + request.requests
         limiter.tokens = math.max(limiter.tokens, start) + request.tokens
-
-        local paid_at = math.ceil(math.max(limiter.requests, limiter.tokens) / limits.MICROS_PER_MS)
-        key_table.put(key_kinds.Limiter, request.name, limiter, paid_at)
+        limiters.save(request.name, limiter)
     end
     return {is_reserved = is_reserved, delay = delay}
 end)

@@ -4,7 +4,7 @@ use agentcoord_core::Error;
 use agentcoord_core::agent::EvictAgent;
 use agentcoord_core::ids::Ticket;
 use agentcoord_core::limits;
-use agentcoord_core::task::{Claim, ClaimTask, ExtendTask, NewTask, TaskStatus};
+use agentcoord_core::task::{Claim, ClaimTask, ExtendTask, NewTask, ProlongTask, TaskStatus};
 
 use crate::actor::{Scene, expect_claimed, expect_waiting};
 use crate::assert_err;
@@ -118,6 +118,32 @@ pub async fn claim_expires_unless_extended(scene: Scene) {
     scene.advance(1).await;
     assert_eq!(bob.claim().await.key, key);
     assert_err!(ada.complete(&claim).await, Error::Stale { owner: Some(owner), .. } if owner == "bob");
+}
+
+/// Checks that the time is added to what's left, and only by the claim's holder.
+pub async fn prolonging_adds_to_a_lease_but_never_starts_one(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    ada.create(NewTask::titled("no lease")).await;
+    let unlimited = ada.claim().await;
+    let new_task = NewTask {
+        lease: Some(5_000),
+        ..NewTask::titled("a task")
+    };
+    let key = ada.create(new_task).await;
+    let limited = ada.claim().await;
+
+    scene.advance(4_000).await;
+    for (claim, left) in [(&unlimited, 0), (&limited, 3_000)] {
+        let request = ProlongTask::new(&claim.key, claim.token, 2_000);
+        assert_err!(bob.run(request.clone()).await, Error::Stale { .. });
+        assert_eq!(ada.run(request).await.expect("claimed").left, left);
+    }
+
+    scene.advance(2_999).await;
+    assert!(matches!(bob.try_claim(&[]).await, Claim::Nothing { .. }));
+    scene.advance(1).await;
+    assert_eq!(bob.claim().await.key, key);
 }
 
 /// Checks that a claim's lease takes precedence over the task's lease.

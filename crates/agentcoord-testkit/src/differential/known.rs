@@ -6,13 +6,15 @@ use agentcoord_core::audit::{Appended, Sealed};
 use agentcoord_core::board::{InboxRead, Inherited, Posted};
 use agentcoord_core::history::{OutcomeRecorded, Pruned};
 use agentcoord_core::ids::{Id, RequestNo, Ticket, Token};
-use agentcoord_core::limiter::{QuotaAdjusted, QuotaTaken};
+use agentcoord_core::limiter::{CallsAdmitted, ChargeCorrected, QuotaAdjusted, QuotaTaken};
 use agentcoord_core::lock::{Acquire, Grant, Released, Revoked};
 use agentcoord_core::op::{Actor, Answer, Call, Verb};
 use agentcoord_core::record::Event;
 use agentcoord_core::request::Voided;
 use agentcoord_core::schedule::ScheduleChanged;
-use agentcoord_core::task::{Claim, ClaimRef, Created, Pause, Swept, TaskChanged, TaskScope, Turned, Withdrawn};
+use agentcoord_core::task::{
+    Claim, ClaimRef, Created, Pause, Prolonged, Swept, TaskChanged, TaskScope, Turned, Withdrawn,
+};
 use agentcoord_core::workflow::{AskApproval, Sent, StepSaved};
 
 use super::known_workflows::Workflows;
@@ -258,8 +260,11 @@ ignore_replies!(
     Withdrawn,
     Consumed,
     InboxRead,
+    CallsAdmitted,
+    ChargeCorrected,
     Inherited,
     OutcomeRecorded,
+    Prolonged,
     Pruned,
     QuotaAdjusted,
     QuotaTaken,

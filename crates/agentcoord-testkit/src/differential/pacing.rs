@@ -1,6 +1,6 @@
 //! Random requests for limiters and schedules.
 
-use agentcoord_core::limiter::{AdjustQuota, MAX_PRICE, TakeQuota};
+use agentcoord_core::limiter::{AdjustQuota, AdmitCalls, CorrectCharge, MAX_PRICE, TakeQuota, WaitingCall};
 use agentcoord_core::limits;
 use agentcoord_core::schedule::{RemoveSchedule, RunSchedule, SetSchedule};
 use agentcoord_core::task::NewTask;
@@ -12,7 +12,19 @@ impl Generator {
         let actor = self.pick_actor();
         let name = self.pick(&["model", "model", "zoë/\"eu\""]);
 
-        match self.random.below(12) {
+        match self.random.below(20) {
+            12..17 => {
+                let line = self.pick(&["one", "two"]);
+                let calls = (0..self.random.below(4)).map(|_| self.pick_call()).collect();
+                let name = self.pick(&[name, "admitted"]);
+                self.encode(actor, AdmitCalls::new(name, line, calls))
+            }
+            17..20 => {
+                let tokens = self.pick_price().cast_signed() / 2 - self.pick_price().cast_signed();
+                let mut body = CorrectCharge::new(self.pick(&[name, "admitted"]), tokens);
+                body.unused_requests = self.pick_price();
+                self.encode(actor, body)
+            }
             0..3 => {
                 let mut body = TakeQuota::new(name);
                 body.requests = self.pick_price();
@@ -48,6 +60,16 @@ impl Generator {
                 self.encode(actor, body)
             }
         }
+    }
+
+    fn pick_call(&mut self) -> WaitingCall {
+        let mut call = WaitingCall::default();
+        call.requests = self.pick_price() / 10;
+        call.tokens = self.pick_price() / 10;
+        call.burst = self.pick_price() / 10;
+        call.waited = [0, 50, 3_000, limits::DURATION][self.random.below(4)];
+        call.wait = [0, 2_000, limits::DURATION][self.random.below(3)];
+        call
     }
 
     fn pick_price(&mut self) -> u64 {

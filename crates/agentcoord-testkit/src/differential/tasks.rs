@@ -5,8 +5,8 @@ use agentcoord_core::limits;
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{
     AssignTask, Backoff, CancelTask, ClaimTask, CompleteTask, ConfirmTask, DelegateTask, EditTask, EndTask, ExtendTask,
-    FailTask, Issue, NewTask, NextTasks, ProgressTask, RedriveTask, ReleaseTask, SettleTask, SnoozeTask, StartTask,
-    TurnTasks, UpdateTask, WakeTask, WithdrawTask,
+    FailTask, Issue, NewTask, NextTasks, ProgressTask, ProlongTask, RedriveTask, ReleaseTask, SettleTask, SnoozeTask,
+    StartTask, TurnTasks, UpdateTask, WakeTask, WithdrawTask,
 };
 
 use super::known::PendingRequest;
@@ -323,7 +323,11 @@ impl Generator {
             26..28 => {
                 let (key, token, actor) = self.pick_claim();
                 let lease = 1 + self.random.number() % 5_000;
-                self.encode(actor, ExtendTask { key, token, lease })
+                if lease.is_multiple_of(2) {
+                    self.encode(actor, ExtendTask { key, token, lease })
+                } else {
+                    self.encode(actor, ProlongTask::new(key, token, lease))
+                }
             }
             28..30 => {
                 let (body, actor) = self.completion();

@@ -41,8 +41,8 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::record::TaskRecord;
 use crate::task::{
-    CancelTask, CreateTaskBatch, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ReleaseTask,
-    SettleTask, SnoozeTask, StartTask, TaskChanged, TaskOptions, TaskStatus, WakeTask,
+    CancelTask, CreateTaskBatch, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ProlongTask,
+    Prolonged, ReleaseTask, SettleTask, SnoozeTask, StartTask, TaskChanged, TaskOptions, TaskStatus, WakeTask,
 };
 
 pub(super) fn create(txn: &mut Transaction<'_>, request: CreateTaskBatch) -> TransactionResult<Created> {
@@ -125,6 +125,20 @@ pub(super) fn extend(txn: &mut Transaction<'_>, request: ExtendTask) -> Transact
     task.deadline = Some(txn.now + request.lease);
     txn.put(&key, &task)?;
     Ok(changed_reply(key, task.status))
+}
+
+pub(super) fn prolong(txn: &mut Transaction<'_>, request: ProlongTask) -> TransactionResult<Prolonged> {
+    let (key, mut task) = require_claim(txn, &request.key, request.token)?;
+    let Some(deadline) = task.deadline else {
+        return Ok(Prolonged { left: 0 });
+    };
+
+    let left = (deadline + request.by)
+        .saturating_sub(txn.now)
+        .clamp(1, limits::DURATION);
+    task.deadline = Some(txn.now + left);
+    txn.put(&key, &task)?;
+    Ok(Prolonged { left })
 }
 
 pub(super) fn delegate(txn: &mut Transaction<'_>, request: DelegateTask) -> TransactionResult<TaskChanged> {
