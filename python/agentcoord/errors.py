@@ -37,7 +37,7 @@ class RateLimited(AgentCoordError):
     name: str
     """The limiter's name."""
     retry_after: float
-    """How long the wait would have been, in seconds. A handler can pass this to `Snooze`."""
+    """How many seconds to wait before trying again. A process's refused callers get different times."""
 
 
 class Deadlock(AgentCoordError):

@@ -10,7 +10,6 @@ from types import SimpleNamespace
 import pytest
 from agentcoord import CoordinationClient, InvalidInput, RateLimited, SessionEnded, aio
 from clients import async_test
-from operations import eventually
 
 QUOTA = {"per": 86_400, "tokens": 86_400, "burst": 0}
 GUIDE = Path(__file__).parents[2] / "docs/guides/flow-control.md"
@@ -34,20 +33,36 @@ def test_processes_share_a_quota_that_is_corrected_by_use(coord):
 
 
 @async_test
-async def test_a_cancelled_wait_is_refunded_and_closing_ends_one(coord):
+async def test_a_cancelled_wait_costs_nothing_and_closing_ends_one(coord):
     async with aio.CoordinationClient.session("caller") as caller:
         limiter = caller.limiter("model", **QUOTA)
-        async with limiter.take(5_000):
-            kept, cancelled = (asyncio.create_task(limiter.take(3_000)) for _ in range(2))
-        await asyncio.to_thread(eventually, lambda: read_delay(coord) == 11_000)
-        # Replies arrive in order, so both are asleep after this one.
-        await limiter.pause(0)
+        first = await limiter.take(5_000)
+        cancelled, second = (asyncio.create_task(limiter.take(tokens)) for tokens in [7_000, 3_000])
+        with pytest.raises(asyncio.TimeoutError):
+            await asyncio.wait_for(cancelled, 0.1)
+        assert read_delay(coord) == 5_000
 
-        cancelled.cancel()
-        await asyncio.to_thread(eventually, lambda: read_delay(coord) == 8_000)
+        await first.used(0)
+        await second
+        assert read_delay(coord) == 3_000
+        last = asyncio.create_task(limiter.take())
+        await asyncio.sleep(0)
 
     with pytest.raises(SessionEnded):
-        await kept
+        await last
+
+
+def test_refused_callers_are_told_to_come_back_at_different_times(coord):
+    limiter = coord.limiter("model", per=60, requests=3)
+    limiter.pause(3_600)
+
+    def refuse():
+        with pytest.raises(RateLimited) as refused:
+            limiter.take(wait=0)
+        return refused.value.retry_after
+
+    first, second, third = refuse(), refuse(), refuse()
+    assert first < second < third
 
 
 def test_the_guides_function_waits_out_a_429(coord):

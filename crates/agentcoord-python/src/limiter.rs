@@ -1,4 +1,4 @@
-//! A rate limiter, and the quota that it has reserved for a call.
+//! A rate limiter, and the quota that a call has taken from it.
 
 use std::sync::Arc;
 
@@ -50,14 +50,15 @@ impl Limiter {
         to_object(py, Self { session, limiter })
     }
 
-    fn take(&self, py: Python<'_>, tokens: i64, wait: f64) -> PyResult<Call> {
+    fn take(&self, py: Python<'_>, tokens: i64, wait: f64, cancels_handlers: bool) -> PyResult<Call> {
         let writer = self.session.get().writer(py)?;
         let limiter = self.limiter.get(py)?.clone();
-        Ok(Call::new(writer.send(wait, move |client, wait| async move {
+        let take = writer.send_unless_lost(wait, cancels_handlers, move |client, wait| async move {
             let request = limiter.with_client(client).take(not_negative("tokens", tokens)?);
             let reservation = request.wait(wait).await?;
             Ok(Reservation(Owned::new(Arc::new(Mutex::new(reservation)))))
-        })))
+        });
+        Ok(Call::new(take))
     }
 
     fn pause(&self, py: Python<'_>, duration: f64) -> PyResult<Call> {

@@ -240,7 +240,7 @@ impl Session {
         Ok(Call::new(acquire))
     }
 
-    #[pyo3(signature = (name, permits, *, wait, intent))]
+    #[pyo3(signature = (name, permits, *, wait, intent, cancels_handlers))]
     fn acquire_permit(
         &self,
         py: Python<'_>,
@@ -248,11 +248,14 @@ impl Session {
         permits: i64,
         wait: f64,
         intent: Option<String>,
+        cancels_handlers: bool,
     ) -> PyResult<Call> {
         let writer = self.writer(py)?;
-        let acquire = writer.clone().send(wait, move |client, wait| {
-            Permit::acquire(writer, client, name, permits, wait, intent)
-        });
+        let acquire = writer
+            .clone()
+            .send_unless_lost(wait, cancels_handlers, move |client, wait| {
+                Permit::acquire(writer, client, name, permits, wait, intent)
+            });
         Ok(Call::new(acquire))
     }
 

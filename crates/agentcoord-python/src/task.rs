@@ -34,6 +34,8 @@ pub(crate) struct Claim {
     /// arrive before the reply.
     in_flight: Mutex<()>,
     is_lost: watch::Sender<bool>,
+    /// Whether the handler has been cancelled, or has returned.
+    is_handler_stopped: watch::Sender<bool>,
     endings: Endings,
     holds: Holds,
     /// Set while the program is working on the task.
@@ -49,6 +51,7 @@ impl Claim {
             has_ended: AtomicBool::new(false),
             in_flight: Mutex::default(),
             is_lost: watch::Sender::new(false),
+            is_handler_stopped: watch::Sender::new(false),
             endings: open.endings.clone(),
             holds: open.holds.clone(),
             hold: std::sync::Mutex::default(),
@@ -67,6 +70,7 @@ impl Claim {
             return;
         }
 
+        self.is_handler_stopped.send_replace(true);
         let mut hold = lock(&self.hold);
         if hold.take().is_some() && self.task.client().is_lost() {
             self.mark_lost();
@@ -80,6 +84,18 @@ impl Claim {
 
     pub(crate) fn interrupt(&self) {
         self.task.interrupt();
+        self.is_handler_stopped.send_replace(true);
+    }
+
+    /// Waits until the handler has been cancelled, or has returned.
+    pub(crate) async fn handler_stopped(&self) {
+        // This can only fail if the sender is dropped, and `self` owns it.
+        drop(
+            self.is_handler_stopped
+                .subscribe()
+                .wait_for(|is_stopped| *is_stopped)
+                .await,
+        );
     }
 
     pub(crate) fn mark_lost(&self) {

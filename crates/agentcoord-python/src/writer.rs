@@ -97,6 +97,34 @@ impl Writer {
         }
     }
 
+    /// Like [`Writer::send`], for a wait that's abandoned if the calling handler loses its task. `cancels_handlers` says
+    /// whether the worker then cancels the handler.
+    pub(crate) async fn send_unless_lost<T, F>(
+        self,
+        wait: f64,
+        cancels_handlers: bool,
+        request: impl FnOnce(CoordinationClient, Duration) -> F + Clone,
+    ) -> Result<T, CallError>
+    where
+        F: Future<Output = Result<T, CallError>>,
+    {
+        let Some(claim) = self.handler_claim.clone() else {
+            return self.send(wait, request).await;
+        };
+
+        let error = tokio::select! {
+            biased;
+            error = claim.lost() => error,
+            outcome = self.send(wait, request) => return outcome,
+        };
+        // The cancellation goes first, or it would interrupt the handler's cleanup. The error is then only for code that
+        // it doesn't reach, such as a shielded task.
+        if cancels_handlers {
+            claim.handler_stopped().await;
+        }
+        Err(error.into())
+    }
+
     pub(crate) fn first_session(&self) -> CoordinationClient {
         match &self.handler_claim {
             Some(claim) => claim.client().clone(),

@@ -11,6 +11,7 @@ from .._awaiting import lane, pending, run
 from .._bridge import parse
 from .._bridge.parse import Timeout
 from .._locks.unused import WarnsIfUnused
+from .._worker.asyncio_pool import CANCELS_HANDLERS
 from ..errors import AgentCoordError, LockHeld
 
 
@@ -72,12 +73,16 @@ class Semaphore:
 
     @pending
     async def acquire(self, *, wait: Timeout = math.inf, intent: str | None = None) -> Permit:
-        """Waits in line for a permit. `wait` is the time limit. Raises `LockHeld` if time runs out."""
+        """Waits in line for a permit. `wait` is the time limit. Raises `LockHeld` if time runs out.
+
+        In a worker's handler, this raises `LeaseLost` if the task is cancelled or lost.
+        """
         call = self._session.acquire_permit(
             self.name,
             self.permits,
             wait=parse.timeout("wait", wait),
             intent=parse.optional(parse.text, "intent", intent),
+            cancels_handlers=CANCELS_HANDLERS,
         )
         try:
             permit = await run(call)

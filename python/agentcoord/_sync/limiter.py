@@ -9,6 +9,7 @@ from .. import _native
 from .._waiting import run
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
+from .._worker.thread_pool import CANCELS_HANDLERS
 
 
 class Reservation:
@@ -40,9 +41,10 @@ class Limiter:
     def take(self, tokens: int = 0, *, wait: Timeout = math.inf) -> Reservation:
         """Waits in line until the quota allows one call that will use about this many tokens.
 
-        If that would take longer than `wait`, this raises `RateLimited` instead of waiting.
+        Raises `RateLimited` if that takes longer than `wait`, or as soon as it's clear that it would. In a worker's
+        handler, the wait doesn't use up the lease, and raises `LeaseLost` if the task is cancelled or lost.
         """
-        call = self._limiter.take(parse.integer("tokens", tokens), parse.timeout("wait", wait))
+        call = self._limiter.take(parse.integer("tokens", tokens), parse.timeout("wait", wait), CANCELS_HANDLERS)
         return Reservation(run(call))
 
     def pause(self, duration: Duration) -> None:

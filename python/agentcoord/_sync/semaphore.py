@@ -12,6 +12,7 @@ from .._waiting import lane, run
 from .._bridge import parse
 from .._bridge.parse import Timeout
 from .._locks.unused import WarnsIfUnused
+from .._worker.thread_pool import CANCELS_HANDLERS
 from ..errors import AgentCoordError, LockHeld
 
 
@@ -72,12 +73,16 @@ class Semaphore:
         self.permits: int = parse.integer("permits", permits)
 
     def acquire(self, *, wait: Timeout = math.inf, intent: str | None = None) -> Permit:
-        """Waits in line for a permit. `wait` is the time limit. Raises `LockHeld` if time runs out."""
+        """Waits in line for a permit. `wait` is the time limit. Raises `LockHeld` if time runs out.
+
+        In a worker's handler, this raises `LeaseLost` if the task is cancelled or lost.
+        """
         call = self._session.acquire_permit(
             self.name,
             self.permits,
             wait=parse.timeout("wait", wait),
             intent=parse.optional(parse.text, "intent", intent),
+            cancels_handlers=CANCELS_HANDLERS,
         )
         try:
             permit = run(call)

@@ -196,7 +196,7 @@ pub enum Error {
     RateLimited {
         /// The limiter.
         name: String,
-        /// How long the call would have had to wait.
+        /// How long to wait before trying again. A session's refused callers get different times.
         retry_after: std::time::Duration,
     },
 }

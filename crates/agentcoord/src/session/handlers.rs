@@ -13,6 +13,8 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::lease_clock::LeaseClock;
+
 /// How long a change waits before it brings the next heartbeat forward. A handler that's done by then costs no request.
 const REPORT_DELAY: Duration = Duration::from_secs(1);
 
@@ -36,6 +38,8 @@ struct Activity {
     marks: Vec<Mark>,
     /// The time of the first change since the last heartbeat.
     unreported_since: Option<Instant>,
+    /// Set if a worker is running the handler.
+    lease_clock: Option<LeaseClock>,
 }
 
 /// Something that a handler is in the middle of.
@@ -78,6 +82,7 @@ impl Handlers {
             busy_until: None,
             marks: Vec::new(),
             unreported_since: Some(now),
+            lease_clock: None,
         };
         self.running.lock().insert(token, activity);
         self.changed.notify_one();
@@ -167,6 +172,11 @@ impl Handler {
         self.update(|activity| activity.busy_until = Some(Instant::now() + duration));
     }
 
+    pub(super) fn with_lease_clock<T>(&self, use_clock: impl FnOnce(&mut LeaseClock) -> T) -> Option<T> {
+        let mut running = self.all.running.lock();
+        running.get_mut(&self.token)?.lease_clock.as_mut().map(use_clock)
+    }
+
     pub(crate) fn begin_call(self) -> MarkGuard {
         self.mark(Mark::Call(Vec::new()))
     }
@@ -181,6 +191,12 @@ impl Handler {
 pub(crate) struct RunningHandler(Handler);
 
 impl RunningHandler {
+    /// Says which task the handler is working on, so that its waits can stop the clock of that task's lease.
+    pub(crate) fn set_task(&self, task: &str) {
+        let clock = LeaseClock::new(task.to_owned(), self.0.token);
+        self.0.update(|activity| activity.lease_clock = Some(clock));
+    }
+
     /// Credits the handler with the calls that `future` makes through any clone of the client.
     pub(crate) fn scope<F: Future>(&self, future: F) -> impl Future<Output = F::Output> + use<F> {
         CURRENT.scope(self.0.clone(), future)

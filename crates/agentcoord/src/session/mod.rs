@@ -13,6 +13,7 @@ mod handlers;
 mod heartbeat;
 mod held_locks;
 pub(crate) mod leader;
+mod lease_clock;
 mod lost_releases;
 mod options;
 mod reads;
@@ -43,6 +44,7 @@ pub(crate) use handlers::{Handler, Handlers, Mark, MarkGuard};
 use heartbeat::Heartbeats;
 use held_locks::HeldLocks;
 pub(crate) use held_locks::{CallSite, HeldLockEntry};
+pub(crate) use lease_clock::StoppedLease;
 use parking_lot::Mutex;
 pub use reopening_client::ReopeningClient;
 use running_schedules::RunningSchedules;
@@ -389,6 +391,13 @@ impl CoordinationClient {
     #[must_use]
     pub(crate) fn begin_call(&self) -> Option<MarkGuard> {
         self.calling_handler().map(Handler::begin_call)
+    }
+
+    /// If a worker's handler is calling, keeps its lease from running down until the result is dropped.
+    #[must_use]
+    pub(crate) fn stop_lease(&self) -> Option<StoppedLease> {
+        let handler = self.calling_handler()?;
+        handler.with_lease_clock(|clock| clock.stop(&self.connection, self.actor(), self.standing()))
     }
 
     /// If a handler is calling, has the heartbeats take `mark` into account until the result is dropped.

@@ -63,6 +63,7 @@ impl Handler {
             handler_task.end_handler(returned).await
         };
         let tracked = task.client().handlers().start(task.token());
+        tracked.set_task(task.id());
         running.spawn(tracked.scope(handle).in_current_span());
 
         let mut notify_lost = Some(notify_lost);

@@ -1,15 +1,18 @@
 //! A rate limiter that's shared by every process and machine in a workspace.
 //!
-//! A caller reserves its start time in one write, and then sleeps without holding anything.
+//! Nothing is reserved. Each session keeps a [line](line::Line) of its callers, and a [background task](asking) asks
+//! the backend to admit the first of them. A call is charged at that moment.
+
+mod asking;
+mod line;
 
 use std::future::IntoFuture;
 use std::time::Duration;
 
-use agentcoord_core::limiter::{AdjustQuota, MAX_PRICE, TakeQuota};
+use agentcoord_core::limiter::{AdjustQuota, CorrectCharge, MAX_PRICE, WaitingCall};
 use agentcoord_core::op::Verb;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result};
-use tokio::time::Instant;
 
 use crate::session::{BuilderFuture, CoordinationClient};
 
@@ -117,7 +120,7 @@ impl Limiter {
     /// # Errors
     /// `Invalid`, with what's allowed.
     pub fn validate(&self) -> Result<()> {
-        TakeQuota::new(&self.name).validate()?;
+        AdjustQuota::new(&self.name).validate()?;
 
         if self.per.is_zero() || self.per > MAX_PERIOD {
             let allowed = "a period above zero and up to 31 days, such as 60 seconds";
@@ -153,10 +156,12 @@ impl Limiter {
 
 /// Builds a request to make a call. Await it to wait until the call may start.
 ///
-/// It fails with `Invalid` for a bad limit, or for more tokens than a whole period allows.
+/// It fails with `Invalid` for a bad limit, or for more tokens than a whole period allows. In a worker's handler, the
+/// wait doesn't use up the task's lease.
 ///
 /// # Cancel safety
-/// If you drop the future while it's waiting for its turn, its quota is refunded in the background.
+/// If you drop the future, it loses its place in line and costs nothing. If you stop polling it, later callers go
+/// ahead, and it gets its place back when you poll it again.
 #[derive(Clone, Debug)]
 #[must_use = "quota is taken when the request is awaited"]
 pub struct TakeBuilder {
@@ -166,13 +171,14 @@ pub struct TakeBuilder {
 }
 
 impl TakeBuilder {
-    /// Fails with [`Error::RateLimited`] instead of waiting for longer than this. By default, there's no limit.
+    /// Fails with [`Error::RateLimited`] instead of waiting for longer than this. That happens at once if the wait
+    /// would clearly be longer. By default, there's no limit.
     pub fn wait(mut self, wait: Duration) -> Self {
         self.wait = wait;
         self
     }
 
-    fn build_request(&self) -> Result<TakeQuota> {
+    fn price_call(&self) -> Result<WaitingCall> {
         let limiter = &self.limiter;
         limiter.validate()?;
         if let Some(quota) = limiter.tokens
@@ -182,43 +188,19 @@ impl TakeBuilder {
             return Err(Error::invalid("tokens", self.tokens.to_string(), allowed));
         }
 
-        let mut request = TakeQuota::new(&limiter.name);
-        request.requests = limiter.price(1, limiter.requests);
-        request.tokens = limiter.price(self.tokens, limiter.tokens);
-        request.burst = limiter.burst.as_micros() as u64;
-        Ok(request)
+        let mut call = WaitingCall::default();
+        call.requests = limiter.price(1, limiter.requests);
+        call.tokens = limiter.price(self.tokens, limiter.tokens);
+        call.burst = limiter.burst.as_micros() as u64;
+        Ok(call)
     }
 
     async fn wait_for_turn(&self) -> Result<()> {
-        let mut request = self.build_request()?;
+        let price = self.price_call()?;
         let client = &self.limiter.client;
-        let started = Instant::now();
-        let connection = client.connection().waiting_until(started.checked_add(self.wait));
+
         let _call = client.begin_call();
-
-        loop {
-            request.wait = request.wait.min(millis(self.wait.saturating_sub(started.elapsed())));
-            let taken = connection.run(client.actor(), request.clone()).await?;
-            let delay = Duration::from_millis(taken.delay);
-            if !taken.is_reserved {
-                return Err(Error::RateLimited {
-                    name: request.name,
-                    retry_after: delay,
-                });
-            }
-            if delay.is_zero() {
-                return Ok(());
-            }
-
-            let refund = RefundOnDrop(client, &request);
-            tokio::time::sleep(delay).await;
-            std::mem::forget(refund);
-
-            // If our turn has fallen into a pause, we need a new one. Otherwise, every sleeper would start at its end.
-            if !connection.store().await?.is_limiter_paused(&request.name).await? {
-                return Ok(());
-            }
-        }
+        asking::wait_for_turn(client, &self.limiter.name, price, self.wait).await
     }
 }
 
@@ -240,28 +222,6 @@ impl IntoFuture for TakeBuilder {
     }
 }
 
-/// Gives up a turn. Without this, callers that time out and try again would make the line longer and longer.
-struct RefundOnDrop<'a>(&'a CoordinationClient, &'a TakeQuota);
-
-impl Drop for RefundOnDrop<'_> {
-    fn drop(&mut self) {
-        let Self(client, taken) = self;
-        let actor = client.actor().clone();
-
-        // The larger price is what has delayed later callers, in both quotas.
-        let mut refund = AdjustQuota::new(&taken.name);
-        refund.requests = -taken.requests.max(taken.tokens).cast_signed();
-        refund.tokens = refund.requests;
-
-        // If any of this fails, the turn just goes unused.
-        drop(
-            client
-                .connection()
-                .spawn_background(|connection| Box::pin(async move { drop(connection.run(&actor, refund).await) })),
-        );
-    }
-}
-
 /// The quota that was taken for one call. The estimate stands unless you correct it.
 #[derive(Debug)]
 pub struct Reservation {
@@ -277,14 +237,16 @@ impl Reservation {
         let limiter = &self.limiter;
         let price = |tokens| limiter.price(tokens, limiter.tokens).cast_signed();
 
-        let mut request = AdjustQuota::new(&limiter.name);
-        request.tokens = price(tokens) - price(self.tokens);
+        let difference = price(tokens) - price(self.tokens);
         self.tokens = tokens;
+        if difference == 0 {
+            return;
+        }
 
-        if request.tokens != 0
-            && let Err(error) = limiter.client.run(request).await
-        {
-            tracing::warn!(%error, "could not correct an estimate for the limiter {}", limiter.name);
+        match limiter.client.run(CorrectCharge::new(&limiter.name, difference)).await {
+            Ok(_) if difference < 0 => asking::announce_refund(&limiter.client, &limiter.name),
+            Ok(_) => {}
+            Err(error) => tracing::warn!(%error, "could not correct an estimate for the limiter {}", limiter.name),
         }
     }
 }
