@@ -12,7 +12,10 @@ def think(messages: list[MessageParam]) -> Message:
     try:
         return claude.messages.create(model="claude-sonnet-4-5", max_tokens=1024, tools=[REFUND], messages=messages)
     except anthropic.RateLimitError as limited:
-        raise Snooze(float(limited.response.headers.get("retry-after", 30)), "rate limited") from limited
+        # A billing problem can be a 429 too, but waiting won't fix it.
+        if "retry-after" not in limited.response.headers:
+            raise
+        raise Snooze(float(limited.response.headers["retry-after"]), "rate limited") from limited
 
 
 def refund(order: str) -> str:

@@ -1,18 +1,24 @@
 """Rate limits. Most tests use a token per second, so a refusal's `retry_after` shows what has been charged."""
 
 import asyncio
+import json
 import re
+import runpy
 import subprocess
 import sys
+import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
-from types import SimpleNamespace
 
+import anthropic
 import pytest
-from agentcoord import CoordinationClient, InvalidInput, RateLimited, SessionEnded, aio
+from agentcoord import CoordinationClient, InvalidInput, NewTask, RateLimited, SessionEnded, aio
 from clients import async_test
+from operations import eventually
 
 QUOTA = {"per": 86_400, "tokens": 86_400, "burst": 0}
-GUIDE = Path(__file__).parents[2] / "docs/guides/flow-control.md"
+ROOT = Path(__file__).parents[2]
+GUIDE = ROOT / "docs/guides/flow-control.md"
 
 
 def read_delay(coord, name="model"):
@@ -65,21 +71,93 @@ def test_refused_callers_are_told_to_come_back_at_different_times(coord):
     assert first < second < third
 
 
-def test_the_guides_function_waits_out_a_429(coord):
-    class RateLimitError(Exception):
-        response = SimpleNamespace(headers={"retry-after": "0.1"})
+class Provider(BaseHTTPRequestHandler):
+    """Responds with a 429 for each of the server's `delays`, and then with a message."""
 
-    replies = [None, SimpleNamespace(text="hello", total_tokens=12)]
+    def do_POST(self):
+        self.rfile.read(int(self.headers["content-length"]))
+        self.server.requests += 1
+        is_refused = self.server.requests <= len(self.server.delays)
 
-    def call_model(prompt, max_tokens):
-        if reply := replies.pop(0):
-            return reply
-        raise RateLimitError
+        self.send_response(429 if is_refused else 200)
+        if is_refused and (delay := self.server.delays[self.server.requests - 1]):
+            self.send_header("retry-after", delay)
+        self.send_header("content-type", "application/json")
+        self.end_headers()
+        usage = {"input_tokens": 10, "output_tokens": 750_000}
+        self.wfile.write(json.dumps({"content": [{"type": "text", "text": "hello"}], "usage": usage}).encode())
 
-    [block] = [block for block in re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.S) if "def ask(" in block]
-    variables = {"coord": coord, "call_model": call_model, "RateLimitError": RateLimitError}
+
+@pytest.fixture
+def provider(home, monkeypatch):
+    with HTTPServer(("127.0.0.1", 0), Provider) as server:
+        server.requests = 0
+        monkeypatch.setenv("ANTHROPIC_BASE_URL", f"http://127.0.0.1:{server.server_port}")
+        monkeypatch.setenv("ANTHROPIC_API_KEY", "test")
+        monkeypatch.setenv("NO_PROXY", "127.0.0.1")
+        threading.Thread(target=server.serve_forever, args=[0.01]).start()
+        yield server
+        server.shutdown()
+
+
+def run_recipe(text, **variables):
+    [block] = [block for block in re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.S) if text in block]
     exec(block, variables)
-    assert variables["ask"]("hi") == "hello"
+    return variables
+
+
+def test_the_guides_function_waits_out_a_429_and_counts_output_separately(coord, provider):
+    provider.delays = ["0.1"]
+    recipe = run_recipe("def ask(", coord=coord, anthropic=anthropic)
+
+    assert recipe["ask"]("hi") == "hello"
+
+    # The output has used up 500 seconds of its own quota.
+    recipe["inputs"].take(wait=20)
+    with pytest.raises(RateLimited):
+        recipe["outputs"].take(wait=20)
+
+
+@pytest.mark.parametrize(
+    ("delay", "requests"),
+    [pytest.param("0.01", 5, id="busy"), pytest.param(None, 1, id="billing"), pytest.param("7200", 1, id="capped")],
+)
+def test_the_guides_function_gives_up(coord, provider, delay, requests):
+    provider.delays = [delay] * 20
+
+    with pytest.raises(anthropic.RateLimitError):
+        run_recipe("def ask(", coord=coord, anthropic=anthropic)["ask"]("hi")
+
+    assert provider.requests == requests
+
+
+def test_the_tool_loop_raises_a_billing_error_instead_of_snoozing(provider):
+    provider.delays = [None] * 20
+    example = runpy.run_path(ROOT / "examples/tool_loop.py")
+
+    with pytest.raises(anthropic.RateLimitError):
+        example["think"]([])
+
+
+def test_the_guides_second_worker_keeps_other_tasks_moving(coord):
+    limiter = coord.limiter("model", **QUOTA)
+    debt = limiter.take(5_000)
+    summaries = coord.create_tasks([NewTask("Summarize", tags="llm")] * 33)
+    coord.create_task("Mail", tags="mail")
+    stop = threading.Event()
+
+    def send_mail(_):
+        eventually(lambda: len(coord.tasks.list(tags="llm", status=["claimed", "in_progress"])) == 32)
+        debt.used(0)
+        coord.wait_tasks(summaries)
+        stop.set()
+
+    def summarize(_):
+        limiter.take()
+
+    run_recipe("send_mail", coord=coord, threading=threading, stop=stop, summarize=summarize, send_mail=send_mail)
+
+    assert len(coord.tasks.list(status="completed")) == 34
 
 
 def test_bad_limits_are_refused_at_once(home):
