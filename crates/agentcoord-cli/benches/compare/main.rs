@@ -63,6 +63,12 @@ async fn run(options: Options) -> Outcome<()> {
         Some(Child::Hold { dir }) => locks::hold(dir).await,
         Some(Child::Work { dir, redis_url }) => tasks::work_on_order(dir, redis_url).await,
         Some(Child::Wait { dir, redis_url }) => library::waits::wait_on_order(dir, redis_url).await,
+        Some(Child::Call {
+            load,
+            dir,
+            log,
+            redis_url,
+        }) => library::callers::call_on_order(load, dir, &log, redis_url).await,
         None => {
             let mut bench = Bench::new(options);
             sections::measure(&mut bench).await;

@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
+use crate::library::callers::Load;
+
 /// Compare AgentCoord with bare Redis and SQLite, with other task queues, and with other ways of working
 #[derive(Parser)]
 pub(crate) struct Options {
@@ -51,6 +53,14 @@ pub(crate) enum Child {
     /// Waits for as many tasks as stdin asks for, and reports how much memory that took.
     #[command(hide = true)]
     Wait { dir: PathBuf, redis_url: String },
+    /// Starts as many callers of a limiter as stdin asks for, and logs their calls until the next line.
+    #[command(hide = true)]
+    Call {
+        load: Load,
+        dir: PathBuf,
+        log: PathBuf,
+        redis_url: Option<String>,
+    },
 }
 
 /// Cargo runs the benchmark in the crate's directory, where a relative path would mean a different file.

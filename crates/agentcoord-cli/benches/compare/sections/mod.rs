@@ -4,6 +4,7 @@
 mod costs;
 mod groups;
 mod limiter;
+mod limiter_faults;
 mod memory;
 mod outages;
 mod plans;
@@ -29,5 +30,6 @@ pub(crate) async fn measure(bench: &mut Bench) {
     memory::measure(bench).await;
     service::measure(bench).await;
     limiter::measure(bench).await;
+    limiter_faults::measure(bench).await;
     outages::measure(bench).await;
 }
