@@ -383,6 +383,22 @@ class CoordinationClient:
         """Cancels a task, even one that's running. Raises `Refused` if it's already completed or cancelled."""
         run(self._session.cancel_task(parse.text("task_id", task_id), parse.optional(parse.text, "reason", reason)))
 
+    def cancel_tasks(
+        self, *, tag: str | None = None, group: str | None = None, error: str | None = None, reason: str | None = None
+    ) -> list[str]:
+        """Cancels the unfinished, failed and dead tasks with a tag or in a group, and returns their IDs.
+
+        ```python
+        coord.cancel_tasks(group="acme", reason="They have unsubscribed")
+        ```
+
+        This lists the tasks first, and from then on, none of them starts. `error` selects only the failed and dead
+        tasks whose error contains that text, in which `*` matches anything.
+        """
+        tag, group = parse.optional(parse.text, "tag", tag), parse.optional(parse.text, "group", group)
+        error, reason = parse.optional(parse.text, "error", error), parse.optional(parse.text, "reason", reason)
+        return run(_native.cancel_tasks(self._session, tag, group, error, reason))
+
     def pause_tasks(self, *, tag: str | None = None, group: str | None = None, reason: str | None = None) -> bool:
         """Keeps the tasks with a tag, the tasks in a group, or by default all tasks from starting.
 
@@ -423,6 +439,16 @@ class CoordinationClient:
         """
         task_id, step = parse.text("task_id", task_id), parse.optional(parse.text, "from_step", from_step)
         run(self._session.redrive_task(task_id, parse.flag("from_start", from_start), step))
+
+    def redrive_tasks(
+        self, *, tag: str | None = None, group: str | None = None, error: str | None = None
+    ) -> list[str]:
+        """Retries the failed and dead tasks that match, in the order in which they were created. Returns their IDs.
+
+        The arguments are the same as for `cancel_tasks`. Without `error`, it skips those that a person has rejected.
+        """
+        tag, group = parse.optional(parse.text, "tag", tag), parse.optional(parse.text, "group", group)
+        return run(_native.redrive_tasks(self._session, tag, group, parse.optional(parse.text, "error", error)))
 
     def watch_task(self, task_id: str) -> Iterator[TaskInfo]:
         """Yields a task's current state, and then each progress note and change until it finishes."""

@@ -5,7 +5,7 @@ import threading
 from pathlib import Path
 
 import pytest
-from agentcoord import InvalidInput, LockHeld, NewTask, Snooze, aio
+from agentcoord import Fatal, InvalidInput, LockHeld, NewTask, Snooze, aio
 from clients import PATIENCE, async_test
 
 GUIDE = (Path(__file__).parents[2] / "docs/guides/flow-control.md").read_text()
@@ -56,6 +56,35 @@ async def test_a_pause_holds_tasks_until_they_are_resumed(workspace):
 
         assert await coord.resume_tasks(tag="llm")
         assert [task.id for task in await coord.tasks.list(status="pending")] == ids
+
+
+def test_a_chat_is_retried_in_order_after_an_outage(coord):
+    def reply_during_outage(task):
+        raise (Fatal if task.title == "3" else ConnectionError)("bad gateway")
+
+    ids = coord.create_tasks([NewTask(title, group="chat/42", max_attempts=1) for title in "1234"])
+    coord.work(reply_during_outage, until_done=True)
+    assert coord.redrive_tasks(error="no credit") == []
+    run_guide(coord, "redrive_tasks")
+
+    replies = []
+    coord.work(lambda task: replies.append(task.id), until_done=True)
+    assert replies == ids
+
+
+@async_test
+async def test_a_group_is_cancelled_with_one_call(workspace):
+    async with aio.CoordinationClient.session("amber") as coord:
+        ids = await coord.create_tasks([NewTask("Send", group="acme", group_limit=4)] * 80)
+        other = await coord.create_task("Send", group="initech")
+        for selection in [{}, {"error": " "}, {"tag": "llm", "group": "acme"}, {"group": "acme", "reason": " "}]:
+            with pytest.raises(InvalidInput):
+                await coord.cancel_tasks(**selection)
+
+        assert await coord.cancel_tasks(group="acme", reason="unsubscribed") == ids
+        errors = {task.error for task in await coord.tasks.list(group="acme")}
+        assert errors == {"cancelled by agent:amber: unsubscribed"}
+        assert (await coord.claim_task()).id == other
 
 
 def test_a_subtask_in_its_parents_group_is_refused(coord):

@@ -195,23 +195,24 @@ function task.record_skip(key)
     put('task', key, record)
 end
 
--- Moves any paused tasks aside. Returns the keys of the others, and whether any were in the way.
-function task.skip_paused(keys)
-    local unpaused = {}
+-- Moves any paused tasks aside, and skips those that are being cancelled. Returns the keys of the others, and whether
+-- any were in the way.
+function task.keep_startable(keys)
+    local startable = {}
     for _, key in ipairs(keys) do
         local tag = pauses.find(get('task', key))
         if tag then
             pauses.set_aside(tag, key, edit('task', key))
             lines.sweep_later(tag)
-        else
-            unpaused[#unpaused + 1] = key
+        elseif not task.is_being_cancelled(key) then
+            startable[#startable + 1] = key
         end
     end
-    return unpaused, #unpaused < #keys
+    return startable, #startable < #keys
 end
 
 -- Returns the keys of up to `limit` ready tasks for a claim to take. Each has one of the tags and needs only these
--- capabilities. Also returns whether paused tasks were in the way. Returns nil if the search would be too complex.
+-- capabilities. Also returns whether any others were in the way. Returns nil if the search would be too complex.
 function task.choose_tasks(actor, tags, capabilities, limit)
     local keys = task.find_best_tasks(tags, capabilities, limit)
     if not keys then
@@ -257,8 +258,8 @@ function task.choose_tasks(actor, tags, capabilities, limit)
     end
 
     local chosen = {unpack(uncontended, 1, limit)}
-    if chosen[1] and pauses.exist() then
-        return task.skip_paused(chosen)
+    if chosen[1] and (pauses.exist() or state.next_due == 0) then
+        return task.keep_startable(chosen)
     end
     return chosen, false
 end

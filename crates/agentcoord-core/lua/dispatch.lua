@@ -165,6 +165,19 @@ function task.make_ready(key, record)
     return task.hand_over_task(key, record)
 end
 
+-- Puts a task that was claimed under this ticket back into its queue, as if it had not been claimed.
+function task.return_to_queue(key, ticket)
+    local record = key and edit('task', key)
+    if not record or record.ticket ~= ticket then
+        return nil
+    end
+
+    task.end_claim(key, record)
+    record.attempt = math.max(0, record.attempt - 1)
+    task.make_ready(key, record)
+    return key
+end
+
 -- Removes a claim from its wait queues because it didn't confirm its task in time. It rejoins at the back when it asks
 -- again, so a sleeping waiter can't keep tasks from others.
 function task.suspend_waiter(ticket)

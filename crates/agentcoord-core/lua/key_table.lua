@@ -4,9 +4,10 @@
 
 local key_table = {}
 
--- Returns the keys of up to `limit` records that never expire, and whose names start with `folder` and a slash.
-function key_table.list(kind, folder, limit)
-    local start = join('idle', pad(limits.NEVER), 'key', kind.prefix .. folder)
+-- Returns the keys of up to `limit` records whose names start with `folder` and a slash. They have to expire at exactly
+-- `expires`, which by default is never.
+function key_table.list(kind, folder, limit, expires)
+    local start = join('idle', pad(expires or limits.NEVER), 'key', kind.prefix .. folder)
     local keys = {}
     for i, entry in ipairs(scan(start .. '/', start .. '0', limit)) do
         keys[i] = entry[4]

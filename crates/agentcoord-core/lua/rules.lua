@@ -197,7 +197,7 @@ local DUE_HANDLERS = {
         local record = get('key', key)
         local prefix = record and string.match(key, '^[^/]*/')
         if prefix == key_kinds.Cancellation.prefix then
-            workflow.cancel_subtasks(key, record.key, record.digest)
+            task.cancel_list(key, record.key, record.digest)
         elseif prefix == key_kinds.CatchUp.prefix then
             calendar.catch_up(key, record)
         elseif prefix == key_kinds.Sweep.prefix then

@@ -84,18 +84,6 @@ function task.leave_line(key, record)
     return true
 end
 
-function task.cancel_task(key, record, reason)
-    task.leave_line(key, record)
-    record.error = reason
-
-    -- Finishing the task clears both.
-    local ticket = record.ticket
-    local is_offer = record.offer ~= nil
-    task.finish_task(key, record, 'cancelled')
-    workflow.cue(workflow.abandon, key)
-    task.notify_claim(ticket, is_offer)
-end
-
 -- Enqueues a task and returns its state: blocked if it's waiting for dependencies, scheduled if it's waiting for its
 -- start time or backing off, and otherwise ready, unless its group or a pause holds it back.
 function task.enqueue(key, record)

@@ -276,24 +276,6 @@ function workflow.cancel_request(step_key)
     end
 end
 
--- Cancels as many subtasks as fit in this transaction, and lists the rest in a record that's due at once.
-function workflow.cancel_subtasks(list_key, subtasks, reason)
-    local reads = 0
-    for position, key in string.gmatch(subtasks, '()([^,]+)') do
-        if is_full() or reads >= limits.WAIT_READS then
-            wake('leader')
-            return put('key', list_key, {key = string.sub(subtasks, position), digest = reason, expires = 0})
-        end
-
-        local subtask = get('task', key)
-        if subtask and not FINAL_STATUSES[subtask.status] then
-            task.cancel_task(key, copy('task', subtask), reason)
-        end
-        reads = reads + 1
-    end
-    key_table.delete_if_stored(list_key)
-end
-
 -- Cancels what a task has started, except in the steps named in `keep`. `fate` says what happened to the task.
 function workflow.cancel_outstanding(key, id, fate, keep)
     for _, step_key in ipairs(workflow.list_except(keep, id, 'approval')) do
@@ -307,7 +289,7 @@ function workflow.cancel_outstanding(key, id, fate, keep)
     end
 
     local reason = 'cancelled because its parent task ' .. key .. ' was ' .. fate
-    workflow.cancel_subtasks(list_key, table.concat(lists), reason)
+    task.cancel_list(list_key, table.concat(lists), reason)
 end
 
 -- Retries a task without its call log, and with only the steps named in `keep`. Returns the reply and its full ID.

@@ -9,7 +9,7 @@ pub(crate) mod typed;
 use std::fmt::Display;
 
 use crate::table::{Range, Table, index};
-use crate::time::NEVER;
+use crate::time::{LeaseMs, NEVER};
 
 /// Declares the kinds, each as `Kind = "prefix/"`. A typed one is followed by `as` and the path of its struct.
 macro_rules! key_kinds {
@@ -73,7 +73,8 @@ key_kinds! {
     SavedStep = "saved/",
     /// `wait/TASK` is the wait that a task is parked in. See `machine/workflow/waits.rs`.
     Wait = "wait/",
-    /// `cancel/TASK/FATE` lists subtasks that have yet to be cancelled. See `machine/workflow/cancellation.rs`.
+    /// `cancel/TASK/FATE` lists subtasks that have yet to be cancelled, and `cancel/selection/SEQ` lists any other
+    /// tasks. See `machine/task/cancelling.rs`.
     Cancellation = "cancel/",
 
     // This one is always due, so as a typed record it would count as missing.
@@ -134,11 +135,16 @@ impl KeyKind {
     ///
     /// The index is sorted by expiry first, so this only finds records that never expire.
     pub(crate) fn entries_under(self, folder: impl Display) -> Range {
+        self.entries_expiring_at(NEVER, folder)
+    }
+
+    /// Like [`KeyKind::entries_under`], for the records that expire at exactly this time.
+    pub(crate) fn entries_expiring_at(self, expires: LeaseMs, folder: impl Display) -> Range {
         let folder = self.key(folder);
         // `0` is the character after the slash.
         Range {
-            from: index::idle(NEVER, Table::Key, &format!("{folder}/")).0,
-            to: index::idle(NEVER, Table::Key, &format!("{folder}0")).0,
+            from: index::idle(expires, Table::Key, &format!("{folder}/")).0,
+            to: index::idle(expires, Table::Key, &format!("{folder}0")).0,
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod assign;
 mod backoff;
+mod cancel_many;
 mod claim;
 mod create;
 mod dependency;
@@ -28,6 +29,8 @@ pub use assign::AssignTask;
 use async_trait::async_trait;
 pub use backoff::Backoff;
 pub(crate) use backoff::DelayRecord;
+#[doc(hidden)]
+pub use cancel_many::{CancelTasks, Cancelling};
 pub use claim::{Claim, ClaimRef, ClaimTask, ClaimedTask, ConfirmTask, WithdrawTask, Withdrawn};
 pub use create::{CreateTasks, Created, CreatedTask, NewTask};
 pub use dependency::{Blocker, Dependency, DependencyRecord, DependencyState, Dependent};

@@ -46,6 +46,7 @@ macro_rules! with_all_verbs {
             task/delegate: DelegateTask,
             task/settle: SettleTask,
             task/cancel: CancelTask,
+            task/cancel_many: CancelTasks,
             task/redrive: RedriveTask,
             board/open: OpenThread (adds_content),
             board/post: PostMessage (adds_content),

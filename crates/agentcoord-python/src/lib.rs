@@ -7,6 +7,7 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod approval;
+mod bulk;
 mod call;
 mod closing;
 mod convert;
@@ -42,6 +43,8 @@ mod _native {
 
     #[pymodule_export]
     use super::approval::Approval;
+    #[pymodule_export]
+    use super::bulk::{cancel_tasks, redrive_tasks};
     #[pymodule_export]
     use super::call::{CallHandle, finished_calls};
     #[pymodule_export]

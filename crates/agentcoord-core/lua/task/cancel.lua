@@ -9,6 +9,6 @@ return run_transaction(function(request)
         task.wrong_state(key, record, 'blocked, scheduled, pending, claimed, in_progress, failed or dead')
     end
 
-    task.cancel_task(key, record, 'cancelled by ' .. by .. (request.reason and ': ' .. request.reason or ''))
+    task.cancel_task(key, record, task.describe_cancellation(by, request.reason))
     return {key = key, status = 'cancelled'}
 end)

@@ -11,6 +11,9 @@ local function claim_by_id(request, actor)
 
     local hold = record.status == 'pending' and pauses.find(record) and 'pause' or lines.find_hold(record)
     local actual = lines.NOTES[hold] or record.status
+    if actual == 'pending' and task.is_being_cancelled(key) then
+        actual = 'cancelled'
+    end
     if actual ~= 'pending' then
         refuse({wrong_state = {noun = 'task', id = key, actual = actual, expected = 'pending'}})
     end

@@ -34,6 +34,10 @@ return run_transaction(function(request)
         end
         record = edit('task', key)
         task.begin_claim(record, waiter.session, waiter.agent, waiter.name, ticket)
+    elseif task.is_being_cancelled(key) then
+        task.remove_waiter(ticket)
+        task.return_to_queue(key, ticket)
+        return {lapsed = {ticket = ticket}}
     end
 
     record_heartbeat(actor.id, true)

@@ -9,32 +9,19 @@ local function find_claimed_key(number)
     return claim and claim.key
 end
 
--- Puts a task that was claimed under this ticket back into its queue, as if it had not been claimed.
-local function return_to_queue(key, ticket)
-    local record = key and edit('task', key)
-    if not record or record.ticket ~= ticket then
-        return nil
-    end
-
-    task.end_claim(key, record)
-    record.attempt = math.max(0, record.attempt - 1)
-    task.make_ready(key, record)
-    return key
-end
-
 return run_transaction(function(request)
     local ticket = ticket_for(request.request)
 
     local returned_key = nil
     if request.confirm then
-        returned_key = return_to_queue(find_claimed_key(request.confirm), ticket)
+        returned_key = task.return_to_queue(find_claimed_key(request.confirm), ticket)
     end
-    returned_key = return_to_queue(find_claimed_key(request.request), ticket) or returned_key
+    returned_key = task.return_to_queue(find_claimed_key(request.request), ticket) or returned_key
 
     local waiter = get('task_ticket', ticket)
     if waiter then
         delete('task_ticket', ticket)
-        returned_key = return_to_queue(waiter.offered, ticket) or returned_key
+        returned_key = task.return_to_queue(waiter.offered, ticket) or returned_key
     end
     return {key = returned_key}
 end)

@@ -41,7 +41,7 @@ pub(super) fn reap(txn: &mut Transaction<'_>, limit: usize) -> TransactionResult
             Table::Approval => approval::expire(txn, key)?,
             Table::Client => delete_client(txn, key)?,
             Table::Key => match KeyKind::from_key(key) {
-                Some(KeyKind::Cancellation) => workflow::continue_cancelling(txn, key)?,
+                Some(KeyKind::Cancellation) => task::continue_cancelling(txn, key)?,
                 Some(KeyKind::CatchUp) => calendar::catch_up(txn)?,
                 Some(KeyKind::Sweep) => task::sweep_tag(txn, &key[KeyKind::Sweep.prefix().len()..]).map(drop)?,
                 Some(KeyKind::TaskKey) => task::expire_key(txn, key)?,

@@ -11,7 +11,7 @@ use agentcoord::core::record::{
 };
 use agentcoord::core::schedule::SetSchedule;
 use agentcoord::core::table::Keyed;
-use agentcoord::core::task::{Pause, TaskStatus, TurnTasks};
+use agentcoord::core::task::{CancelTasks, Pause, TaskStatus, TurnTasks};
 use agentcoord::outcome::{Outcome, Record};
 use agentcoord::task_state::TaskState;
 use agentcoord_util::escape::shorten_principal;
@@ -52,6 +52,7 @@ fn describe_action(event: &Event, who: &str, names: &NameCache, detail: Detail) 
         "lock" => describe_lock_event(event, verb, who, names, detail),
         "task" if verb == "turn" => describe_worker_batch(event, who),
         "task" if matches!(verb, "pause" | "resume") => describe_pause(event, who),
+        "task" if verb == "cancel_many" => describe_bulk_cancellation(event, who),
         "task" => describe_task_event(event, verb, who),
         "workflow" => describe_workflow_event(event, verb, who),
         "schedule" => describe_schedule_event(event, verb, who),
@@ -301,6 +302,13 @@ fn describe_schedule_event(event: &Event, verb: &str, who: &str) -> Option<Strin
     let schedule = reply::<SetSchedule>(event).filter(|schedule| schedule.has_changed)?;
     let action = if verb == "remove" { "removed" } else { "set" };
     Some(format!("{who} {action} the schedule {}", schedule.name))
+}
+
+fn describe_bulk_cancellation(event: &Event, who: &str) -> Option<String> {
+    Some(match reply::<CancelTasks>(event)?.count {
+        1 => format!("{who} cancelled 1 task"),
+        count => format!("{who} cancelled {count} tasks"),
+    })
 }
 
 fn label_task(task: &Keyed<TaskRecord>) -> String {

@@ -141,7 +141,11 @@ impl TaskChange<'_> {
             TaskState::Done if previous == TaskState::Landing => return None,
 
             TaskState::Done => self.entry(Kind::Success, "completed it"),
-            TaskState::Cancelled => self.entry(Kind::Failure, "cancelled it").quoting(error),
+            TaskState::Cancelled if self.event.verb.starts_with("task/cancel") => {
+                self.entry(Kind::Failure, "cancelled it").quoting(error)
+            }
+            // Anyone's request may continue a long list of cancellations. The error says who asked for them.
+            TaskState::Cancelled => Entry::new(self.event.at, NOBODY, Kind::Failure, "It was cancelled").quoting(error),
             TaskState::Failed | TaskState::Dead => self.entry(Kind::Failure, "gave up").quoting(error),
 
             // In the remaining states, the task is waiting for its next attempt.

@@ -6,6 +6,7 @@ pub mod approvals;
 pub mod audit;
 pub mod board;
 pub mod call_logs;
+pub mod cancelling;
 pub mod claims;
 pub mod deadlocks;
 pub mod delegation;

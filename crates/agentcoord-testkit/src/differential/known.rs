@@ -13,7 +13,7 @@ use agentcoord_core::record::Event;
 use agentcoord_core::request::Voided;
 use agentcoord_core::schedule::ScheduleChanged;
 use agentcoord_core::task::{
-    Claim, ClaimRef, Created, Pause, Prolonged, Swept, TaskChanged, TaskScope, Turned, Withdrawn,
+    Cancelling, Claim, ClaimRef, Created, Pause, Prolonged, Swept, TaskChanged, TaskScope, Turned, Withdrawn,
 };
 use agentcoord_core::workflow::{AskApproval, Sent, StepSaved};
 
@@ -264,6 +264,7 @@ ignore_replies!(
     ChargeCorrected,
     Inherited,
     OutcomeRecorded,
+    Cancelling,
     Prolonged,
     Pruned,
     QuotaAdjusted,

@@ -4,9 +4,9 @@ use agentcoord_core::ids::{Id, RequestNo, Ticket, Token};
 use agentcoord_core::limits;
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{
-    AssignTask, Backoff, CancelTask, ClaimTask, CompleteTask, ConfirmTask, DelegateTask, EditTask, EndTask, ExtendTask,
-    FailTask, Issue, NewTask, NextTasks, ProgressTask, ProlongTask, RedriveTask, ReleaseTask, SettleTask, SnoozeTask,
-    StartTask, TurnTasks, UpdateTask, WakeTask, WithdrawTask,
+    AssignTask, Backoff, CancelTask, CancelTasks, ClaimTask, CompleteTask, ConfirmTask, DelegateTask, EditTask,
+    EndTask, ExtendTask, FailTask, Issue, NewTask, NextTasks, ProgressTask, ProlongTask, RedriveTask, ReleaseTask,
+    SettleTask, SnoozeTask, StartTask, TurnTasks, UpdateTask, WakeTask, WithdrawTask,
 };
 
 use super::known::PendingRequest;
@@ -341,6 +341,12 @@ impl Generator {
                 let actor = self.pick_actor();
                 let key = self.pick_task();
                 let reason = self.maybe(2, "not needed".to_owned());
+                if self.random.one_in(4) {
+                    // A long list of unknown tasks leaves the known ones to a later transaction.
+                    let mut keys = vec!["00000000".to_owned(); self.random.below(2) * (CancelTasks::MAX_KEYS - 2)];
+                    keys.extend([key, self.pick_task()]);
+                    return self.encode(actor, CancelTasks::new(keys, reason));
+                }
                 self.encode(actor, CancelTask { key, reason })
             }
             34..38 => {

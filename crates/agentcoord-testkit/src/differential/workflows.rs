@@ -137,7 +137,7 @@ impl Generator {
             ),
             14 => self.prune(),
             26.. => self.send(actor)?,
-            15..17 => self.redo(actor)?,
+            15..19 => self.redo(actor)?,
             _ => {
                 let verdict = self.pick(&[Verdict::Approve, Verdict::Reject]);
                 let body = vote(self.known.workflows.pending_requests.first()?, verdict);

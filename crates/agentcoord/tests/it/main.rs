@@ -17,6 +17,7 @@ mod approvals;
 mod attention;
 mod backends;
 mod board;
+mod bulk;
 mod cancellation;
 mod child;
 mod claims;

@@ -8,7 +8,7 @@ use crate::library::groups;
 use crate::table::Table;
 use crate::table::Unit::{Seconds, Total};
 
-const TABLE: Table = Table::new("groups", ["Groups and pauses", "AgentCoord", "Baseline"]);
+pub(super) const TABLE: Table = Table::new("groups", ["Groups and pauses", "AgentCoord", "Baseline"]);
 
 pub(super) async fn measure(bench: &mut Bench) {
     for (backend, name) in [(EngineKind::Files, "SQLite"), (EngineKind::Redis, "Redis")] {

@@ -1,6 +1,7 @@
 //! The rows, in one module for each section of docs/performance.md. The page also describes how each is measured, so
 //! update it when a method changes.
 
+mod cancelling;
 mod costs;
 mod groups;
 mod limiter;
@@ -26,6 +27,7 @@ pub(crate) async fn measure(bench: &mut Bench) {
     queue::measure(bench).await;
     workflows::measure(bench).await;
     groups::measure(bench).await;
+    cancelling::measure(bench).await;
     scale::measure(bench).await;
     memory::measure(bench).await;
     service::measure(bench).await;

@@ -1,6 +1,5 @@
 //! `tasks cancel`.
 
-use agentcoord::Error;
 use agentcoord::core::task::{CancelTask, Task, TaskStatus};
 use agentcoord_caller::IfUnknown;
 use agentcoord_team::{Dropped, make_cancellable};
@@ -13,7 +12,7 @@ use crate::operations::feedback::{
     describe_dropped, drop_result, find_task_to_change, render_how_to_continue, require_person_outside_team,
 };
 use crate::operations::runs::point_to_feedback;
-use crate::operations::tasks::bulk::{self, Selection};
+use crate::operations::tasks::bulk;
 use crate::operations::tasks::lookup::{change_task, find_task};
 use crate::operations::tasks::scope::select_tags;
 use crate::output::live::LiveRow;
@@ -111,51 +110,27 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
 }
 
 async fn cancel_several(context: &Context, args: Args) -> Result<Fact, CliError> {
-    let mut statuses = bulk::FAILED_STATUSES.to_vec();
-    if args.error.is_none() && args.like.is_none() {
-        statuses.extend(TaskStatus::ALL.into_iter().filter(|status| !status.is_final()));
-    }
-    let selection = Selection {
-        statuses,
-        tags: select_tags(args.tags, args.group)?,
-        error: args.error,
-        cause: bulk::find_cause(context, args.like.as_deref()).await?,
-    };
-    let tasks = selection.list(context).await?;
+    let tags = select_tags(args.tags, args.group)?;
+    let selection = bulk::select(context, tags, args.error.as_deref(), args.like.as_deref()).await?;
+    let listing = selection.list_cancellable(&context.store().await?).await?;
     if !args.yes {
-        bulk::confirm(context, "cancel", &tasks)?;
+        bulk::confirm(context, "cancel", &listing.tasks)?;
     }
 
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let connection = context.connection().await?;
     let mut cancelled = Vec::new();
-    let summarize = |cancelled: &[String]| format!("cancelled {}", count(cancelled.len() as u64, "task"));
-    let cancel = async |task: &Task| -> Result<bool, CliError> {
-        if !selection.still_has(context, &task.key).await? {
-            return Ok(false);
-        }
-        make_cancellable(connection, &actor, task).await?;
+    let outcome = connection
+        .cancel_tasks(&actor, &selection, &listing, args.reason, &mut cancelled)
+        .await;
 
-        let request = CancelTask {
-            key: task.key.clone(),
-            reason: args.reason.clone(),
-        };
-        match connection.run(&actor, request).await {
-            Ok(_) => Ok(true),
-            Err(Error::WrongState { .. } | Error::NotFound { .. }) => Ok(false),
-            Err(error) => Err(error.into()),
-        }
-    };
-    for task in tasks {
-        match cancel(&task).await {
-            Ok(true) => cancelled.push(task.key),
-            Ok(false) => {}
-            Err(error) => return Err(error.notes(vec![summarize(&cancelled)])),
-        }
+    let summary = vec![format!("cancelled {}", count(cancelled.len() as u64, "task"))];
+    match outcome {
+        Ok(()) => Ok(Fact::from_lines(summary, [("cancelled", cancelled.clone().into())]).with_ids(cancelled)),
+        // The backend may still be working through the list, so a count of zero would mislead.
+        Err(error) if cancelled.is_empty() => Err(CliError::from(error)),
+        Err(error) => Err(CliError::from(error).notes(summary)),
     }
-
-    connection.finish_cancelling().await;
-    Ok(Fact::from_lines(vec![summarize(&cancelled)], [("cancelled", cancelled.clone().into())]).with_ids(cancelled))
 }
 
 async fn revert(context: &Context, task: &Task) -> Result<DroppedView, CliError> {

@@ -1,11 +1,12 @@
 //! `tasks retry`.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
 use agentcoord::Error;
 use agentcoord::core::op::Actor;
-use agentcoord::core::task::{RedriveTask, Task, TaskStatus};
+use agentcoord::core::task::{RedriveTask, Task};
 use agentcoord::core::workflow::RestartTask;
+use agentcoord::flow::{Retry, TaskSelection};
 use agentcoord_caller::IfUnknown;
 use serde::Serialize;
 use serde_json::json;
@@ -14,7 +15,7 @@ use super::view::{OneTask, TaskView, build_grid};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::runs::{note_how_to_continue, point_to_feedback};
-use crate::operations::tasks::bulk::{self, Selection};
+use crate::operations::tasks::bulk;
 use crate::operations::tasks::lookup::{change_task, find_task, resolve_task_ids};
 use crate::output::text::{count, task_label};
 use crate::output::{Answer, IntoAnswer, Page, Render, Total, items};
@@ -125,16 +126,10 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
     } else {
         args.ids.is_empty()
     };
-    let selection = Selection {
-        statuses: if args.dead {
-            vec![TaskStatus::Dead]
-        } else {
-            bulk::FAILED_STATUSES.to_vec()
-        },
-        tags: args.tags,
-        error: args.error,
-        cause: bulk::find_cause(context, args.like.as_deref()).await?,
-    };
+    let mut selection = bulk::select(context, args.tags, args.error.as_deref(), args.like.as_deref()).await?;
+    if args.dead {
+        selection = selection.dead();
+    }
     let mut keys = if args.ids.is_empty() {
         choose_tasks(context, &selection, args.yes || !is_bulk).await?
     } else {
@@ -143,37 +138,29 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
     let mut seen = HashSet::new();
     keys.retain(|key| seen.insert(key.clone()));
 
-    let connection = context.connection().await?;
     // If any of them doesn't have the step, none is retried.
-    let mut redos = HashMap::new();
-    if let Some(step) = &args.from_step {
-        for key in &keys {
-            redos.insert(key.clone(), connection.plan_redo(key, step).await?);
-        }
+    let connection = context.connection().await?;
+    let mut retries = Vec::new();
+    for key in &keys {
+        retries.push(match &args.from_step {
+            Some(step) => Retry::Redo(key.clone(), connection.plan_redo(key, step).await?),
+            None if args.from_start => Retry::Restart(key.clone()),
+            None => Retry::Resume(key.clone()),
+        });
     }
 
     let mut items = Vec::new();
     let mut errors = Vec::new();
-    for key in keys {
-        if is_bulk && !selection.still_has(context, &key).await? {
-            continue;
-        }
-        let retried = if let Some(request) = redos.remove(&key) {
-            let redone = connection.run(actor, request).await;
-            connection.finish_cancelling().await;
-            redone
-        } else if args.from_start {
-            let restarted = connection.run(actor, RestartTask { key: key.clone() }).await;
-            connection.finish_cancelling().await;
-            restarted
+    for (key, retry) in keys.iter().zip(retries) {
+        let retried = if args.ids.is_empty() {
+            connection.retry_if_selected(actor, &selection, retry).await
         } else {
-            connection.run(actor, RedriveTask { key: key.clone() }).await
+            connection.retry_task(actor, retry).await.map(|()| true)
         };
 
         match retried {
-            Ok(_) => items.push(find_task(context, &key).await?.task.into()),
-            // Someone else has retried or pruned the task since we listed it.
-            Err(Error::WrongState { .. } | Error::NotFound { .. }) if args.ids.is_empty() => {}
+            Ok(true) => items.push(find_task(context, key).await?.task.into()),
+            Ok(false) => {}
             Err(error @ (Error::WrongState { .. } | Error::NotFound { .. })) => errors.push(error),
             Err(error) => return Err(report_partial_retry(&error, &errors, &items)),
         }
@@ -190,14 +177,12 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
 }
 
 /// Returns the tasks to retry, once the person has agreed.
-async fn choose_tasks(context: &Context, selection: &Selection, is_confirmed: bool) -> Result<Vec<String>, CliError> {
-    let mut tasks = selection.list(context).await?;
-    if selection.error.is_none() {
-        let records: Vec<_> = tasks.iter().map(|task| &task.record).collect();
-        let mut sites = context.store().await?.failure_sites(&records).await?.into_iter();
-        tasks.retain(|_| sites.next().is_some_and(|site| !site.is_rejected));
-    }
-
+async fn choose_tasks(
+    context: &Context,
+    selection: &TaskSelection,
+    is_confirmed: bool,
+) -> Result<Vec<String>, CliError> {
+    let tasks = selection.list_retriable(&context.store().await?).await?;
     if !is_confirmed {
         bulk::confirm(context, "retry", &tasks)?;
     }

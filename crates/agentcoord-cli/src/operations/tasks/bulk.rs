@@ -1,11 +1,11 @@
-//! Selects tasks by their error or tags, so that they can be retried or cancelled together.
+//! Turns flags into a selection of tasks, and asks before retrying or cancelling them together.
 
 use std::collections::{BTreeMap, HashSet};
-use std::slice;
 
 use agentcoord::attention::{error_matches, identify_cause};
 use agentcoord::core::record::TaskRecord;
-use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
+use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord::flow::TaskSelection;
 use agentcoord::task_state::TaskState;
 
 use crate::context::{Context, input};
@@ -13,16 +13,6 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::tasks::lookup::find_task;
 use crate::output::text::count;
-
-pub(crate) const FAILED_STATUSES: [TaskStatus; 2] = [TaskStatus::Failed, TaskStatus::Dead];
-const PAGE_SIZE: usize = 1_000;
-
-pub(crate) struct Selection {
-    pub(crate) statuses: Vec<TaskStatus>,
-    pub(crate) tags: Vec<String>,
-    pub(crate) error: Option<String>,
-    pub(crate) cause: Option<Cause>,
-}
 
 /// Refuses a blank filter, which usually comes from an unset variable, and would select everything.
 pub(crate) fn parse_filter(text: &str) -> Result<String, &'static str> {
@@ -37,28 +27,22 @@ pub(crate) fn has_error(task: &TaskRecord, pattern: Option<&str>) -> bool {
     pattern.is_none_or(|pattern| task.error.as_ref().is_some_and(|error| error_matches(error, pattern)))
 }
 
-/// The failures that share a row of the inbox. Older ones with the same error aren't among them.
-pub(crate) struct Cause {
-    identity: String,
-    keys: HashSet<String>,
-}
-
-impl Cause {
-    fn covers(&self, key: &str, task: &TaskRecord) -> bool {
-        self.keys.contains(key)
-            && task
-                .error
-                .as_deref()
-                .is_some_and(|error| identify_cause(error) == self.identity)
+/// Builds the selection for `--tag`, `--error` and `--like`.
+pub(crate) async fn select(
+    context: &Context,
+    tags: Vec<String>,
+    error: Option<&str>,
+    like: Option<&str>,
+) -> Result<TaskSelection, CliError> {
+    let mut selection = TaskSelection::tagged(tags);
+    if let Some(text) = error {
+        selection = selection.error(text);
     }
-}
 
-/// Returns the cause of the failure of the task that `--like` names.
-pub(crate) async fn find_cause(context: &Context, like: Option<&str>) -> Result<Option<Cause>, CliError> {
-    let Some(id) = like else { return Ok(None) };
+    let Some(id) = like else { return Ok(selection) };
     let task = find_task(context, id).await?.task;
     match &task.error {
-        Some(error) if FAILED_STATUSES.contains(&task.status) => {
+        Some(error) if matches!(task.status, TaskStatus::Failed | TaskStatus::Dead) => {
             let backlog = context.backlog.read(&context.store().await?).await?;
             let identity = identify_cause(error);
             let groups = backlog.failure_groups().iter().filter(|group| group.cause == identity);
@@ -68,7 +52,7 @@ pub(crate) async fn find_cause(context: &Context, like: Option<&str>) -> Result<
                 .chain([&task.key])
                 .cloned()
                 .collect();
-            Ok(Some(Cause { identity, keys }))
+            Ok(selection.cause(identity, keys))
         }
         _ => {
             let message = format!(
@@ -78,55 +62,6 @@ pub(crate) async fn find_cause(context: &Context, like: Option<&str>) -> Result<
             );
             Err(CliError::invalid(message).next("list the current failures", "agentcoord inbox"))
         }
-    }
-}
-
-impl Selection {
-    pub(crate) fn dead(tags: Vec<String>) -> Self {
-        Self {
-            statuses: vec![TaskStatus::Dead],
-            tags,
-            error: None,
-            cause: None,
-        }
-    }
-
-    fn matches(&self, key: &str, task: &TaskRecord) -> bool {
-        self.statuses.contains(&task.status)
-            && has_error(task, self.error.as_deref())
-            && self.cause.as_ref().is_none_or(|cause| cause.covers(key, task))
-    }
-
-    pub(crate) async fn list(&self, context: &Context) -> Result<Vec<Task>, CliError> {
-        let store = context.store().await?;
-        let mut filter = TaskFilter {
-            statuses: self.statuses.clone(),
-            tags: self.tags.clone(),
-            limit: PAGE_SIZE,
-            ..TaskFilter::default()
-        };
-
-        // A task that changes its state meanwhile can appear twice.
-        let mut seen = HashSet::new();
-        let mut tasks = Vec::new();
-        loop {
-            let page = store.tasks().list(&filter).await?;
-            tasks.extend(
-                page.items
-                    .into_iter()
-                    .filter(|task| self.matches(&task.key, task) && seen.insert(task.key.clone())),
-            );
-            filter.cursor = page.cursor;
-            if filter.cursor.is_none() {
-                return Ok(tasks);
-            }
-        }
-    }
-
-    /// Returns whether a task that was counted still matches. A person may have taken a while to answer.
-    pub(crate) async fn still_has(&self, context: &Context, key: &String) -> Result<bool, CliError> {
-        let mut records = context.store().await?.task_records(slice::from_ref(key)).await?;
-        Ok(records.pop().flatten().is_some_and(|task| self.matches(key, &task)))
     }
 }
 

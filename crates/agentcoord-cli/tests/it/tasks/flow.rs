@@ -107,6 +107,22 @@ fn bad_groups_and_scopes_are_refused() {
     }
 }
 
+#[test]
+fn history_says_who_has_cancelled_a_large_group() {
+    let repository = Repository::new();
+    let terminal = &repository.terminal();
+    let amber = &terminal.agent("amber");
+    let ids = Vec::from_iter((0..40).map(|_| run(amber, "-o id tasks add Send --group acme")));
+
+    let cancelled = run(amber, "-o id tasks cancel --group acme --yes");
+    assert_eq!(cancelled.lines().count(), ids.len());
+    assert_says(&run(terminal, "log"), &["amber  cancelled 40 tasks"]);
+
+    // The last task didn't fit in amber's own request.
+    let story = run(terminal, &format!("log {}", ids[39].trim()));
+    assert_says(&story, &["It was cancelled", "cancelled by agent:amber"]);
+}
+
 /// Deletes the records of a kind that earlier releases don't know, so that the rules do what theirs would.
 fn forget_records(redis: &RedisServer, kind: &str) {
     let script = "return redis.call('DEL', unpack(redis.call('KEYS', ARGV[1])))";

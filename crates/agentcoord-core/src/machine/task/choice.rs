@@ -9,6 +9,7 @@
 
 use std::collections::BTreeSet;
 
+use super::cancel_lists::is_being_cancelled;
 use super::line::sweep_later;
 use super::paused::{find_pause, set_aside};
 use crate::agent::SessionKind;
@@ -25,8 +26,8 @@ use crate::task::TaskStatus;
 #[derive(Default)]
 pub(super) struct Choice {
     pub(super) tasks: Vec<(String, TaskRecord)>,
-    /// Whether paused tasks were in the way, so there may be more to take once the next transactions have moved them
-    /// aside.
+    /// Whether tasks that are paused or being cancelled were in the way, so there may be more to take once the next
+    /// transactions have dealt with them.
     pub(super) is_partial: bool,
 }
 
@@ -64,6 +65,8 @@ pub(super) fn choose_tasks(
         if let Some(tag) = find_pause(txn, &task)? {
             set_aside(txn, &tag, key, task)?;
             sweep_later(txn, &tag)?;
+            choice.is_partial = true;
+        } else if is_being_cancelled(txn, key)? {
             choice.is_partial = true;
         } else {
             choice.tasks.push((key.clone(), task));

@@ -10,8 +10,9 @@
 //! transaction can't check all the waiting claims, the task saves its position and becomes due immediately
 //! ([`hand_over_task`]).
 
+use super::cancel_lists::is_being_cancelled;
 use super::choice::{Choice, choose_tasks, has_capability};
-use super::claimed::{end_claim, holder_name, require_status};
+use super::claimed::{end_claim, holder_name, require_status, wrong_state};
 use super::paused::{find_pause, set_aside};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, RequestNo, Ticket};
@@ -53,6 +54,9 @@ fn claim_by_id(
     }
     require_not_held(txn, &key, &task)?;
     require_status(&key, task.status, TaskStatus::Pending)?;
+    if is_being_cancelled(txn, &key)? {
+        return Err(wrong_state(&key, TaskStatus::Cancelled, TaskStatus::Pending.word()));
+    }
 
     let capabilities = actor.capabilities();
     if let Some(missing) = task
@@ -429,6 +433,11 @@ pub(in crate::machine) fn confirm(txn: &mut Transaction<'_>, request: ConfirmTas
         && let Some(task) = txn.get::<TaskRecord>(key)?
         && task.ticket.as_ref() == Some(&ticket)
     {
+        if is_being_cancelled(txn, key)? {
+            remove_waiter(txn, ticket.as_str())?;
+            return_to_queue(txn, key, &ticket)?;
+            return Ok(Claim::Lapsed { ticket });
+        }
         (key.clone(), task)
     } else {
         // The offered task went elsewhere, and tasks that became ready in the meantime weren't offered to this claim.

@@ -2,8 +2,11 @@
 //! picks the tasks that a claim takes, [`assign`] lets people reassign tasks, [`completion`] completes or fails them,
 //! [`retry`] handles lost attempts, and [`dependency`] handles tasks that wait for others. [`placement`] decides
 //! where a task waits, which is in a [`line`](mod@line) if its [`group`] is full or it has been [`paused`].
+//! [`cancelling`] cancels one task or many.
 
 mod assign;
+mod cancel_lists;
+mod cancelling;
 mod choice;
 mod claimed;
 mod completion;
@@ -19,13 +22,14 @@ mod placement;
 mod retry;
 
 pub(super) use assign::assign;
+pub(super) use cancelling::{cancel, cancel_list, cancel_many, continue_cancelling};
 use claimed::changed_reply;
 pub(super) use claimed::{end_claim, require_claim, wrong_state};
 pub(super) use completion::{complete, fail, turn};
 use dependency::finish_task;
 pub(super) use dependency::update_dependents;
 pub(super) use dispatch::{claim, confirm, remove_waiter, time_out_waiter, withdraw};
-use dispatch::{hand_over_task, make_ready, notify_claim, suspend_waiter};
+use dispatch::{hand_over_task, make_ready, suspend_waiter};
 pub(super) use edit::{edit, update};
 pub(super) use keys::{expire_key, release_key};
 pub(super) use pausing::{pause, resume, sweep, sweep_tag};
@@ -41,8 +45,8 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::record::TaskRecord;
 use crate::task::{
-    CancelTask, CreateTaskBatch, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ProlongTask,
-    Prolonged, ReleaseTask, SettleTask, SnoozeTask, StartTask, TaskChanged, TaskOptions, TaskStatus, WakeTask,
+    CreateTaskBatch, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ProlongTask, Prolonged,
+    ReleaseTask, SettleTask, SnoozeTask, StartTask, TaskChanged, TaskOptions, TaskStatus, WakeTask,
 };
 
 pub(super) fn create(txn: &mut Transaction<'_>, request: CreateTaskBatch) -> TransactionResult<Created> {
@@ -185,42 +189,6 @@ pub(super) fn wake(txn: &mut Transaction<'_>, request: WakeTask) -> TransactionR
     task.note = None;
     let status = enqueue(txn, &key, task)?;
     Ok(changed_reply(key, status))
-}
-
-pub(super) fn cancel(txn: &mut Transaction<'_>, request: CancelTask) -> TransactionResult<TaskChanged> {
-    let by = txn.require_principal()?;
-    let (key, task) = txn.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
-    if matches!(task.status, TaskStatus::Completed | TaskStatus::Cancelled) {
-        return Err(wrong_state(
-            &key,
-            task.status,
-            "blocked, scheduled, pending, claimed, in_progress, failed or dead",
-        ));
-    }
-
-    let reason = match request.reason {
-        Some(reason) => format!("cancelled by {by}: {reason}"),
-        None => format!("cancelled by {by}"),
-    };
-    cancel_task(txn, &key, task, reason)?;
-    Ok(changed_reply(key, TaskStatus::Cancelled))
-}
-
-pub(super) fn cancel_task(
-    txn: &mut Transaction<'_>,
-    key: &str,
-    mut task: TaskRecord,
-    reason: String,
-) -> TransactionResult<()> {
-    leave_line(txn, key, &mut task)?;
-    task.error = Some(reason);
-
-    // Finishing the task clears both.
-    let ticket = task.ticket.clone();
-    let is_offer = task.offer.is_some();
-    finish_task(txn, key, task, TaskStatus::Cancelled)?;
-    txn.work.cue(Cue::Abandoned, key);
-    notify_claim(txn, ticket, is_offer)
 }
 
 pub(super) fn release(txn: &mut Transaction<'_>, request: ReleaseTask) -> TransactionResult<TaskChanged> {

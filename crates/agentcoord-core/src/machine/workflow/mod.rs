@@ -11,7 +11,6 @@ mod steps;
 mod waits;
 
 pub(super) use call_log::{delete_call_log, log};
-pub(super) use cancellation::continue_cancelling;
 pub(super) use messages::{delete_messages, send};
 pub(super) use steps::{delete_step, save};
 pub(super) use waits::{find_deadline, park, recheck};

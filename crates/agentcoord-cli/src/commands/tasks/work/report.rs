@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use agentcoord::core::limits;
 use agentcoord::core::task::TaskDetail;
+use agentcoord::flow::TaskSelection;
 use agentcoord::{Fate, Store, Task, TaskOutcome, WorkerSummary};
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::{duration, text};
@@ -13,7 +14,6 @@ use agentcoord_work::{Cause, FrontEnd, Stream};
 use crate::commands::tasks::view::TaskView;
 use crate::context::Context;
 use crate::exit::Exit;
-use crate::operations::tasks::bulk::Selection;
 use crate::output;
 use crate::output::pause::{PauseView, describe_pauses};
 use crate::output::text::count;
@@ -120,7 +120,12 @@ pub(super) fn report_fate(task: &Task, fate: &Fate, is_quiet: bool) {
 pub(super) async fn report_crashed_tasks(context: &Context, tags: Vec<String>, since: SystemTime) -> bool {
     let since = duration::millis(since.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default());
     // The worker's own tasks are settled, so this check isn't worth failing for.
-    let mut tasks = Selection::dead(tags).list(context).await.unwrap_or_default();
+    let Ok(store) = context.store().await else { return false };
+    let dead = TaskSelection::tagged(tags).dead();
+    let Ok(listing) = dead.list_cancellable(&store).await else {
+        return false;
+    };
+    let mut tasks = listing.tasks;
     tasks.retain(|task| task.crashes >= limits::MAX_CRASHES && task.completed_at >= Some(since));
 
     for task in &tasks {
