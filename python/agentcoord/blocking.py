@@ -273,7 +273,9 @@ class CoordinationClient:
         )
         return Limiter(limiter)
 
-    def schedule(self, name: str, cron: str, task: NewTask | str, *, zone: str = "UTC") -> Schedule:
+    def schedule(
+        self, name: str, cron: str, task: NewTask | str, *, zone: str = "UTC", skip_if_unfinished: bool = False
+    ) -> Schedule:
         """Creates a copy of `task` whenever `cron` matches, in the background, until this client is closed.
 
         ```python
@@ -282,11 +284,12 @@ class CoordinationClient:
 
         Any number of processes can run the same schedule, and each occurrence gets one task. If none of them was
         running, the next to start makes one late run. The task can't have a key, a start time or dependencies.
+
+        With `skip_if_unfinished=True`, a run is skipped while the last one's task is unfinished.
         """
-        call = _native.start_schedule(
-            self._session, parse.text("name", name), parse.text("cron", cron), parse.text("zone", zone), encode(task)
-        )
-        return run(call)
+        name, cron, zone = parse.text("name", name), parse.text("cron", cron), parse.text("zone", zone)
+        skip = parse.flag("skip_if_unfinished", skip_if_unfinished)
+        return run(_native.start_schedule(self._session, name, cron, zone, encode(task), skip))
 
     def unschedule(self, name: str) -> bool:
         """Stops a schedule in every process, until one of them starts it again. Returns whether it existed."""

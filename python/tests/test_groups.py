@@ -11,10 +11,10 @@ from clients import PATIENCE, async_test
 GUIDE = (Path(__file__).parents[2] / "docs/guides/flow-control.md").read_text()
 
 
-def run_guide(coord, text):
+def run_guide(coord, text, **names):
     """Runs the first of the guide's Python blocks that contains `text`."""
     blocks = re.findall(r"```python\n(.*?)```", GUIDE, re.DOTALL)
-    exec(next(block for block in blocks if text in block), {"coord": coord})
+    exec(next(block for block in blocks if text in block), {"coord": coord, **names})
 
 
 def test_a_conversation_stays_in_order_through_retries_and_waits(coord):
@@ -85,6 +85,11 @@ async def test_a_group_is_cancelled_with_one_call(workspace):
         errors = {task.error for task in await coord.tasks.list(group="acme")}
         assert errors == {"cancelled by agent:amber: unsubscribed"}
         assert (await coord.claim_task()).id == other
+
+
+def test_the_guides_schedule_starts(coord):
+    run_guide(coord, "skip_if_unfinished=True", NewTask=NewTask)
+    assert [schedule.name for schedule in coord.schedules()] == ["digest"]
 
 
 def test_a_subtask_in_its_parents_group_is_refused(coord):

@@ -1,6 +1,7 @@
 """Schedules, from both clients and the command. The Rust tests cover days and time zones."""
 
 import subprocess
+import sys
 from zoneinfo import ZoneInfo
 
 import pytest
@@ -52,6 +53,38 @@ async def test_a_schedule_stops_with_its_client_and_then_makes_one_late_run(home
         assert [task.id for task in await coord.tasks.list(tags="new")] == [digest.last_task]
         assert digest.next_run.astimezone(ZoneInfo("Asia/Tokyo")).hour == 9
         assert await coord.schedules() == [digest]
+
+
+def test_a_schedule_outlives_the_variable_that_held_its_client(home):
+    # Nothing can close that client, so it needs a process of its own.
+    program = f"""
+import gc
+from agentcoord import CoordinationClient
+
+CoordinationClient.session("web", backend="sqlite").schedule("digest", "{EVERY_SECOND}", "Digest")
+gc.collect()
+with CoordinationClient.session("observer", backend="sqlite") as coord:
+    assert all(coord.claim_task(wait={PATIENCE}) for _ in range(2))
+"""
+    subprocess.run([sys.executable, "-c", program], check=True)
+
+
+def test_runs_only_pile_up_by_default(coord):
+    command = ["agentcoord", "tasks", "schedule", "sync", "Sync", "--cron", EVERY_SECOND, "--tag", "sync"]
+    with subprocess.Popen([*command, "--skip-if-unfinished"]) as process:
+        try:
+            coord.schedule("digest", EVERY_SECOND, NewTask("Digest", tags="digest"), skip_if_unfinished=True)
+            running = [coord.claim_task(tag, wait=PATIENCE) for tag in ["digest", "sync"]]
+
+            coord.schedule("clock", EVERY_SECOND, NewTask("Tick", tags="tick"))
+            assert all(coord.claim_task("tick", wait=PATIENCE) for _ in range(3))
+            assert len(coord.tasks.list(tags=["digest", "sync"])) == 2
+
+            for task in running:
+                task.complete()
+                assert coord.claim_task(task.tags, wait=PATIENCE)
+        finally:
+            process.kill()
 
 
 def test_bad_schedules_are_refused_at_once(home):

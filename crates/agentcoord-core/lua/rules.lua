@@ -89,6 +89,20 @@ function audit.append_entry(entry)
     return state.audit
 end
 
+-- Schedules, as in src/machine/schedule.rs
+
+local schedules = {}
+
+function schedules.format_times(schedule)
+    return schedule.zone .. ' ' .. schedule.cron
+end
+
+function schedules.adopt_times(schedule, times)
+    schedule.cron, schedule.zone = times.cron, times.zone
+    schedule.contestable_times = schedules.format_times(schedule)
+    schedule.bidder, schedule.bid_at = nil, nil
+end
+
 -- Approvals, as in src/machine/approval.rs
 
 local approval = {}

@@ -10,7 +10,11 @@ use crate::error::{Error, Result};
 use crate::limits;
 use crate::op::{Blob, Verb};
 use crate::task::{CreateTaskBatch, CreateTasks, Created, NewTask, TaskOptions, TaskSpec};
-use crate::time::{NEVER, WallMs};
+use crate::time::{LeaseMs, NEVER, WallMs};
+
+/// How long a [bid](BidForSchedule) has to stand, in milliseconds. Every process checks more often than that.
+#[doc(hidden)]
+pub const BID_DELAY: u64 = 30_000;
 
 /// A schedule, with its last and next run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +34,13 @@ pub struct Schedule {
     pub last_task: Option<String>,
     /// Whether it has been removed. That stops its processes, whereas they'd restore a record that had been lost.
     pub is_removed: bool,
+    /// The process that's [bidding](BidForSchedule) for its own times, identified by when it started the schedule.
+    #[doc(hidden)]
+    pub bidder: Option<WallMs>,
+    /// When it made that bid.
+    pub(crate) bid_at: Option<LeaseMs>,
+    /// The last times that were set by a release that answers bids. An earlier one leaves this as it is.
+    pub(crate) contestable_times: Option<String>,
 }
 
 impl Schedule {
@@ -42,6 +53,10 @@ impl Schedule {
 
     pub(crate) fn has_times_of(&self, request: &SetSchedule) -> bool {
         self.cron == request.cron && self.zone == request.zone
+    }
+
+    pub(crate) fn format_times(&self) -> String {
+        format!("{} {}", self.zone, self.cron)
     }
 }
 
@@ -88,11 +103,47 @@ impl Verb for SetSchedule {
     }
 }
 
+/// Asks for the caller's times to apply, unless a process that started the schedule later is still running.
+///
+/// Such a process answers by bidding too. That way, nobody has to renew anything for as long as they all agree.
+///
+/// # Behavior
+/// - `an_unanswered_bid_takes_over_without_a_late_run`.
+/// - `the_latest_live_process_wins_a_bid`.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct BidForSchedule {
+    /// The caller's times, and their first occurrence from now.
+    pub schedule: SetSchedule,
+    /// When the caller started the schedule.
+    pub started: WallMs,
+}
+
+impl BidForSchedule {
+    /// Creates the request.
+    #[must_use]
+    pub fn new(schedule: SetSchedule, started: WallMs) -> Self {
+        Self { schedule, started }
+    }
+}
+
+impl Verb for BidForSchedule {
+    const NAME: &'static str = "schedule/bid";
+    type Reply = ScheduleChanged;
+
+    fn validate(&self) -> Result<()> {
+        self.schedule.validate()?;
+        check::range("started", self.started, 0, NEVER)
+    }
+}
+
 /// Creates a schedule's task if it's due.
 ///
 /// # Behavior
 /// - `each_occurrence_creates_one_task`, and never early.
 /// - `a_delayed_request_cannot_cause_two_late_runs`.
+/// - `a_run_can_be_skipped_while_the_last_one_is_unfinished`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RunSchedule {
@@ -102,6 +153,9 @@ pub struct RunSchedule {
     pub task: NewTask,
     /// Its options, if it has any.
     pub options: Option<TaskOptions>,
+    /// Whether to skip this occurrence if the schedule's last task is unfinished.
+    #[serde(default)]
+    pub skip_if_unfinished: bool,
 }
 
 impl RunSchedule {
@@ -113,6 +167,7 @@ impl RunSchedule {
             schedule,
             task: sealed.tasks.remove(0),
             options: sealed.options.pop(),
+            skip_if_unfinished: false,
         }
     }
 }
@@ -166,7 +221,7 @@ impl Verb for RemoveSchedule {
     }
 }
 
-/// The outcome of a [`SetSchedule`] or a [`RemoveSchedule`].
+/// The outcome of a request that may change or remove a schedule's times.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ScheduleChanged {

@@ -72,6 +72,7 @@ macro_rules! with_all_verbs {
             limiter/take: TakeQuota,
             limiter/adjust: AdjustQuota,
             schedule/set: SetSchedule,
+            schedule/bid: BidForSchedule,
             schedule/run: RunSchedule (adds_content),
             schedule/remove: RemoveSchedule,
             history/record: RecordOutcome,

@@ -1,5 +1,7 @@
 //! Starts, lists and removes schedules.
 
+use std::sync::Arc;
+
 use agentcoord::Schedule;
 use pyo3::prelude::*;
 
@@ -18,13 +20,23 @@ pub(crate) fn start_schedule(
     cron: String,
     zone: String,
     mut task: TaskOptions,
+    skip_if_unfinished: bool,
 ) -> PyResult<Call> {
     let writer = session.writer(py)?;
     session.resolve(&mut task.touches);
     let task = task.into_new_task().map_err(|error| raise(py, error))?;
 
+    let open = Arc::clone(&writer.open);
     let start = writer.send(0.0, move |client, _| async move {
-        Ok(client.schedule(name, cron, task).zone(zone).await?)
+        let mut builder = client.schedule(name, cron, task).zone(zone);
+        if skip_if_unfinished {
+            builder = builder.skip_if_unfinished();
+        }
+        let schedule = builder.await?;
+
+        // Keep the session open until it's closed, even if Python collects the client.
+        tokio::spawn(async move { open.sessions.ended().await });
+        Ok(schedule)
     });
     Ok(Call::with_conversion(start, schedule_record))
 }

@@ -11,14 +11,12 @@ return run_transaction(function(request)
     end
 
     local has_changed = schedule.cron ~= request.cron or schedule.zone ~= request.zone
-    if has_changed then
-        schedule.cron = request.cron
-        schedule.zone = request.zone
-        -- A missed run is still owed.
-        if schedule.next_run > wall then
-            schedule.next_run = request.next_run
-        end
-        key_table.put(key_kinds.Schedule, record_name, schedule, limits.NEVER)
+    -- A missed run is still owed.
+    if has_changed and schedule.next_run > wall then
+        schedule.next_run = request.next_run
     end
+    schedules.adopt_times(schedule, request)
+
+    key_table.put(key_kinds.Schedule, record_name, schedule, limits.NEVER)
     return {name = request.name, has_changed = has_changed}
 end)

@@ -3,36 +3,76 @@
 use crate::limits;
 use crate::machine::task;
 use crate::machine::transaction::{Transaction, TransactionResult};
-use crate::schedule::{RemoveSchedule, RunSchedule, Schedule, ScheduleChanged, SetSchedule};
+use crate::record::TaskRecord;
+use crate::schedule::{BID_DELAY, BidForSchedule, RemoveSchedule, RunSchedule, Schedule, ScheduleChanged, SetSchedule};
 use crate::task::{Created, CreatedTask};
 use crate::time::NEVER;
 
 pub(super) fn set(txn: &mut Transaction<'_>, request: SetSchedule) -> TransactionResult<ScheduleChanged> {
     txn.require_principal()?;
-    let existing = find(txn, &request.name)?;
+    let mut schedule = find(txn, &request.name)?.unwrap_or_else(|| Schedule {
+        name: request.name.clone(),
+        next_run: request.next_run,
+        ..Schedule::default()
+    });
 
-    let has_changed = existing
-        .as_ref()
-        .is_none_or(|schedule| !schedule.has_times_of(&request));
-    if has_changed {
-        let next_run = match &existing {
-            // A missed run is still owed.
-            Some(schedule) if schedule.next_run <= txn.wall => schedule.next_run,
-            _ => request.next_run,
-        };
-        let schedule = Schedule {
-            name: request.name.clone(),
-            cron: request.cron,
-            zone: request.zone,
-            next_run,
-            ..existing.unwrap_or_default()
-        };
-        txn.put_typed(&Schedule::record_name(&request.name), &schedule, NEVER)?;
+    let has_changed = !schedule.has_times_of(&request);
+    // A missed run is still owed.
+    if has_changed && schedule.next_run > txn.wall {
+        schedule.next_run = request.next_run;
     }
+    adopt_times(&mut schedule, &request);
+
+    txn.put_typed(&Schedule::record_name(&request.name), &schedule, NEVER)?;
     Ok(ScheduleChanged {
         name: request.name,
         has_changed,
     })
+}
+
+pub(super) fn bid(txn: &mut Transaction<'_>, request: BidForSchedule) -> TransactionResult<ScheduleChanged> {
+    let times = request.schedule;
+    let reply = |has_changed| ScheduleChanged {
+        name: times.name.clone(),
+        has_changed,
+    };
+    let Some(mut schedule) = find(txn, &times.name)? else {
+        return Ok(reply(false));
+    };
+
+    // A bidder that hasn't come back to take over has died too.
+    let age = txn.now.saturating_sub(schedule.bid_at.unwrap_or(0));
+    let bidder = schedule.bidder.filter(|_| age < 2 * BID_DELAY);
+    if bidder.is_some_and(|bidder| bidder > request.started) {
+        return Ok(reply(false));
+    }
+
+    // If an earlier release has set the times, silence wouldn't mean that its process is gone.
+    let is_contestable = schedule.contestable_times == Some(schedule.format_times());
+    let mut has_changed = false;
+    if schedule.has_times_of(&times) || !is_contestable {
+        schedule.bidder = None;
+        schedule.bid_at = None;
+    } else if bidder != Some(request.started) {
+        schedule.bidder = Some(request.started);
+        schedule.bid_at = Some(txn.now);
+    } else if age >= BID_DELAY && txn.wall < times.next_run {
+        // Whatever was due under the dead process's times isn't owed under these.
+        schedule.next_run = times.next_run;
+        adopt_times(&mut schedule, &times);
+        has_changed = true;
+    }
+
+    txn.put_typed(&Schedule::record_name(&times.name), &schedule, NEVER)?;
+    Ok(reply(has_changed))
+}
+
+fn adopt_times(schedule: &mut Schedule, times: &SetSchedule) {
+    schedule.cron.clone_from(&times.cron);
+    schedule.zone.clone_from(&times.zone);
+    schedule.contestable_times = Some(schedule.format_times());
+    schedule.bidder = None;
+    schedule.bid_at = None;
 }
 
 pub(super) fn run(txn: &mut Transaction<'_>, request: RunSchedule) -> TransactionResult<Created> {
@@ -43,14 +83,17 @@ pub(super) fn run(txn: &mut Transaction<'_>, request: RunSchedule) -> Transactio
     let is_due =
         |schedule: &Schedule| schedule.has_times_of(&times) && schedule.next_run <= wall && wall < times.next_run;
     let Some(mut schedule) = find(txn, &times.name)?.filter(is_due) else {
-        // These are the task's description and payload.
-        txn.refused_blobs.extend([0, 1]);
-        return Ok(Created { items: Vec::new() });
+        return Ok(create_nothing(txn));
     };
+    schedule.next_run = times.next_run;
 
     let created_by = format!("schedule:{}", times.name);
+    if request.skip_if_unfinished && is_last_task_unfinished(txn, &schedule, &created_by)? {
+        txn.put_typed(&Schedule::record_name(&times.name), &schedule, NEVER)?;
+        return Ok(create_nothing(txn));
+    }
+
     let key = task::insert(txn, request.task, request.options.as_ref(), &created_by)?;
-    schedule.next_run = times.next_run;
     schedule.last_run = Some(wall);
     schedule.last_task = Some(key.clone());
     txn.put_typed(&Schedule::record_name(&times.name), &schedule, NEVER)?;
@@ -58,6 +101,25 @@ pub(super) fn run(txn: &mut Transaction<'_>, request: RunSchedule) -> Transactio
     Ok(Created {
         items: vec![CreatedTask { key, duplicate: false }],
     })
+}
+
+fn create_nothing(txn: &mut Transaction<'_>) -> Created {
+    // These are the task's description and payload.
+    txn.refused_blobs.extend([0, 1]);
+    Created { items: Vec::new() }
+}
+
+fn is_last_task_unfinished(
+    txn: &mut Transaction<'_>,
+    schedule: &Schedule,
+    created_by: &str,
+) -> TransactionResult<bool> {
+    let Some(key) = &schedule.last_task else {
+        return Ok(false);
+    };
+    // Once a task has been pruned, another may get its short ID.
+    let task = txn.get::<TaskRecord>(key)?;
+    Ok(task.is_some_and(|task| task.created_by == created_by && !task.status.is_final()))
 }
 
 pub(super) fn remove(txn: &mut Transaction<'_>, request: RemoveSchedule) -> TransactionResult<ScheduleChanged> {

@@ -4,7 +4,7 @@
 
 use crate::audit::chain;
 use crate::key_table::KeyKind;
-use crate::{ids, limiter, limits, time};
+use crate::{ids, limiter, limits, schedule, time};
 
 macro_rules! by_name {
     ($($module:ident::$name:ident,)+) => { &[$((stringify!($name), $module::$name as u64)),+] };
@@ -59,6 +59,7 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
     limits::TASK_MESSAGES,
     limits::WAIT_READS,
     limits::WORK_PER_STEP,
+    schedule::BID_DELAY,
     time::NEVER,
     time::WALL_GAP_LIMIT,
     time::WALL_STEP_LIMIT,

@@ -298,7 +298,7 @@ fn describe_schedule_event(event: &Event, verb: &str, who: &str) -> Option<Strin
         return Some(format!("{} added {}", task.created_by, label_task(&task)));
     }
 
-    // The other two verbs have the same reply.
+    // The other verbs have the same reply.
     let schedule = reply::<SetSchedule>(event).filter(|schedule| schedule.has_changed)?;
     let action = if verb == "remove" { "removed" } else { "set" };
     Some(format!("{who} {action} the schedule {}", schedule.name))

@@ -1,6 +1,6 @@
 //! Schedules. The rules don't interpret an expression, so these use a period in milliseconds as one.
 
-use agentcoord_core::schedule::{RemoveSchedule, RunSchedule, Schedule, SetSchedule};
+use agentcoord_core::schedule::{BID_DELAY, BidForSchedule, RemoveSchedule, RunSchedule, Schedule, SetSchedule};
 use agentcoord_core::task::{NewTask, TaskStatus};
 use agentcoord_core::time::Clock;
 
@@ -19,6 +19,13 @@ async fn run(scene: &Scene, times: SetSchedule) -> Option<String> {
     let request = RunSchedule::new(times, task.group("digest"));
     let mut created = scene.system().await.run(request).await.expect("valid");
     created.items.pop().map(|task| task.key)
+}
+
+/// Bids as the process that started at this time, and returns the period that applies afterward.
+async fn bid(scene: &Scene, started: u64, period: u64) -> u64 {
+    let request = BidForSchedule::new(every(scene, period), started);
+    scene.system().await.run(request).await.expect("valid");
+    list(scene).await[0].cron.parse().expect("a period")
 }
 
 async fn list(scene: &Scene) -> Vec<Schedule> {
@@ -101,4 +108,70 @@ pub async fn a_removed_schedule_is_gone_until_it_is_set_again(scene: Scene) {
     set(&scene, 1_000).await;
     assert_eq!(run(&scene, every(&scene, 1_000)).await, None);
     assert_eq!(list(&scene).await.len(), 1);
+}
+
+/// Checks a deploy that changes the times and then dies. A run of either version has come due in the meantime.
+pub async fn an_unanswered_bid_takes_over_without_a_late_run(scene: Scene) {
+    set(&scene, 1_000).await;
+    set(&scene, 2_000).await;
+    assert_eq!(bid(&scene, 1, 1_000).await, 2_000);
+    scene.advance(BID_DELAY - 1).await;
+    assert_eq!(bid(&scene, 1, 1_000).await, 2_000);
+
+    scene.advance(1).await;
+    assert_eq!(bid(&scene, 1, 1_000).await, 1_000);
+    assert_eq!(run(&scene, every(&scene, 1_000)).await, None);
+
+    scene.advance(1_000).await;
+    assert!(run(&scene, every(&scene, 1_000)).await.is_some());
+}
+
+/// Checks three versions, each with a period of as many milliseconds as its number. They die from newest to oldest.
+pub async fn the_latest_live_process_wins_a_bid(scene: Scene) {
+    set(&scene, 3).await;
+    for (live, expected) in [(&[1, 2, 3][..], 3), (&[2, 1], 2), (&[1], 1)] {
+        for _ in 0..4 {
+            for version in live {
+                assert!(bid(&scene, *version, *version).await >= expected);
+            }
+            scene.advance(BID_DELAY / 2).await;
+        }
+        assert_eq!(list(&scene).await[0].cron, expected.to_string());
+    }
+}
+
+/// Checks that a bid is void once its process has died, or another has started the schedule.
+pub async fn a_bid_ends_with_its_bidder_or_a_new_start(scene: Scene) {
+    set(&scene, 3).await;
+    bid(&scene, 2, 2).await;
+    scene.advance(2 * BID_DELAY).await;
+    assert_eq!(bid(&scene, 1, 1).await, 3);
+    scene.advance(BID_DELAY).await;
+    assert_eq!(bid(&scene, 1, 1).await, 1);
+
+    bid(&scene, 0, 4).await;
+    scene.advance(BID_DELAY).await;
+    set(&scene, 1).await;
+    assert_eq!(bid(&scene, 0, 4).await, 1);
+}
+
+/// Checks a last task that's ready, then running, and then has failed. A skipped run isn't made up for.
+pub async fn a_run_can_be_skipped_while_the_last_one_is_unfinished(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let run_after = async |delay| {
+        scene.advance(delay).await;
+        let mut request = RunSchedule::new(every(&scene, 1_000), NewTask::titled("Digest").description("Sum up"));
+        request.skip_if_unfinished = true;
+        ada.run(request).await.expect("valid").items.len()
+    };
+    set(&scene, 1_000).await;
+
+    assert_eq!(run_after(1_000).await, 1);
+    assert_eq!(run_after(1_000).await, 0);
+    let claim = ada.claim().await;
+    assert_eq!(run_after(1_000).await, 0);
+
+    ada.fail(&claim, "no luck", false).await.expect("claimed");
+    assert_eq!(run_after(999).await, 0);
+    assert_eq!(run_after(1).await, 1);
 }

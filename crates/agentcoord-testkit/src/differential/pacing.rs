@@ -2,7 +2,7 @@
 
 use agentcoord_core::limiter::{AdjustQuota, AdmitCalls, CorrectCharge, MAX_PRICE, TakeQuota, WaitingCall};
 use agentcoord_core::limits;
-use agentcoord_core::schedule::{RemoveSchedule, RunSchedule, SetSchedule};
+use agentcoord_core::schedule::{BidForSchedule, RemoveSchedule, RunSchedule, SetSchedule};
 use agentcoord_core::task::NewTask;
 
 use super::operations::{Generator, Request};
@@ -45,6 +45,10 @@ impl Generator {
                 self.encode(actor, body)
             }
             7 => self.encode(actor, RemoveSchedule::new(name)),
+            8 => {
+                let body = BidForSchedule::new(self.pick_times(name), self.random.number() % 2);
+                self.encode(actor, body)
+            }
             _ => {
                 let task = NewTask {
                     key: None,
@@ -56,7 +60,8 @@ impl Generator {
                 } else {
                     task.into()
                 };
-                let body = RunSchedule::new(self.pick_times(name), spec);
+                let mut body = RunSchedule::new(self.pick_times(name), spec);
+                body.skip_if_unfinished = self.random.one_in(2);
                 self.encode(actor, body)
             }
         }

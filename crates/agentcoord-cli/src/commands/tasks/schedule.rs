@@ -1,5 +1,7 @@
 //! `tasks schedule`.
 
+use std::time::Duration;
+
 use agentcoord::Scheduler;
 use agentcoord_caller::IfUnknown;
 
@@ -9,6 +11,9 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Fact, Stamp, logging};
 use crate::process::Signals;
+
+/// Someone may be waiting for this command to exit after `tasks unschedule`.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Arguments for `tasks schedule`.
 #[derive(Debug, clap::Args)]
@@ -22,6 +27,9 @@ pub(crate) struct Args {
     /// The time zone, such as America/New_York
     #[arg(long, default_value = "UTC")]
     zone: String,
+    /// Skip a run while the last one's task is unfinished
+    #[arg(long)]
+    skip_if_unfinished: bool,
     #[command(flatten)]
     task: TaskFields,
 }
@@ -32,7 +40,9 @@ pub(crate) struct Args {
 /// `INVALID` for a bad name, expression, zone or task.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let name = args.name;
-    let scheduler = Scheduler::new(name.clone(), args.cron, args.zone, args.task.into_task(context)?)?;
+    let scheduler = Scheduler::new(name.clone(), args.cron, args.zone, args.task.into_task(context)?)?
+        .skip_if_unfinished(args.skip_if_unfinished)
+        .check_every(CHECK_INTERVAL);
 
     logging::start(context.options().verbose);
     let mut signals = Signals::catch_termination()?;

@@ -19,7 +19,8 @@ impl CoordinationClient {
     /// start doing that in the background.
     ///
     /// Any number of processes can run the same schedule, and each occurrence gets one task. If none of them was
-    /// running, the next to start makes one late run. If their times differ, the latest to start decides.
+    /// running, the next to start makes one late run. If their times differ, the latest to start decides. Within a
+    /// minute of its end, the next latest takes over.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -43,6 +44,7 @@ impl CoordinationClient {
             cron: cron.into(),
             zone: "UTC".to_owned(),
             task: task.into(),
+            skip_if_unfinished: false,
         }
     }
 
@@ -66,6 +68,7 @@ pub struct ScheduleBuilder {
     cron: String,
     zone: String,
     task: TaskSpec,
+    skip_if_unfinished: bool,
 }
 
 impl ScheduleBuilder {
@@ -75,12 +78,19 @@ impl ScheduleBuilder {
         self
     }
 
+    /// Skips a run while the last one's task is unfinished, so that runs neither overlap nor pile up during an outage.
+    pub fn skip_if_unfinished(mut self) -> Self {
+        self.skip_if_unfinished = true;
+        self
+    }
+
     async fn start(mut self) -> Result<Schedule> {
         let client = self.client;
         let _call = client.begin_call();
         client.resolve_touches(std::slice::from_mut(&mut self.task))?;
 
-        let scheduler = Scheduler::new(self.name.clone(), self.cron, self.zone, self.task)?;
+        let scheduler = Scheduler::new(self.name.clone(), self.cron, self.zone, self.task)?
+            .skip_if_unfinished(self.skip_if_unfinished);
         let schedule = scheduler.start(client.connection(), client.actor()).await?;
 
         let stopped = client.running_schedules().add(self.name);

@@ -1,9 +1,10 @@
 //! Runs one schedule. It needs no session, so it carries on after a sleep or an outage that has expired one.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use agentcoord_core::op::{Actor, Verb};
-use agentcoord_core::schedule::{RunSchedule, Schedule, SetSchedule};
+use agentcoord_core::schedule::{BID_DELAY, BidForSchedule, RunSchedule, Schedule, SetSchedule};
 use agentcoord_core::task::TaskSpec;
 use agentcoord_core::time::WallMs;
 use agentcoord_core::{Result, boxed};
@@ -13,8 +14,8 @@ use futures_util::future::try_join;
 use super::times::find_next;
 use crate::backend::connection::{Connection, RECHECK_INTERVAL};
 
-/// Timers stop while a machine sleeps, and another process may change the times.
-const MAX_SLEEP: Duration = Duration::from_secs(30);
+/// Timers stop while a machine sleeps, and another process may change the times, or make a bid that needs an answer.
+const MAX_SLEEP: Duration = Duration::from_millis(BID_DELAY * 2 / 3);
 
 /// One process's part in a schedule.
 #[derive(Debug)]
@@ -23,21 +24,48 @@ pub struct Scheduler {
     cron: String,
     zone: String,
     task: TaskSpec,
+    skip_if_unfinished: bool,
+    max_sleep: Duration,
+    /// When this process started the schedule, on the backend's clock.
+    started: AtomicU64,
 }
 
 impl Scheduler {
     /// Fails with `Invalid` for anything that would keep the schedule from running later.
     pub fn new(name: String, cron: String, zone: String, task: TaskSpec) -> Result<Self> {
-        let scheduler = Self { name, cron, zone, task };
+        let scheduler = Self {
+            name,
+            cron,
+            zone,
+            task,
+            skip_if_unfinished: false,
+            max_sleep: MAX_SLEEP,
+            started: AtomicU64::new(0),
+        };
         let times = scheduler.plan(&scheduler.cron, &scheduler.zone, now_millis())?;
         RunSchedule::new(times, scheduler.task.clone()).validate()?;
         Ok(scheduler)
+    }
+
+    /// Sets whether to skip a run while the last one's task is unfinished.
+    #[must_use]
+    pub fn skip_if_unfinished(mut self, skip: bool) -> Self {
+        self.skip_if_unfinished = skip;
+        self
+    }
+
+    /// Checks the stored schedule more often, so that [`Scheduler::run`] returns sooner once it's removed.
+    #[must_use]
+    pub fn check_every(mut self, interval: Duration) -> Self {
+        self.max_sleep = interval.min(MAX_SLEEP);
+        self
     }
 
     /// Stores the schedule, and makes up for a missed run.
     #[boxed]
     pub async fn start(&self, connection: &Connection, actor: &Actor) -> Result<Schedule> {
         let now = connection.store().await?.state().await?.clock.wall;
+        self.started.store(now, Ordering::Relaxed);
         connection.run(actor, self.plan(&self.cron, &self.zone, now)?).await?;
 
         let (schedule, _) = self.catch_up(connection).await?;
@@ -53,7 +81,13 @@ impl Scheduler {
                 Ok((schedule, _)) if schedule.is_removed => return,
                 Ok((schedule, now)) => {
                     has_warned = false;
-                    Duration::from_millis(schedule.next_run.saturating_sub(now))
+                    let delay = Duration::from_millis(schedule.next_run.saturating_sub(now));
+                    if schedule.bidder == Some(self.started.load(Ordering::Relaxed)) {
+                        // Take over soon after the bid has stood for long enough.
+                        delay.min(RECHECK_INTERVAL)
+                    } else {
+                        delay
+                    }
                 }
                 Err(error) => {
                     if !has_warned {
@@ -63,23 +97,39 @@ impl Scheduler {
                     RECHECK_INTERVAL
                 }
             };
-            tokio::time::sleep(delay.min(MAX_SLEEP)).await;
+            tokio::time::sleep(delay.min(self.max_sleep)).await;
         }
     }
 
     /// Creates a task if one is due. Returns the schedule afterward, and the time on the backend's clock.
     #[boxed]
     pub(super) async fn catch_up(&self, connection: &Connection) -> Result<(Schedule, WallMs)> {
-        let (schedule, now) = self.read(connection).await?;
+        let (schedule, now) = self.bid_if_contested(connection).await?;
         if schedule.is_removed || now < schedule.next_run {
             return Ok((schedule, now));
         }
 
         // Follow the stored times, so that old and new processes agree during a deployment.
         let times = self.plan(&schedule.cron, &schedule.zone, now)?;
-        connection
-            .run(&Actor::System, RunSchedule::new(times, self.task.with_new_id()))
-            .await?;
+        let mut request = RunSchedule::new(times, self.task.with_new_id());
+        request.skip_if_unfinished = self.skip_if_unfinished;
+        connection.run(&Actor::System, request).await?;
+        self.read(connection).await
+    }
+
+    /// Bids for this process's times if others are stored, or if another process is bidding. Returns the schedule
+    /// afterward, and the time.
+    #[boxed]
+    async fn bid_if_contested(&self, connection: &Connection) -> Result<(Schedule, WallMs)> {
+        let (schedule, now) = self.read(connection).await?;
+        let has_own_times = schedule.cron == self.cron && schedule.zone == self.zone;
+        if schedule.is_removed || (has_own_times && schedule.bidder.is_none()) {
+            return Ok((schedule, now));
+        }
+
+        let times = self.plan(&self.cron, &self.zone, now)?;
+        let bid = BidForSchedule::new(times, self.started.load(Ordering::Relaxed));
+        connection.run(&Actor::System, bid).await?;
         self.read(connection).await
     }
 

@@ -3,6 +3,7 @@
 
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::op::Actor;
+use agentcoord_core::schedule::BID_DELAY;
 use agentcoord_core::task::TaskFilter;
 use agentcoord_core::time::WallMs;
 use agentcoord_testkit::TEST_TIMEOUT;
@@ -82,6 +83,55 @@ async fn weekday_job_runs_once_a_day_through_a_clock_change_a_weekend_and_a_fail
     let runs: Vec<_> = tasks.iter().map(|task| format_time(task.created_at, "%a %H")).collect();
     assert_eq!(runs, ["Thu 14", "Fri 14", "Mon 13", "Tue 13", "Thu 17", "Fri 13"]);
     assert_eq!(store.kind(), EngineKind::Files);
+}
+
+#[tokio::test]
+async fn times_follow_a_new_version_for_as_long_as_it_lives() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = Config::new(dir.path(), dir.path().join("state"));
+    let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
+
+    let start = async |cron: &str| {
+        connection.host().skip_time(1_000);
+        let scheduler = Scheduler::new("sync".into(), cron.into(), "UTC".into(), "Sync".into()).unwrap();
+        scheduler.start(&connection, &Actor::System).await.unwrap();
+        scheduler
+    };
+    let old = start("0 0 29 2 *").await;
+    let new = start("0 1 29 2 *").await;
+
+    let check_three_times = async |live: &[&Scheduler]| {
+        let mut times = Vec::new();
+        for _ in 0..3 {
+            for scheduler in live {
+                times.push(scheduler.catch_up(&connection).await.unwrap().0.cron);
+            }
+            connection.host().skip_time(BID_DELAY / 2);
+        }
+        times
+    };
+    assert_eq!(check_three_times(&[&old, &new]).await, ["0 1 29 2 *"; 6]);
+    assert_eq!(check_three_times(&[&old]).await[2], "0 0 29 2 *");
+}
+
+#[tokio::test]
+async fn times_that_an_earlier_release_has_set_are_never_contested() {
+    let server = RedisServer::start();
+    let dir = tempfile::tempdir().unwrap();
+    let mut config = Config::new(dir.path(), dir.path().join("state"));
+    config.redis_url = Some(server.url());
+    config.detection = TEST_TIMEOUT;
+    let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
+    let scheduler = Scheduler::new("sync".into(), "0 0 29 2 *".into(), "UTC".into(), "Sync".into()).unwrap();
+    scheduler.start(&connection, &Actor::System).await.unwrap();
+
+    // An earlier release changes the expression, and keeps the members that it doesn't know.
+    let roll_back = r#"local key = redis.call('KEYS', '*:key:schedule/all/sync')[1]
+        redis.call('SET', key, (string.gsub(redis.call('GET', key), '"cron":"0 0', '"cron":"0 1')))"#;
+    drop(server.command(&["EVAL", roll_back, "0"]));
+
+    let (schedule, _) = scheduler.catch_up(&connection).await.unwrap();
+    assert_eq!((schedule.cron.as_str(), schedule.bidder), ("0 1 29 2 *", None));
 }
 
 #[test]
