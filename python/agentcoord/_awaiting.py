@@ -7,7 +7,7 @@ import functools
 import inspect
 import itertools
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator
-from contextlib import AbstractAsyncContextManager
+from contextlib import AbstractAsyncContextManager, suppress
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 from weakref import WeakKeyDictionary
@@ -15,7 +15,7 @@ from weakref import WeakKeyDictionary
 from ._bridge.calls import log_warnings
 from ._bridge.dispatcher import start
 from ._locks.decorator import lock_around_async
-from ._native import Call
+from ._native import Call, Step
 
 if TYPE_CHECKING:
     from ._async.events import EventStream
@@ -29,6 +29,11 @@ lock_around = lock_around_async
 
 _lanes = itertools.count(1)
 _tasks: WeakKeyDictionary[asyncio.Task[Any], int] = WeakKeyDictionary()
+
+# Enough for a task's end to reach whatever is waiting for it, through a `wait_for` and a `gather` or two.
+_REACTION_ITERATIONS = 8
+# For each handler, a future that's done once it has reacted to its latest outcome.
+_reactions: WeakKeyDictionary[object, asyncio.Future[None]] = WeakKeyDictionary()
 
 
 async def run(call: Call[T]) -> T:
@@ -45,6 +50,33 @@ async def run(call: Call[T]) -> T:
 async def resolve(result: object) -> object:
     """Returns what a step's function has produced, which has to be awaited if the function is asynchronous."""
     return await result if inspect.isawaitable(result) else result
+
+
+async def hand_over(handler: object, step: Step) -> None:
+    """Keeps a step's outcome back until the handler has reacted to the one before, perhaps by cancelling this step.
+
+    Otherwise, two steps could end in the same iteration of the event loop, which a replay wouldn't repeat.
+    """
+    if not step.has_rivals:
+        return
+
+    loop = asyncio.get_running_loop()
+    earlier = _reactions.get(handler)
+    _reactions[handler] = reaction = loop.create_future()
+    try:
+        if earlier is not None and not earlier.done() and earlier.get_loop() is loop:
+            await earlier
+    finally:
+        _finish_after(_REACTION_ITERATIONS, reaction)
+
+
+def _finish_after(iterations: int, future: asyncio.Future[None]) -> None:
+    if iterations:
+        # This means that the loop has been closed, so nobody is waiting.
+        with suppress(RuntimeError):
+            future.get_loop().call_soon(_finish_after, iterations - 1, future)
+    elif not future.done():
+        future.set_result(None)
 
 
 def lane() -> str:

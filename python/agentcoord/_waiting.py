@@ -10,6 +10,7 @@ from weakref import WeakKeyDictionary
 
 from ._bridge.calls import run as run
 from ._locks.decorator import lock_around as lock_around
+from ._native import Step
 
 _numbers = itertools.count(1)
 _threads: WeakKeyDictionary[threading.Thread, int] = WeakKeyDictionary()
@@ -20,6 +21,10 @@ _lane: ContextVar[str] = ContextVar("agentcoord lane", default="")
 def resolve(result: object) -> object:
     """Returns what a step's function has produced."""
     return result
+
+
+def hand_over(handler: object, step: Step) -> None:
+    """Does nothing, because there's no telling when a thread has reacted to a step's outcome."""
 
 
 def lane() -> str:

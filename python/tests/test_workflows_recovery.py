@@ -262,6 +262,25 @@ def test_a_replay_gets_concurrent_outcomes_in_their_first_order(coord, seed):
     assert (task.status, task.error, sorted(sent)) == ("completed", None, list(range(12)))
 
 
+def test_steps_that_end_together_have_the_same_winner_in_a_replay(coord):
+    winners = []
+
+    async def race(task, number):
+        names = [f"{number}{letter}" for letter in "abc"]
+        racing = [asyncio.ensure_future(task.step(name, str, name)) for name in names]
+        done, pending = await asyncio.wait(racing, return_when=asyncio.FIRST_COMPLETED)
+        for loser in pending:
+            loser.cancel()
+        return sorted(winner.result() for winner in done)
+
+    async def handle(task):
+        winners.append([await race(task, number) for number in range(20)])
+        await task.approval("review", "Go on")
+
+    task = finish(coord, handle, strict=True)
+    assert (task.status, task.warnings, winners[1:]) == ("completed", [], winners[:1])
+
+
 def test_a_timeout_around_a_task_group_is_retried(coord):
     async def ask(task):
         async with anyio.create_task_group() as group:

@@ -142,6 +142,11 @@ impl Step {
     }
 
     #[getter]
+    fn has_rivals(&self, py: Python<'_>) -> bool {
+        self.parts(py).is_ok_and(|(_, call)| call.has_rivals())
+    }
+
+    #[getter]
     fn is_log_crowded(&self, py: Python<'_>) -> bool {
         self.parts(py).is_ok_and(|(_, call)| call.is_log_crowded())
     }

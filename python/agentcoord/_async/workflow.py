@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast, overload
 
 from .. import _json, _native
-from .._awaiting import lane, resolve, run
+from .._awaiting import hand_over, lane, resolve, run
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
@@ -76,9 +76,11 @@ class WorkflowMethods:
             codec = ResultCodec(step, name, cls, function, args, kwargs)
             saved, failure = await run(step.replay())
             while failure is not None:
+                await hand_over(self, step)
                 replay_failure(self._task, step, name, failure)
                 saved, failure = await run(step.replay())
             if saved is not None:
+                await hand_over(self, step)
                 return codec.decode(saved)
 
             with report_step(self._task, name):
@@ -88,12 +90,14 @@ class WorkflowMethods:
                 except BaseException as error:
                     if is_failure(error):
                         await run(step.wait_for_turn())
+                        await hand_over(self, step)
                         record_failure(step, error)
                     raise
 
                 # Saving comes first, so that a mistake in the type doesn't lose the result.
                 saved = codec.encode(result)
                 await run(step.save(saved))
+                await hand_over(self, step)
                 return codec.read_back(saved, result)
 
     async def approval(

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 
 from .. import _json, _native
-from .._waiting import lane, resolve, run
+from .._waiting import hand_over, lane, resolve, run
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
@@ -71,9 +71,11 @@ class WorkflowMethods:
             codec = ResultCodec(step, name, cls, function, args, kwargs)
             saved, failure = run(step.replay())
             while failure is not None:
+                hand_over(self, step)
                 replay_failure(self._task, step, name, failure)
                 saved, failure = run(step.replay())
             if saved is not None:
+                hand_over(self, step)
                 return codec.decode(saved)
 
             with report_step(self._task, name):
@@ -83,12 +85,14 @@ class WorkflowMethods:
                 except BaseException as error:
                     if is_failure(error):
                         run(step.wait_for_turn())
+                        hand_over(self, step)
                         record_failure(step, error)
                     raise
 
                 # Saving comes first, so that a mistake in the type doesn't lose the result.
                 saved = codec.encode(result)
                 run(step.save(saved))
+                hand_over(self, step)
                 return codec.read_back(saved, result)
 
     def approval(

@@ -75,6 +75,7 @@ pub struct Task {
     last_valid_csn: AtomicU64,
     is_completed: AtomicBool,
     releases_on_drop: bool,
+    pub(crate) claimed_in: Option<tokio::task::Id>,
     /// Set if a worker is running its handler.
     pub(crate) worker_mode: OnceLock<WorkerMode>,
     /// Set by the first step or wait.
@@ -117,6 +118,7 @@ impl Task {
             last_valid_csn: AtomicU64::new(0),
             is_completed: AtomicBool::new(false),
             releases_on_drop: false,
+            claimed_in: tokio::task::try_id(),
             worker_mode: OnceLock::new(),
             run: OnceLock::new(),
             refused_calls: RefusedCalls::default(),

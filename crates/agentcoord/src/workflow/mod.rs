@@ -72,6 +72,11 @@ impl Task {
         self.worker_mode.get_or_init(|| WorkerMode { handler, ..mode });
     }
 
+    /// Returns whether this is the Tokio task that runs the handler or, without a worker, the one that made the claim.
+    fn is_in_handlers_task(&self) -> bool {
+        self.worker_mode.get().map_or(self.claimed_in, |mode| mode.handler) == tokio::task::try_id()
+    }
+
     fn is_in_worker(&self) -> bool {
         self.worker_mode.get().is_some()
     }

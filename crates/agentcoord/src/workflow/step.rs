@@ -17,7 +17,7 @@ use tracing::{Instrument, info_span};
 use crate::session::Mark;
 use crate::task::Task;
 use crate::task::failure::{Failure, FailureCause, IntoFailure};
-use crate::workflow::replay::{Caller, Event, Fault, Method, Stage, WorkflowError};
+use crate::workflow::replay::{Caller, Event, Fault, Method, Poller, Stage, WorkflowError};
 use crate::workflow::run::Call;
 
 tokio::task_local! {
@@ -260,10 +260,11 @@ impl Task {
                 .filter(|(token, _)| *token == self.token())
                 .map(|(_, step)| step),
             is_side_branch: false,
-            is_spawned: self
-                .worker_mode
-                .get()
-                .is_some_and(|mode| mode.handler != tokio::task::try_id()),
+            poller: if self.is_in_handlers_task() {
+                Poller::Handler
+            } else {
+                Poller::Spawned
+            },
         };
 
         let opened = self.open_call(method, name, caller);

@@ -47,8 +47,18 @@ pub struct Caller {
     /// Whether it's known to be in a thread or task that the handler has started, and that isn't handling an error.
     /// Such a call carries on with its own work, rather than reacting to a failure beside it.
     pub is_side_branch: bool,
-    /// Whether it's in a Tokio task that the handler has spawned. It may then be over before its rivals have begun.
-    pub(in crate::workflow) is_spawned: bool,
+    pub(in crate::workflow) poller: Poller,
+}
+
+/// What drives a call.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::workflow) enum Poller {
+    #[default]
+    Python,
+    /// The handler's own Tokio task.
+    Handler,
+    /// A Tokio task that the handler has spawned. The call may then be over before its rivals have begun.
+    Spawned,
 }
 
 /// A call that has just been opened.
@@ -96,7 +106,7 @@ impl Replay {
 
         let has_neighbors = self.open.len() > usize::from(caller.enclosing.is_some());
         self.is_concurrent |= has_neighbors;
-        let mut has_rivals = caller.is_spawned && caller.enclosing.is_none();
+        let mut has_rivals = caller.poller == Poller::Spawned && caller.enclosing.is_none();
         for (other_name, other) in &mut self.open {
             if other.caller.enclosing == caller.enclosing {
                 let is_being_saved = other.has_started && (other.has_result || other.method != Method::Step);

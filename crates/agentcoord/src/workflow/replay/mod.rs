@@ -32,8 +32,8 @@ use agentcoord_core::Result;
 use agentcoord_system::quote::shell_quote;
 
 use self::calls::OpenCall;
-pub(super) use self::calls::Opened;
 pub use self::calls::{Caller, Method};
+pub(super) use self::calls::{Opened, Poller};
 pub use self::error::{ApprovalOutcome, WorkflowError};
 pub(super) use self::events::Event;
 pub(super) use self::history::{Draft, History};
@@ -61,6 +61,8 @@ pub(super) struct Replay {
 
     /// Ticks whenever the run moves on.
     clock: u64,
+    /// When the handler last got an outcome.
+    last_handover_at: u64,
     open: HashMap<String, OpenCall>,
     running_steps: BTreeSet<String>,
     /// In the order in which they may begin.

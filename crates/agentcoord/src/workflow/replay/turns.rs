@@ -1,7 +1,7 @@
 //! Hands concurrent outcomes to the handler in the [order](super::order) in which it first got them.
 
 use super::Replay;
-use super::calls::OpenCall;
+use super::calls::{OpenCall, Poller};
 use super::log::Outcome;
 use super::order::{ALONE, UNPROMISED};
 use crate::task::failure::Failure;
@@ -44,6 +44,10 @@ impl Replay {
         } else {
             self.history.promise(name)
         }
+    }
+
+    pub(in crate::workflow) fn has_rivals(&self, name: &str) -> bool {
+        self.open[name].has_rivals
     }
 
     /// Returns whether the handler may have a call's outcome yet. A new outcome comes after those of earlier runs.
@@ -108,10 +112,12 @@ impl Replay {
     pub(super) fn cancel_turn(&mut self, name: &str) -> bool {
         let call = &self.open[name];
         let was_held = matches!(call.handover, Handover::Held | Handover::Due);
+        // Otherwise, the handler may be reacting to an earlier outcome, and a moment sooner than in the first run.
+        let is_unprovoked = call.caller.poller == Poller::Handler || self.last_handover_at < call.opened_at;
         let (scope, outcome) = (call.caller.enclosing.clone(), self.outcome_of(name, call));
 
         if let Some(outcome) = outcome.filter(|_| self.keeps_order() && (was_held || call.has_started)) {
-            let is_replayed = self.history.order.knows(scope.as_deref(), &outcome);
+            let is_replayed = is_unprovoked && self.history.order.knows(scope.as_deref(), &outcome);
             let is_behind_missing = is_replayed && self.find_turn(name) == Turn::AfterMissing;
             if is_behind_missing {
                 self.skip_missing(name);
@@ -153,6 +159,10 @@ impl Replay {
 
     /// Records whether the handler has got the outcome of a call that has ended. Returns the call that's due next.
     pub(super) fn pass_turn(&mut self, name: &str, call: &OpenCall) -> Option<String> {
+        if call.handover == Handover::Due {
+            self.last_handover_at = self.clock;
+        }
+
         let scope = call.caller.enclosing.as_deref();
         match (
             call.handover,

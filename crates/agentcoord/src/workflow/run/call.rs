@@ -82,6 +82,12 @@ impl Call {
         self.opened.after_cancelled.as_deref()
     }
 
+    /// Returns whether another call's outcome could reach the handler first.
+    #[must_use]
+    pub fn has_rivals(&self) -> bool {
+        self.run.replay().has_rivals(&self.name)
+    }
+
     /// Returns whether this call's exception should be saved without its bulky parts.
     #[must_use]
     pub fn is_log_crowded(&self) -> bool {

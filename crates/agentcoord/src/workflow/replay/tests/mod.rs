@@ -63,6 +63,7 @@ const ROWS: &[Row] = &[
     ("A step has lost a race", "+a +b =a =b -a -b~ c | +a +b -b~ -a c", "b~ a c"),
     ("A step has lost a race", "+a +b =a =b | +a +b -b -a -b~ c | +a +b -a -b~ c", "a b~ c"),
     ("A step has lost a race", "+a +b =b =a -a -b~ error | +a +b -b -a", "b? a"),
+    ("A step has lost a race", "+a +b -a -b c | +a +b ?b -a -b~ c done | +a +b -a -b~ c", "a b~ c"),
     ("A replay doesn't make", "+a +b -a -b | b skip:b -b", "b? b"),
     ("A replay doesn't make", "+a +b -a -b | b skip:b -b +c | b", "b"),
     ("A replay doesn't make", "+a +b +c -b -a -c | c skip:c -c +a +b -a -b -a", "c? c a? b a"),

@@ -70,7 +70,7 @@ async fn check_handlers(env: &TestEnv) {
         while !open.is_empty() {
             worker.replace_if_killed(env);
             for (seed, id) in open.clone() {
-                if let Some(verdict) = operator.attend_to(&id).await {
+                if let Some(verdict) = operator.attend_to(seed, &id).await {
                     if let Err(problem) = verdict {
                         operator.print_evidence(seed, &id).await;
                         wrong.push(format!("seed {seed}: {problem}"));
@@ -110,10 +110,10 @@ impl Operator<'_> {
     }
 
     /// Does whatever a task needs. Once it has ended, returns whether it went right.
-    async fn attend_to(&mut self, id: &str) -> Option<Result<(), String>> {
+    async fn attend_to(&mut self, seed: u64, id: &str) -> Option<Result<(), String>> {
         let task = find_task(&self.agent, id).await;
         match task.status {
-            TaskStatus::Completed => return Some(self.judge(&task).await),
+            TaskStatus::Completed => return Some(self.judge(seed, &task).await),
             TaskStatus::Failed | TaskStatus::Dead => {
                 let error = task.error.clone().unwrap_or_default();
                 let retries = self.retries.entry(id.to_owned()).or_default();
@@ -155,10 +155,13 @@ impl Operator<'_> {
         println!("  {:?}", store.call_log_with_entries(&task.id).await.unwrap());
     }
 
-    async fn judge(&self, task: &TaskInfo) -> Result<(), String> {
+    async fn judge(&self, seed: u64, task: &TaskInfo) -> Result<(), String> {
         let log = self.agent.store().await.unwrap().call_log(&task.id).await.unwrap();
-        // Concurrent steps do run after a failure that's about to escape.
-        let mut warnings = log.warnings.into_iter().filter(|text| !text.contains("escaped after"));
+        // Another lane may save steps while a failure is escaping. The steps of a `JoinSet` are dropped a moment after
+        // that failure, so they can then pass for timeouts that the handler has dealt with.
+        let has_join_set = format!("{:?}", program::generate(seed)).contains("JoinSet");
+        let is_expected = |text: &str| text.contains("escaped after") || (has_join_set && text.contains("runs again"));
+        let mut warnings = log.warnings.into_iter().filter(|text| !is_expected(text));
 
         let violation = Journal::of(self.env.dir.path(), &task.key).find_violation();
         violation.or_else(|| warnings.next()).map_or(Ok(()), Err)
