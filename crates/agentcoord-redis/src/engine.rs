@@ -36,6 +36,11 @@ pub struct RedisEngine {
     large_transfer: Arc<tokio::sync::Mutex<()>>,
 }
 
+/// Returns whether a transfer of this size has to wait for any other large one.
+fn is_large(bytes: usize) -> bool {
+    bytes > agentcoord_core::limits::BLOB_BYTES
+}
+
 impl std::fmt::Debug for RedisEngine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("RedisEngine")
@@ -198,7 +203,7 @@ impl RedisEngine {
         let script = Script::for_verb(call.verb)
             .ok_or_else(|| Error::unavailable(format!("this version does not support the operation {}", call.verb)))?;
 
-        let result = if call.blobs.iter().any(|blob| blobs::is_large(blob.bytes.len())) {
+        let result = if call.blobs.iter().any(|blob| is_large(blob.bytes.len())) {
             let (call, link) = (call.clone(), link.to_owned());
             let send = |engine: Self| async move { engine.run_script(script, &call, known, &link).await };
             self.transfer_in_turn(send).await

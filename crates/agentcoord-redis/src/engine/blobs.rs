@@ -11,15 +11,11 @@ use agentcoord_core::{Result, limits};
 use agentcoord_system::polling::keep_polling;
 use redis::Pipeline;
 
-use super::RedisEngine;
+use super::{RedisEngine, is_large};
 
 /// Returns whether a blob may be the result of a step or a subtask. Other reads don't pay for a second round trip.
 fn may_be_large(name: &str) -> bool {
     name.starts_with("task/") && !name.ends_with("/payload") && !name.ends_with("/description")
-}
-
-pub(super) fn is_large(bytes: usize) -> bool {
-    bytes > limits::BLOB_BYTES
 }
 
 impl RedisEngine {

@@ -3,8 +3,8 @@
 use agentcoord_core::approval::ApprovalStatus;
 
 use super::log::{FailedTry, Fault};
-use super::turns::Handover;
-use super::{Method, Replay, WorkflowError};
+use super::open_call::{Handover, Method};
+use super::{Replay, WorkflowError};
 use crate::task::failure::Failure;
 
 /// Something that has happened to an open call.

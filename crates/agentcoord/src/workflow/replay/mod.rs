@@ -20,6 +20,7 @@ mod error;
 mod events;
 mod history;
 mod log;
+mod open_call;
 mod order;
 #[cfg(test)]
 mod tests;
@@ -31,14 +32,14 @@ use std::fmt::Display;
 use agentcoord_core::Result;
 use agentcoord_system::quote::shell_quote;
 
-use self::calls::OpenCall;
-pub use self::calls::{Caller, Method};
-pub(super) use self::calls::{Opened, Poller};
 pub use self::error::{ApprovalOutcome, WorkflowError};
 pub(super) use self::events::Event;
 pub(super) use self::history::{Draft, History};
 use self::log::FailedTry;
 pub(super) use self::log::Fault;
+use self::open_call::OpenCall;
+pub use self::open_call::{Caller, Method};
+pub(super) use self::open_call::{Opened, Poller};
 pub(super) use self::turns::Turn;
 use crate::task::failure::{Failure, RetryPolicy};
 

@@ -1,8 +1,8 @@
 //! Hands concurrent outcomes to the handler in the [order](super::order) in which it first got them.
 
 use super::Replay;
-use super::calls::{OpenCall, Poller};
 use super::log::Outcome;
+use super::open_call::{Handover, OpenCall, Poller};
 use super::order::{ALONE, UNPROMISED};
 use crate::task::failure::Failure;
 
@@ -19,16 +19,6 @@ pub(in crate::workflow) enum Turn {
     After(String),
     /// It comes after the outcome of a call that this run hasn't made yet, and may never make.
     AfterMissing,
-}
-
-/// How far a call's outcome is on its way to the handler.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Handover {
-    #[default]
-    NotReady,
-    Held,
-    Due,
-    Cancelled,
 }
 
 impl Replay {
@@ -164,15 +154,10 @@ impl Replay {
         }
 
         let scope = call.caller.enclosing.as_deref();
-        match (
-            call.handover,
-            self.outcome_of(name, call).filter(|_| self.keeps_order()),
-        ) {
-            (Handover::Due, Some(outcome)) => {
-                self.history
-                    .order
-                    .receive(scope, outcome, call.has_rivals || !call.has_started)
-            }
+        let outcome = self.outcome_of(name, call).filter(|_| self.keeps_order());
+        let is_ordered = call.has_rivals || !call.has_started;
+        match (call.handover, outcome) {
+            (Handover::Due, Some(outcome)) => self.history.order.receive(scope, outcome, is_ordered),
             (Handover::Held, Some(outcome)) => self.history.withdraw(scope, &outcome),
             _ => {}
         }

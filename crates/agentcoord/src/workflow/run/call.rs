@@ -10,7 +10,6 @@ use agentcoord_redis::is_out_of_memory;
 use tokio::time::Instant;
 
 use super::Run;
-use super::poll_watch::PollWatch;
 use crate::session::MarkGuard;
 use crate::task::failure::Failure;
 use crate::workflow::replay::{Caller, Event, Fault, Method, Opened, WorkflowError};
@@ -55,9 +54,7 @@ impl Call {
 
     /// Runs the call for a Rust handler, which has to poll it. The other calls can tell if it doesn't.
     pub(in crate::workflow) fn watch<F: Future + Unpin>(&self, work: F) -> impl Future<Output = F::Output> {
-        let watch = Arc::new(PollWatch::default());
-        self.run.watches.lock().insert(self.name.clone(), Arc::clone(&watch));
-        watch.run(work)
+        self.run.watches.add(&self.name).run(work)
     }
 
     pub(in crate::workflow) fn method(&self) -> Method {
@@ -158,7 +155,7 @@ impl Call {
 impl Drop for Call {
     fn drop(&mut self) {
         // Once it's closed, another call may take its name.
-        self.run.watches.lock().remove(&self.name);
+        self.run.watches.remove(&self.name);
         let next = self.run.replay().close(&self.name);
         self.run.held.wake(next.as_deref());
         self.run.changed.notify_waiters();

@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use tokio::task;
 use tokio::time::timeout;
 
-use super::turns::TICK;
+use super::held_calls::TICK;
 
 /// How many ticks to wait for a task that's blocking its thread.
 const PATIENCE: u32 = 10;

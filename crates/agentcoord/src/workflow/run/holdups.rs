@@ -59,7 +59,7 @@ impl Call {
             let others = Vec::from_iter(self.run.replay().holdups(self.name()).cloned());
             let unpolled = others
                 .iter()
-                .filter_map(|other| Some((self.run.unpolled_for(other)?, other)));
+                .filter_map(|other| Some((self.run.watches.unpolled_for(other)?, other)));
 
             match unpolled.max() {
                 Some((time, other)) if time >= MAX_UNPOLLED_TIME => {

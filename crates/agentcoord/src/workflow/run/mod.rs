@@ -5,14 +5,14 @@
 mod cache;
 mod call;
 mod handover;
+mod held_calls;
 mod holdups;
 mod poll_watch;
 mod refused_calls;
 mod turns;
 mod worker_mode;
 
-use std::collections::HashMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
 use agentcoord_core::workflow::KnownSteps;
 use parking_lot::{Mutex, MutexGuard};
@@ -21,9 +21,9 @@ use tokio::time::Instant;
 
 pub use self::call::Call;
 use self::handover::Handovers;
-use self::poll_watch::PollWatch;
+use self::held_calls::HeldCalls;
+use self::poll_watch::PollWatches;
 pub(crate) use self::refused_calls::RefusedCalls;
-use self::turns::HeldCalls;
 pub(crate) use self::worker_mode::WorkerMode;
 use super::replay::{Replay, Stage};
 
@@ -41,8 +41,7 @@ pub(crate) struct Run {
     changed: Notify,
     held: HeldCalls,
     handovers: Handovers,
-    /// For each open call of a Rust handler.
-    watches: Mutex<HashMap<String, Arc<PollWatch>>>,
+    watches: PollWatches,
 }
 
 impl Run {
@@ -56,7 +55,7 @@ impl Run {
             changed: Notify::new(),
             held: HeldCalls::default(),
             handovers: Handovers::default(),
-            watches: Mutex::default(),
+            watches: PollWatches::default(),
         }
     }
 

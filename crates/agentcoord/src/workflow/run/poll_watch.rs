@@ -1,5 +1,6 @@
 //! Notices a call that's ready to go on, but that its handler isn't polling.
 
+use std::collections::HashMap;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -9,7 +10,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::Run;
+/// A watch for each open call of a Rust handler, by its name.
+#[derive(Default)]
+pub(super) struct PollWatches(Mutex<HashMap<String, Arc<PollWatch>>>);
 
 #[derive(Default)]
 pub(super) struct PollWatch(Mutex<State>);
@@ -50,10 +53,22 @@ impl Wake for PollWatch {
     }
 }
 
-impl Run {
+impl PollWatches {
+    pub(super) fn add(&self, call: &str) -> Arc<PollWatch> {
+        Arc::clone(self.0.lock().entry(call.to_owned()).or_default())
+    }
+
+    pub(super) fn remove(&self, call: &str) {
+        self.0.lock().remove(call);
+    }
+
+    pub(super) fn is_watching(&self, call: &str) -> bool {
+        self.0.lock().contains_key(call)
+    }
+
     /// If a call has been woken and not polled since, returns for how long that has been known.
     pub(super) fn unpolled_for(&self, call: &str) -> Option<Duration> {
-        let watches = self.watches.lock();
+        let watches = self.0.lock();
         let mut state = watches.get(call)?.0.lock();
         (state.is_woken && !state.is_polling).then(|| state.noticed_at.get_or_insert_with(Instant::now).elapsed())
     }

@@ -1,20 +1,15 @@
 //! Holds back a call's outcome until it's the one that the handler should get next.
 
-use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::sync::atomic::Ordering;
 
 use agentcoord_core::boxed;
-use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::Call;
+use super::held_calls::TICK;
 use crate::workflow::replay::Turn;
-
-/// Patience is counted in ticks, which only pass while the call is being polled and its process is running.
-pub(super) const TICK: Duration = Duration::from_millis(50);
 
 /// How long a replay stands still for a call that hasn't been made. A deploy may have removed it.
 const PATIENCE_WITH_MISSING: u32 = 10;
@@ -22,26 +17,6 @@ const PATIENCE_WITH_MISSING: u32 = 10;
 const PATIENCE_WITH_UNPOLLED: u32 = 40;
 /// Once it has waited in vain, there are usually more such calls.
 const PATIENCE_AFTERWARDS: u32 = 2;
-
-/// The calls whose outcomes are being held back.
-#[derive(Default)]
-pub(super) struct HeldCalls {
-    /// Each call has its own wake-up, because there may be a thousand of them.
-    wake_ups: Mutex<HashMap<String, Arc<Notify>>>,
-    has_given_up_on_missing: AtomicBool,
-    has_given_up_on_unpolled: AtomicBool,
-}
-
-impl HeldCalls {
-    /// Wakes the call whose turn it is, or all of them if there's nothing left to replay.
-    pub(super) fn wake(&self, next: Option<&str>) {
-        let mut wake_ups = self.wake_ups.lock();
-        match next {
-            Some(name) => wake_ups.remove(name).iter().for_each(|call| call.notify_one()),
-            None => wake_ups.drain().for_each(|(_, call)| call.notify_one()),
-        }
-    }
-}
 
 impl Call {
     /// Waits until the handler may have this call's outcome. Nothing else may be awaited before the call is dropped.
@@ -54,7 +29,7 @@ impl Call {
         if turn != Turn::Now {
             self.wait_for_earlier_outcomes().await;
         }
-        if self.run.watches.lock().contains_key(self.name()) {
+        if self.run.watches.is_watching(self.name()) {
             self.run.handovers.begin().await;
         }
     }
@@ -65,9 +40,7 @@ impl Call {
         let (mut clock, mut ticks) = (0, 0);
 
         loop {
-            held.wake_ups
-                .lock()
-                .insert(self.name().to_owned(), Arc::clone(&wake_up));
+            held.register(self.name(), &wake_up);
             let (turn, now) = {
                 let mut replay = self.run.replay();
                 (replay.turn(self.name()), replay.clock())
@@ -81,7 +54,7 @@ impl Call {
                 Turn::AfterMissing => (PATIENCE_WITH_MISSING, &held.has_given_up_on_missing),
                 Turn::After(other) => {
                     // Any other call will get there, even if it has to wait out an outage.
-                    if self.run.unpolled_for(&other).is_none() {
+                    if self.run.watches.unpolled_for(&other).is_none() {
                         ticks = 0;
                     }
                     (PATIENCE_WITH_UNPOLLED, &held.has_given_up_on_unpolled)

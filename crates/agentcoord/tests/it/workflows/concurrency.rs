@@ -20,7 +20,10 @@ async fn a_wait_behind_an_unpolled_step_fails_and_names_it() {
 
     let task = run_once(&agent, &id, async |task: Arc<Task>| {
         let is_answered = Notify::new();
-        let slow = async || Ok::<_, Failure>(is_answered.notified().await);
+        let slow = async || {
+            is_answered.notified().await;
+            Ok::<_, Failure>(())
+        };
         let mut slow = std::pin::pin!(task.step("slow", slow));
         tokio::select! {
             biased;

@@ -3,6 +3,8 @@
 //! Each generated handler passes a digest of everything that it has seen, in order, to every step, approval and subtask.
 //! If a replay takes another course, a saved result no longer matches its input.
 
+#![allow(clippy::print_stdout)]
+
 mod interpreter;
 mod journal;
 mod program;
