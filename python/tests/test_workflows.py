@@ -10,6 +10,7 @@ import uuid
 import weakref
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from datetime import date
 from pathlib import Path
 
 import anyio
@@ -165,7 +166,55 @@ def test_a_mistake_is_fatal_even_if_it_is_caught_and_loses_no_step(coord):
     assert coord.work(handle, until_empty=True).failed == len(mistakes)
     for task in coord.tasks.list():
         assert task.status == "failed" and task.title in task.error
-        assert [step.name for step in coord.tasks.steps(task.id)] == ["paid"]
+        is_lost = task.title in ("result isn't JSON", "NaN", "return a reference")
+        assert [step.name for step in coord.tasks.steps(task.id)] == ["paid"] + ["bad"] * is_lost
+
+
+def test_a_call_whose_result_is_lost_is_only_repeated_on_request(coord):
+    calls = []
+
+    def refund():
+        calls.append("refund")
+        return object()
+
+    def retry(handler, **options):
+        coord.redrive_task(task_id, **options)
+        coord.work(handler, until_empty=True)
+        return coord.tasks.get(task_id)
+
+    task_id = coord.create_task("job")
+    coord.work(lambda task: task.step("refund", refund), until_empty=True)
+    assert f"tasks retry {task_id} --from-step refund" in retry(lambda task: task.step("refund", refund)).error
+    assert len(calls) == 1
+
+    # `None` would pass for a real result if the type had always allowed it.
+    assert retry(lambda task: task.step_as(str | None, "refund", refund), from_step="refund").status == "failed"
+    assert retry(lambda task: task.step_as(str | None, "refund", refund)).status == "failed"
+    retry(lambda task: task.step("refund", refund), from_step="refund")
+
+    task = retry(lambda task: [task.step_as(str | None, "refund", refund)])
+    assert (task.result, len(calls)) == ([None], 3)
+    assert task.warnings == ["step `refund`: its result was lost, so the handler has continued without it"]
+
+
+def test_a_section_is_skipped_whole_but_its_names_stay_taken(coord):
+    entered = []
+
+    def ask(task, name) -> date:
+        entered.append(name)
+        return date.fromisoformat(task.receive(name))
+
+    def handle(task):
+        assert task.section("first", ask, task, "day") == date(2030, 1, 2)
+        task.sleep("pause", 0.01)
+        task.section("second", ask, task, "day")
+
+    task_id = coord.create_task("job")
+    coord.send_to_task(task_id, "2030-01-02")
+    coord.work(handle, until_empty=True)
+
+    assert entered == ["day", "day"]
+    assert "`day` was used twice in one run, first in section `first`" in coord.tasks.get(task_id).error
 
 
 def test_a_wait_in_a_task_group_lets_the_other_steps_save(coord):

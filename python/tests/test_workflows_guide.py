@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 from agentcoord import CoordinationClient, NewTask, Task
+from agentcoord.testing import WorkflowTest
 from clients import PATIENCE
 from journeys import Service, finish
 
@@ -55,6 +56,18 @@ def test_the_first_program_survives_a_kill(coord, agentcoord, code, prefix):
         agentcoord("approve", request.id, "--by", "ada")
         assert program.communicate(timeout=PATIENCE)[0] == f"{prefix} {coord.approvals.get(request.id).payload}\n"
     assert len(coord.approvals.list()) == 1
+
+
+def test_a_chat_skips_its_finished_turns():
+    prompts = []
+    chat = load("chat", ask_model=lambda history: prompts.append(history) or "Hello")
+    with WorkflowTest(chat) as test:
+        test.start()
+        test.send("Hi")
+        chat.__globals__["take_turn"] = lambda task, number, _: [task.receive(f"question-{number}"), "Changed"]
+        test.send("Goodbye")
+        assert test.result() == ["Hi", "Hello", "Goodbye", "Changed"]
+    assert prompts == [["Hi"]]
 
 
 def test_open_reviews_do_not_stop_the_example_service(coord, agentcoord):

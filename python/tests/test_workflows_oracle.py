@@ -1,4 +1,4 @@
-"""Waits and crashes don't change what a handler does.
+"""Waits and crashes don't change what a handler does, and a deploy only changes what it's meant to.
 
 `AGENTCOORD_TEST_SEED` replays one handler, or is the first of `AGENTCOORD_TEST_SEEDS`.
 """

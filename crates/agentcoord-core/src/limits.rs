@@ -61,8 +61,9 @@ pub const TASKS_PER_LOOK: usize = 10_000;
 
 // Workflows
 
-/// Maximum saved steps per task, including its waits. Failed tries don't count.
-pub const SAVED_STEPS: usize = 1_000;
+/// Maximum saved steps per task, including its waits and sections. Failed tries don't count. A task gets a warning once
+/// it has used four fifths of them.
+pub const SAVED_STEPS: usize = 2_000;
 /// Maximum size of the result of a step or a subtask. The same limit applies to all of a task's saved failures together.
 pub const STEP_BYTES: usize = 8 << 20; // bytes
 /// Maximum size of the saved steps that a worker keeps in memory between runs. One task can use half of that.

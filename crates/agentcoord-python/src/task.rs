@@ -331,6 +331,25 @@ impl Task {
         Err(CallError::from(self.claimed(py)?.start_over(step, reason)).raise(py))
     }
 
+    /// Lists the saved calls whose names start with `prefix`, with their targets, and then the failed ones.
+    fn list_earlier_calls(&self, py: Python<'_>, prefix: String) -> PyResult<Call> {
+        let task = self.claimed(py)?;
+        Ok(Call::new(async move {
+            let calls = task.list_earlier_calls(&prefix).await?;
+            Ok((calls.saved, calls.failed))
+        }))
+    }
+
+    fn warn(&self, py: Python<'_>, warning: &Bound<'_, PyString>) -> PyResult<()> {
+        self.claimed(py)?.warn(&warning.to_string_lossy());
+        Ok(())
+    }
+
+    /// Makes the task fail without a retry, and raises `Fatal`.
+    fn halt_fatally(&self, py: Python<'_>, reason: &Bound<'_, PyString>) -> PyResult<()> {
+        Err(CallError::from(self.claimed(py)?.halt_fatally(&reason.to_string_lossy())).raise(py))
+    }
+
     /// Records how the attempt ended. A result is stored unchanged.
     fn end(&self, py: Python<'_>, ending: Ending) -> PyResult<Call> {
         let claim = Arc::clone(self.claim.get(py)?);

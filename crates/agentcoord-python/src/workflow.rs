@@ -52,10 +52,12 @@ impl Step {
         kind: &str,
         name: &str,
         enclosing: Option<String>,
+        section: Option<String>,
         is_side_branch: bool,
     ) -> PyResult<Py<Self>> {
         let method = match kind {
             "step" => Method::Step,
+            "section" => Method::Section,
             "approval" => Method::Approval,
             "subtasks" => Method::Subtasks,
             "sleep" => Method::Sleep,
@@ -65,6 +67,7 @@ impl Step {
 
         let mut caller = WorkflowCaller::default();
         caller.enclosing = enclosing;
+        caller.section = section;
         caller.is_side_branch = is_side_branch;
 
         let task = task.claimed(py)?;
@@ -155,6 +158,26 @@ impl Step {
         if let Ok((_, call)) = self.parts(py) {
             call.record_cancellation();
         }
+    }
+
+    /// Raises `InvalidInput` if a result is too large to save.
+    #[staticmethod]
+    fn check_size(py: Python<'_>, json: &str) -> PyResult<()> {
+        WorkflowCall::check_size(json).map_err(|error| CallError::from(error).raise(py))
+    }
+
+    /// Returns the JSON to save instead of a result that can't be stored.
+    fn lose_result(&self, py: Python<'_>, problem: &Bound<'_, PyString>, was_optional: bool) -> PyResult<String> {
+        let (_, call) = self.parts(py)?;
+        call.lose_result(problem.to_string_lossy().into_owned(), was_optional)
+            .map_err(|error| CallError::from(error).raise(py))
+    }
+
+    /// Returns whether a saved result is lost and `None` will do, or raises `Fatal` if it's lost and `None` won't.
+    fn check_for_loss(&self, py: Python<'_>, json: &str, is_optional: bool) -> PyResult<bool> {
+        let (_, call) = self.parts(py)?;
+        call.check_for_loss(json, || is_optional)
+            .map_err(|error| CallError::from(error).raise(py))
     }
 
     fn save(&self, py: Python<'_>, result: String) -> PyResult<Call> {

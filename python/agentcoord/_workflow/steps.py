@@ -18,14 +18,35 @@ from .failures.saving import save
 from .failures.severity import is_interruption
 from .telemetry import report_wait
 
-# The task and the name of the step whose function is running.
-_enclosing: ContextVar[tuple[_native.Task, str] | None] = ContextVar("agentcoord step", default=None)
+
+class _Enclosing:
+    """The innermost step or section whose function is running."""
+
+    def __init__(self, kind: str) -> None:
+        self._current: ContextVar[tuple[_native.Task | None, str | None]]
+        self._current = ContextVar(f"agentcoord {kind}", default=(None, None))
+
+    def get(self, task: _native.Task) -> str | None:
+        owner, name = self._current.get()
+        return name if owner is task else None
+
+    @contextmanager
+    def enter(self, task: _native.Task, name: str) -> Generator[None, None, None]:
+        outer = self._current.get()
+        self._current.set((task, name))
+        try:
+            yield
+        finally:
+            # `reset` would raise if an abandoned coroutine were closed from another context.
+            self._current.set(outer)
 
 
-def _open(task: _native.Task, kind: StepKind, name: str, is_side_branch: bool = False) -> closing[_native.Step]:
-    owner, enclosing = _enclosing.get() or (None, None)
-    name = parse.text("name", name)
-    step = _native.Step(task, kind, name, enclosing if owner is task else None, is_side_branch)
+_step = _Enclosing("step")
+_section = _Enclosing("section")
+
+
+def _open(task: _native.Task, kind: str, name: str, is_side_branch: bool = False) -> closing[_native.Step]:
+    step = _native.Step(task, kind, parse.text("name", name), _step.get(task), _section.get(task), is_side_branch)
     if cancelled := step.after_cancelled:
         mark_timeout(sys.exc_info()[1], cancelled)
     return closing(step)
@@ -34,19 +55,26 @@ def _open(task: _native.Task, kind: StepKind, name: str, is_side_branch: bool = 
 @contextmanager
 def open_step(task: _native.Task, name: str, is_main_branch: bool) -> Generator[_native.Step, None, None]:
     """Surrounds a step. `is_main_branch` says whether the caller is the handler's own thread or asyncio task."""
-    with _open(task, "step", name, not is_main_branch and sys.exc_info()[1] is None) as step:
-        outer = _enclosing.get()
-        _enclosing.set((task, name))
-        try:
-            yield step
-        except BaseException as error:
-            if is_cancellation(error):
-                step.record_cancellation()
-                mark(error, step.id)
-            raise
-        finally:
-            # `reset` would raise if an abandoned coroutine were closed from another context.
-            _enclosing.set(outer)
+    is_side_branch = not is_main_branch and sys.exc_info()[1] is None
+    with _open(task, "step", name, is_side_branch) as step, _step.enter(task, name), record_cancellation(step):
+        yield step
+
+
+@contextmanager
+def open_section(task: _native.Task, name: str) -> Generator[_native.Step, None, None]:
+    with _open(task, "section", name) as step, _section.enter(task, name):
+        yield step
+
+
+@contextmanager
+def record_cancellation(step: _native.Step) -> Generator[None, None, None]:
+    try:
+        yield
+    except BaseException as error:
+        if is_cancellation(error):
+            step.record_cancellation()
+            mark(error, step.id)
+        raise
 
 
 @contextmanager

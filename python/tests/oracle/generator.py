@@ -17,7 +17,7 @@ class Generator:
     def program(self):
         return {
             "client": self.client,
-            "body": self.block(0) + self.block(0),
+            "body": [self.change(), self.change(), self.deploy(), self.change(), self.deploy(), self.change()],
             "max_attempts": self.random.choice([3, 12, 12]),
             # The numbers of the opportunities at which the worker is killed. A third crash would be fatal.
             "kills": self.random.sample(range(16), self.random.choice([0, 0, 1, 2])),
@@ -34,6 +34,24 @@ class Generator:
 
     def question(self):
         return {"name": self.name("ask"), "verdict": self.random.choice(["approve", "approve", "reject"])}
+
+    def deploy(self):
+        return ["deploy", self.name("deploy")]
+
+    def change(self):
+        """Returns a statement that may depend on the release. The first one is number 0."""
+        releases = self.random.choice([[0], [1], [1, 2], [2], [0, 2], [0, 1, 2]])
+        match self.random.randrange(7):
+            case 0:
+                return ["only_in", releases, self.statement(0)]
+            case 1:
+                return ["swap_in", releases, self.statement(1), self.statement(1)]
+            case 2:
+                return ["section_in", releases, self.name("section"), [self.change(), self.statement(1)]]
+            case 3:
+                return ["section_in", releases, self.name("section"), [self.statement(0), self.deploy()]]
+            case _:
+                return self.statement(0)
 
     def block(self, depth):
         return [self.statement(depth) for _ in range(self.random.randint(1, 2))]

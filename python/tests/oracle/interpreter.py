@@ -23,6 +23,9 @@ class World:
     def maybe_crash(self):
         pass
 
+    def restart(self):
+        pass
+
 
 class Handler:
     """One run. Its result lists every value and exception that it has seen."""
@@ -30,6 +33,7 @@ class Handler:
     def __init__(self, task, world, program):
         self.task, self.world, self.program = task, world, program
         self.seen = []
+        self.release = world.count("deploy") % 3
 
     async def run(self):
         try:
@@ -45,6 +49,32 @@ class Handler:
     async def block(self, statements):
         for kind, *arguments in statements:
             await getattr(self, kind)(*arguments)
+
+    async def deploy(self, name):
+        """Changes the code while the task waits."""
+        if not self.world.count(name):
+            self.world.record(name)
+            self.world.record("deploy")
+            self.world.restart()
+        await self.sleep(name)
+
+    async def only_in(self, releases, statement):
+        if self.release in releases:
+            await self.block([statement])
+
+    async def swap_in(self, releases, first, second):
+        await self.block([second, first] if self.release in releases else [first, second])
+
+    async def section_in(self, releases, name, body):
+        async def run():
+            await self.block(body)
+            self.world.record(f"step-after-{name}")
+            return self.seen
+
+        if self.release in releases:
+            self.seen = list(await self.task.section(name, run))
+        else:
+            await self.block(body)
 
     def function(self, call, is_alone):
         # Beside other steps, it would be down to chance which of them were in flight.

@@ -1,4 +1,6 @@
-"""Runs a handler straight through, in memory. A wait returns at once, so only an error or a snooze starts it again."""
+"""Runs a handler straight through, in memory. A wait returns at once, so only an error, a snooze or a deploy
+starts it again.
+"""
 
 import asyncio
 import inspect
@@ -20,6 +22,10 @@ class Failure:
         return isinstance(self.error, asyncio.CancelledError)
 
 
+class Restart(BaseException):
+    pass
+
+
 class Model(World):
     def __init__(self, program):
         super().__init__()
@@ -39,6 +45,8 @@ class Model(World):
                 return "completed", await Handler(self, self, program).run()
             except (Fatal, Denied, NoMessage):
                 return "failed", None
+            except Restart:
+                pass
             except Snooze as snooze:
                 self.end_try(snooze)
             except Exception as error:
@@ -46,6 +54,9 @@ class Model(World):
                 charges.append(None if step in self.results else step)
                 if sum(step not in self.results for step in charges) >= program["max_attempts"]:
                     return "dead", None
+
+    def restart(self):
+        raise Restart
 
     def end_try(self, error):
         """Forgets some failures, and returns the step that the attempt was spent on."""
@@ -66,8 +77,15 @@ class Model(World):
     def save(self, name, result, after):
         if name not in self.results:
             self.results[name] = result
-            for failure in after:
+            # A deploy may have removed or moved the step of an earlier failure, which is settled all the same.
+            places = [self.failures.index(failure) for failure in after]
+            for failure in self.failures[: max(places, default=-1) + 1]:
                 failure.followers.append(name)
+
+    async def section(self, name, function):
+        if name not in self.results:
+            self.save(name, list(await function()), self.seen)
+        return self.results[name]
 
     async def step(self, name, function, *arguments):
         after = list(self.seen)

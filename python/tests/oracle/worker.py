@@ -53,16 +53,23 @@ class Blocking:
 
         return call
 
+    async def section(self, name, function):
+        return self.task.section(name, lambda: finish(function()))
+
+
+def finish(coroutine):
+    try:
+        coroutine.send(None)
+    except StopIteration as returned:
+        return returned.value
+
 
 def handle_blocking(task):
     if task.title == "fails":
         raise Fatal("as planned")
     if task.title == "works":
         return 1
-    try:
-        Handler(Blocking(task), RealWorld(task), task.payload).run().send(None)
-    except StopIteration as returned:
-        return returned.value
+    return finish(Handler(Blocking(task), RealWorld(task), task.payload).run())
 
 
 async def handle_async(task):

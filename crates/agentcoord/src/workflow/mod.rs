@@ -6,6 +6,7 @@
 //! | To | Call |
 //! |---|---|
 //! | run a function and save its result | [`Task::step`] |
+//! | skip a finished part of the handler | [`Task::section`] |
 //! | wait for a person's decision | [`Task::approval`] |
 //! | hand out work, and wait for it | [`Task::subtasks`] |
 //! | wait for a message | [`Task::receive`] |
@@ -21,7 +22,9 @@ mod ending;
 mod messages;
 mod redo;
 pub(crate) mod replay;
+mod results;
 pub(crate) mod run;
+mod section;
 mod sleep;
 pub(crate) mod step;
 mod subtasks;
@@ -40,10 +43,11 @@ pub use replay::Method;
 pub use replay::{ApprovalOutcome, WorkflowError};
 pub use subtasks::SubtasksBuilder;
 
-use self::replay::{Caller, History, Replay};
+use self::replay::{Caller, EarlierCalls, History, Replay};
 use self::run::{Call, Run, WorkerMode};
 use crate::session::CoordinationClient;
 use crate::task::Task;
+use crate::task::failure::Failure;
 
 #[doc(inline)]
 #[rustfmt::skip]
@@ -57,6 +61,27 @@ impl Task {
     #[doc(hidden)]
     pub fn open_call(&self, method: Method, name: &str, caller: Caller) -> Result<Call, WorkflowError> {
         Call::open(self.run(), method, name, caller)
+    }
+
+    /// Lists the calls of earlier runs whose names start with `prefix`.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn list_earlier_calls(&self, prefix: &str) -> Result<EarlierCalls, WorkflowError> {
+        self.within_session(async { Ok(self.load(self.patient_client()).await?) })
+            .await?;
+        Ok(self.run().replay().list_earlier(prefix))
+    }
+
+    /// Adds a warning to the task. Its earlier calls have to have been read.
+    #[doc(hidden)]
+    pub fn warn(&self, warning: &str) {
+        self.run().replay().warn(warning);
+    }
+
+    /// Ends the run, and makes the task fail without a retry.
+    #[doc(hidden)]
+    pub fn halt_fatally(&self, reason: &str) -> WorkflowError {
+        self.run().replay().halt_with(Failure::fatal(reason))
     }
 
     fn run(&self) -> &Arc<Run> {

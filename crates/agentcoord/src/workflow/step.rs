@@ -18,11 +18,14 @@ use crate::session::Mark;
 use crate::task::Task;
 use crate::task::failure::{Failure, FailureCause, IntoFailure};
 use crate::workflow::replay::{Caller, Event, Fault, Method, Poller, Stage, WorkflowError};
+use crate::workflow::results::allows_null;
 use crate::workflow::run::Call;
 
 tokio::task_local! {
     /// The claim and the name of the step whose function is running.
     static ENCLOSING_STEP: (Token, String);
+    /// The same for the innermost section.
+    pub(super) static ENCLOSING_SECTION: (Token, String);
 }
 
 /// A replay expects a cancellation within twice the time that it first took, plus this.
@@ -40,17 +43,6 @@ pub enum Replay {
     Panic(String),
     /// An exception, as the Python package encodes it.
     Exception(String),
-}
-
-/// Records a cancellation if a step's future is dropped before this is disarmed.
-struct CancelOnDrop<'a>(Option<&'a Call>);
-
-impl Drop for CancelOnDrop<'_> {
-    fn drop(&mut self) {
-        if let Some(call) = self.0 {
-            call.record_cancellation();
-        }
-    }
 }
 
 impl Task {
@@ -84,8 +76,10 @@ impl Task {
     ///
     /// # Errors
     /// - `Failed` if `function` fails. You can then try the step again under the same name.
-    /// - `Fatal` if this run has already used the name, if the result isn't JSON or exceeds 8 MiB, if the saved result
-    ///   isn't a `T`, or if the task has more than 1,000 steps.
+    /// - `Fatal` if this run has already used the name, if the saved result isn't a `T`, or if the task has more than
+    ///   2,000 steps.
+    /// - `Fatal` if the result isn't JSON or exceeds 8 MiB. The step still counts as done, so an ordinary retry fails
+    ///   again, unless you've since made `T` an `Option`.
     /// - `Backend` if the claim has been lost. That's checked before `function` is called.
     ///
     /// # Cancel safety
@@ -113,20 +107,17 @@ impl Task {
                 Err(error) => Err(error.into_failure()),
             });
             let returned = AssertUnwindSafe(encode).catch_unwind().await;
-            self.finish_in_rust(&call, returned).await
+            self.finish_in_rust(&call, returned, allows_null::<T>).await
         });
 
-        let mut cancellation = CancelOnDrop(Some(&call));
-        let outcome = call.watch(run).await;
-        cancellation.0 = None;
-        match outcome? {
-            Ok(json) => decode_result(&call, &json),
+        match call.run_cancellable(run).await? {
+            Ok(json) => call.decode_result(&json),
             Err(panic) => resume_unwind(panic),
         }
     }
 
     /// Returns the saved result or panic of this try of a step, if there is one.
-    async fn replay_in_rust(&self, call: &Call) -> Result<Option<thread::Result<String>>, WorkflowError> {
+    pub(super) async fn replay_in_rust(&self, call: &Call) -> Result<Option<thread::Result<String>>, WorkflowError> {
         loop {
             match self.replay_step(call).await? {
                 None => return Ok(None),
@@ -144,10 +135,11 @@ impl Task {
         &self,
         call: &Call,
         returned: thread::Result<Result<Result<String>, Failure>>,
+        is_optional: fn() -> bool,
     ) -> Result<thread::Result<String>, WorkflowError> {
         match returned {
             Ok(Ok(json)) => {
-                let json = json.map_err(|error| call.fail_task(error))?;
+                let json = call.prepare_result(json, is_optional)?;
                 self.save_step(call, json.clone()).await?;
                 Ok(Ok(json))
             }
@@ -174,6 +166,9 @@ impl Task {
                 call.wait_for_turn().await;
                 return Ok(Some(outcome));
             }
+            if call.method() == Method::Section {
+                return Ok(None);
+            }
 
             self.start_call(call).await?;
             self.require_claim().await?;
@@ -187,6 +182,9 @@ impl Task {
     async fn find_outcome(&self, call: &Call) -> Result<Option<Replay>, WorkflowError> {
         loop {
             let (fault, saved) = self.run().replay().look_up(call.name())?;
+            if call.method() == Method::Section {
+                call.wake_next();
+            }
             let Some(fault) = fault else {
                 return Ok(saved.and_then(|saved| saved.value.clone()).map(Replay::Result));
             };
@@ -225,6 +223,11 @@ impl Task {
     #[doc(hidden)]
     #[boxed]
     pub async fn save_step(&self, call: &Call, result: String) -> Result<(), WorkflowError> {
+        // Saving is the only thing that a section does itself.
+        if call.method() == Method::Section {
+            self.within_session(self.start_call(call)).await?;
+        }
+
         let request = SaveStep {
             total: self.run().replay().number_result(call.name()),
             ..self.save_request(call)
@@ -254,11 +257,10 @@ impl Task {
     }
 
     pub(super) async fn open_in_rust(&self, method: Method, name: &str) -> Result<Call, WorkflowError> {
-        let enclosing = ENCLOSING_STEP.try_with(Clone::clone).ok();
+        let read = |(token, name): &(Token, String)| (*token == self.token()).then(|| name.clone());
         let caller = Caller {
-            enclosing: enclosing
-                .filter(|(token, _)| *token == self.token())
-                .map(|(_, step)| step),
+            enclosing: ENCLOSING_STEP.try_with(read).ok().flatten(),
+            section: ENCLOSING_SECTION.try_with(read).ok().flatten(),
             is_side_branch: false,
             poller: if self.is_in_handlers_task() {
                 Poller::Handler
@@ -280,13 +282,4 @@ fn step_error(call: &Call, failure: Failure) -> WorkflowError {
         step: call.name().to_owned(),
         source: FailureCause(failure.with_cause_ids(vec![call.id().to_owned()])),
     }
-}
-
-fn decode_result<T: DeserializeOwned>(call: &Call, json: &str) -> Result<T, WorkflowError> {
-    serde_json::from_str(json).map_err(|error| {
-        let expected = std::any::type_name::<T>();
-        call.fail_task(format!(
-            "its saved result isn't a `{expected}` ({error}); to run it again, retry the task with `--from-step`"
-        ))
-    })
 }

@@ -24,6 +24,16 @@ from .changes import warn_if_changed
 # Functions such as `datetime.now` and `uuid4` have no annotations at run time.
 _STANDARD_TYPES = (bytes, date, datetime, time, timedelta, UUID)
 
+# The label of a step whose function has returned, but whose result couldn't be stored.
+_LOST = "(lost)"
+
+
+@dataclass
+class Unstorable:
+    """What a function returns if it has done its work, but can't convert its result."""
+
+    problem: str
+
 
 @dataclass
 class ResultCodec:
@@ -54,15 +64,22 @@ class ResultCodec:
             result.close()
             self.step.fail_task("its function returned a coroutine; await it, in a handler that uses agentcoord.aio")
 
+        if isinstance(result, Unstorable):
+            return self.step.lose_result(result.problem, self._is_optional())
+
         try:
-            return _json.encode("its result", result, label=_get_label(type(result))) or "null"
+            text = _json.encode("its result", result, label=_get_label(type(result))) or "null"
+            self.step.check_size(text)
         except Exception as error:
-            self.step.fail_task(str(error))
+            return self.step.lose_result(str(error), self._is_optional())
+        return text
 
     def decode(self, text: str) -> Any:
         label, plain = _json.split_label(_json.decode(text))
         if label is None and self.cls is None:
             return plain
+        if label == _LOST and self.step.check_for_loss(text, self._is_optional()):
+            return None
 
         try:
             return read_as(self._choose_type(label), "its saved result", plain)
@@ -82,10 +99,16 @@ class ResultCodec:
             warn_if_changed(self.name, original, result)
         return result
 
+    def _find_type(self) -> object:
+        if self.cls is not None:
+            return self.cls
+        return find_return_type(self.function, [*self.args, *self.kwargs.values()])
+
+    def _is_optional(self) -> bool:
+        return type(None) in list_members(self._find_type())
+
     def _choose_type(self, label: str | None) -> object:
-        declared = self.cls
-        if declared is None:
-            declared = find_return_type(self.function, [*self.args, *self.kwargs.values()])
+        declared = self._find_type()
         is_unknown = self.cls is None and declared in (Any, object)
 
         candidates = _STANDARD_TYPES if is_unknown else list_members(declared)

@@ -1,5 +1,6 @@
 //! Which calls a handler may make, what they find, and when they may act.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use agentcoord_core::limits;
@@ -9,6 +10,9 @@ use super::log::{Fault, Role};
 use super::open_call::{Caller, Handover, Method, OpenCall, Opened, Poller};
 use super::{Replay, Stage, WorkflowError};
 use crate::task::failure::Failure;
+
+/// A task gets a warning once it has this many steps and waits.
+const MANY_STEPS: usize = limits::SAVED_STEPS * 4 / 5;
 
 impl Replay {
     /// Opens a call, unless that's a mistake or the run is over.
@@ -27,12 +31,13 @@ impl Replay {
             return Err(self.halt_with(Failure::fatal(reason)));
         }
 
-        let has_neighbors = self.open.len() > usize::from(caller.enclosing.is_some());
+        let sections = self.join_section(name, &mut caller);
+        let has_neighbors = self.open.len() > sections.len() + usize::from(caller.enclosing.is_some());
         self.is_concurrent |= has_neighbors;
         let mut has_rivals = caller.poller == Poller::Spawned && caller.enclosing.is_none();
         for (other_name, other) in &mut self.open {
-            if other.caller.enclosing == caller.enclosing {
-                let is_being_saved = other.has_started && (other.has_result || other.method != Method::Step);
+            if other.caller.enclosing == caller.enclosing && !sections.contains(other_name) {
+                let is_being_saved = other.has_started && (other.has_result || other.method.is_wait());
                 if is_being_saved && !other.has_rivals {
                     self.history.mark_unpromised(other_name);
                 }
@@ -45,12 +50,12 @@ impl Replay {
             self.concurrent_scopes.insert(caller.enclosing.clone());
         }
         // A stream may leave a step unpolled until the others have ended, and yet poll it earlier in a replay.
-        has_rivals |= method == Method::Step && self.concurrent_scopes.contains(&caller.enclosing);
+        has_rivals |= !method.is_wait() && self.concurrent_scopes.contains(&caller.enclosing);
 
         self.used_names.insert(name.to_owned());
         if method == Method::Step {
             self.running_steps.insert(name.to_owned());
-        } else {
+        } else if method.is_wait() {
             self.open_waits.push(name.to_owned());
         }
 
@@ -67,6 +72,7 @@ impl Replay {
             has_started: false,
             handover: Handover::default(),
             has_result: false,
+            members: BTreeSet::new(),
         };
         self.open.insert(name.to_owned(), call);
         Ok(Opened {
@@ -80,7 +86,7 @@ impl Replay {
     fn find_clashing_wait(&self, method: Method) -> Option<&String> {
         let first = self.open_waits.first()?;
         match (method, self.open[first].method) {
-            (Method::Step, _) | (Method::Approval, Method::Approval) => None,
+            (Method::Step | Method::Section, _) | (Method::Approval, Method::Approval) => None,
             // Approvals that were in line may still be open while the handler unwinds through a `finally`.
             (_, Method::Approval) if self.halt.is_some() => None,
             _ => Some(first),
@@ -93,11 +99,15 @@ impl Replay {
             return Some(error.to_string());
         }
         if self.used_names.contains(name) {
+            let place = self
+                .find_section(name)
+                .map(|section| format!(", first in section `{section}`"));
             return Some(format!(
-                "the step name `{name}` was used twice in one run; in a loop, number it, as in `{name}-1` and `{name}-2`"
+                "the step name `{name}` was used twice in one run{}; in a loop, number it, as in `{name}-1` and `{name}-2`",
+                place.unwrap_or_default()
             ));
         }
-        if let Some(step) = enclosing.filter(|_| method != Method::Step) {
+        if let Some(step) = enclosing.filter(|_| method.is_wait()) {
             return Some(format!(
                 "`{name}` waits inside step `{step}`, which would have to run again afterwards; move it out of the step"
             ));
@@ -131,8 +141,11 @@ impl Replay {
             let reason = format!("an earlier run saved this name with `{earlier}`; give this call another name");
             return Err(self.fail_task(name, reason));
         }
-        if method != Method::Step {
+        if method.is_wait() {
             return Ok((None, saved));
+        }
+        if saved.is_some() {
+            self.skip_members(name);
         }
 
         while let Some(fault) = self.history.replay_failure(name, &id) {
@@ -154,18 +167,15 @@ impl Replay {
 
     /// Lets a call do something that no earlier run has finished.
     pub(in crate::workflow) fn start(&mut self, name: &str) -> Result<(), WorkflowError> {
-        if self.history.earlier(name).is_none() {
-            self.new_names.insert(name.to_owned());
-        }
-        if self.history.earlier_steps().len() + self.new_names.len() > limits::SAVED_STEPS {
-            let limit = limits::SAVED_STEPS;
-            let reason = format!("a task can have at most {limit} steps and waits; move some of them into subtasks");
-            return Err(self.fail_task(name, reason));
-        }
+        self.count_call(name)?;
 
-        let method = self.open[name].method;
+        let OpenCall { method, caller, .. } = &self.open[name];
+        let method = *method;
         // A step that was opened in time counts as running.
-        self.require_running(method == Method::Step)?;
+        self.require_running(method == Method::Step || caller.enclosing.is_some())?;
+        if method == Method::Section {
+            self.seal_section(name);
+        }
         if method == Method::Receive
             && let Some(abandoned) = self.open_receive.replace(name.to_owned())
         {
@@ -184,7 +194,7 @@ impl Replay {
             ..
         } = &self.open[name];
         self.history.prepare_action(name, caller.enclosing.as_deref());
-        if method != Method::Step {
+        if method.is_wait() {
             self.history.keep_place(name);
             if *has_rivals {
                 self.history.mark_unpromised(name);
@@ -194,10 +204,31 @@ impl Replay {
         let role = match method {
             Method::Step if caller.is_side_branch => Role::SideStep,
             Method::Step => Role::Step,
-            Method::Approval | Method::Subtasks | Method::Receive => Role::Wait,
+            Method::Section | Method::Approval | Method::Subtasks | Method::Receive => Role::Wait,
             Method::Sleep => return Ok(()),
         };
         self.history.record_start(name, role, *opened_at);
+        Ok(())
+    }
+
+    /// Counts a call towards the task's limit.
+    fn count_call(&mut self, name: &str) -> Result<(), WorkflowError> {
+        if self.history.earlier(name).is_none() {
+            self.new_names.insert(name.to_owned());
+        }
+
+        let limit = limits::SAVED_STEPS;
+        let count = self.history.earlier_steps().len() + self.new_names.len();
+        if count > limit {
+            let reason = format!("a task can have at most {limit} steps and waits; move some of them into subtasks");
+            return Err(self.fail_task(name, reason));
+        }
+        if count >= MANY_STEPS {
+            self.warn(&format!(
+                "the task has made {MANY_STEPS} steps and waits, and will fail after {limit}; continue in a new task, \
+                 or move some of them into subtasks"
+            ));
+        }
         Ok(())
     }
 
@@ -212,15 +243,16 @@ impl Replay {
         let now = self.tick();
         self.passed_names.insert(name.to_owned());
 
-        if call.method == Method::Step {
+        if call.method.is_wait() {
+            self.open_waits.retain(|wait| wait != name);
+        } else {
             self.running_steps.remove(name);
             if !call.has_result {
+                self.history.add_members(name, &call.members);
                 self.used_names.remove(name);
                 self.new_names.remove(name);
                 self.history.mark_seen(&call.id, now);
             }
-        } else {
-            self.open_waits.retain(|wait| wait != name);
         }
         self.pass_turn(name, &call)
     }

@@ -29,6 +29,9 @@ pub(super) struct CallLog {
     pub(super) places: BTreeMap<usize, String>,
     /// How many steps had been saved when the first call inside each step began to act.
     pub(super) starts: BTreeMap<String, usize>,
+    /// The names of the calls that each section's function has made.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) sections: BTreeMap<String, BTreeSet<String>>,
     /// The [order](super::order) of concurrent outcomes, by their enclosing step. Earlier releases don't store it.
     pub(super) order: Option<BTreeMap<String, StoredOrder>>,
     /// The calls that had rivals and no promise. Unless the order lists them, the handler has never got their outcomes.
@@ -92,6 +95,7 @@ pub(super) enum Role {
     Step,
     /// A step in a [side branch](super::Caller::is_side_branch).
     SideStep,
+    /// A wait or a section. Neither can undo anything.
     Wait,
 }
 

@@ -22,6 +22,7 @@ mod history;
 mod log;
 mod open_call;
 mod order;
+mod sections;
 #[cfg(test)]
 mod tests;
 mod turns;
@@ -34,6 +35,7 @@ use agentcoord_system::quote::shell_quote;
 
 pub use self::error::{ApprovalOutcome, WorkflowError};
 pub(super) use self::events::Event;
+pub use self::history::EarlierCalls;
 pub(super) use self::history::{Draft, History};
 use self::log::FailedTry;
 pub(super) use self::log::Fault;
@@ -204,6 +206,11 @@ impl Replay {
         self.history.is_crowded()
     }
 
+    /// Lists the calls of earlier runs whose names start with `prefix`.
+    pub(super) fn list_earlier(&self, prefix: &str) -> EarlierCalls {
+        self.history.list_earlier(prefix)
+    }
+
     /// Returns whether an earlier run got further than this one has.
     pub(super) fn is_replaying(&self) -> bool {
         let last = self.history.last_saved();
@@ -230,7 +237,7 @@ impl Replay {
     }
 
     /// Returns the command that retries the task from a step.
-    fn redo_command(&self, step: &str) -> String {
+    pub(super) fn redo_command(&self, step: &str) -> String {
         format!(
             "`agentcoord tasks retry {} --from-step {}`",
             self.task,

@@ -1,5 +1,7 @@
 //! What a replay knows about a call that's in progress.
 
+use std::collections::BTreeSet;
+
 use agentcoord_core::workflow::StepKind;
 
 /// The method of [`Task`](crate::Task) that a handler has called.
@@ -8,6 +10,8 @@ use agentcoord_core::workflow::StepKind;
 pub enum Method {
     /// `step`.
     Step,
+    /// `section`.
+    Section,
     /// `approval`.
     Approval,
     /// `subtasks`.
@@ -22,11 +26,15 @@ impl Method {
     /// Returns how the call is stored.
     pub(in crate::workflow) fn kind(self) -> StepKind {
         match self {
-            Self::Step => StepKind::Step,
+            Self::Step | Self::Section => StepKind::Step,
             Self::Approval => StepKind::Approval,
             Self::Subtasks => StepKind::Subtasks,
             Self::Sleep | Self::Receive => StepKind::Sleep,
         }
+    }
+
+    pub(super) fn is_wait(self) -> bool {
+        self.kind() != StepKind::Step
     }
 }
 
@@ -36,6 +44,8 @@ impl Method {
 pub struct Caller {
     /// The step whose function makes the call.
     pub enclosing: Option<String>,
+    /// The innermost section whose function makes the call.
+    pub section: Option<String>,
     /// Whether it's known to be in a thread or task that the handler has started, and that isn't handling an error.
     /// Such a call carries on with its own work, rather than reacting to a failure beside it.
     pub is_side_branch: bool,
@@ -77,6 +87,8 @@ pub(super) struct OpenCall {
     pub(super) handover: Handover,
     /// Until a step has a result, it may be tried again in the same run.
     pub(super) has_result: bool,
+    /// The calls that a section's function has made in this run.
+    pub(super) members: BTreeSet<String>,
 }
 
 /// How far a call's outcome is on its way to the handler.

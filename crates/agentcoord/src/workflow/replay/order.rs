@@ -7,7 +7,7 @@
 //!
 //! The calls inside a step have an order of their own, since a replay skips them once that step has been saved.
 
-use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 
 use super::log::{Outcome, StoredOrder};
 
@@ -133,6 +133,18 @@ impl Order {
         let was_there = self.remove(scope, outcome).is_some();
         self.is_changed |= was_there;
         was_there
+    }
+
+    /// Counts the outcomes of some calls as received, because the section that made them has been saved.
+    pub(super) fn pass_over(&mut self, calls: &BTreeSet<String>) {
+        for queue in self.queues.values_mut().filter(|_| !calls.is_empty()) {
+            let (passed, expected): (VecDeque<_>, _) = queue
+                .expected
+                .drain(..)
+                .partition(|outcome| calls.contains(outcome.step()));
+            queue.received.extend(passed);
+            queue.expected = expected;
+        }
     }
 
     /// Stops expecting the next outcome.

@@ -86,7 +86,7 @@ impl Replay {
             Turn::After(_) => self.call_mut(name).handover = Handover::Due,
             Turn::Now | Turn::Soon => {}
         }
-        self.next_due(&self.open[name])
+        self.due_beside(name)
     }
 
     /// Stops expecting the outcomes that come before the first one of an open call.
@@ -162,6 +162,11 @@ impl Replay {
             _ => {}
         }
         self.next_due(call)
+    }
+
+    /// Returns the call whose outcome is due next, of those beside an open one.
+    pub(in crate::workflow) fn due_beside(&self, name: &str) -> Option<String> {
+        self.next_due(&self.open[name])
     }
 
     fn next_due(&self, beside: &OpenCall) -> Option<String> {

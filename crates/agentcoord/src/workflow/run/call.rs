@@ -27,6 +27,17 @@ pub struct Call {
     pub(in crate::workflow) mark: OnceLock<Option<MarkGuard>>,
 }
 
+/// Records a cancellation if it's dropped before it's disarmed.
+struct CancelOnDrop<'a>(Option<&'a Call>);
+
+impl Drop for CancelOnDrop<'_> {
+    fn drop(&mut self) {
+        if let Some(call) = self.0 {
+            call.record_cancellation();
+        }
+    }
+}
+
 impl fmt::Debug for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Call").field("name", &self.name).finish_non_exhaustive()
@@ -55,6 +66,14 @@ impl Call {
     /// Runs the call for a Rust handler, which has to poll it. The other calls can tell if it doesn't.
     pub(in crate::workflow) fn watch<F: Future + Unpin>(&self, work: F) -> impl Future<Output = F::Output> {
         self.run.watches.add(&self.name).run(work)
+    }
+
+    /// Like [`Call::watch`], but records a cancellation if the handler drops the future.
+    pub(in crate::workflow) async fn run_cancellable<F: Future + Unpin>(&self, work: F) -> F::Output {
+        let mut cancellation = CancelOnDrop(Some(self));
+        let outcome = self.watch(work).await;
+        cancellation.0 = None;
+        outcome
     }
 
     pub(in crate::workflow) fn method(&self) -> Method {
@@ -94,6 +113,16 @@ impl Call {
     /// Ends the run, and makes the task fail without a retry.
     pub fn fail_task(&self, reason: impl Display) -> WorkflowError {
         self.run.replay().fail_task(&self.name, reason)
+    }
+
+    /// Adds a warning about this call to the task.
+    pub(in crate::workflow) fn warn(&self, warning: impl Display) {
+        self.run.replay().warn(&format!("step `{}`: {warning}", self.name));
+    }
+
+    /// Returns the command that retries the task from this call.
+    pub(in crate::workflow) fn redo_command(&self) -> String {
+        self.run.replay().redo_command(&self.name)
     }
 
     /// Makes an error fatal if another attempt would only repeat it, and snoozes the task if Redis is full.

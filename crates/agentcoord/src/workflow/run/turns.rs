@@ -34,6 +34,12 @@ impl Call {
         }
     }
 
+    /// Wakes the call whose outcome is due next. It may have been behind the calls of a section that's now been skipped.
+    pub(in crate::workflow) fn wake_next(&self) {
+        let next = self.run.replay().due_beside(self.name());
+        self.run.held.wake(next.as_deref());
+    }
+
     async fn wait_for_earlier_outcomes(&self) {
         let held = &self.run.held;
         let wake_up = Arc::new(Notify::new());

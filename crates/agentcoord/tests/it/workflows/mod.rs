@@ -5,6 +5,7 @@ mod concurrency;
 mod failures;
 mod messages;
 mod oracle;
+mod sections;
 mod steps;
 mod subtasks;
 

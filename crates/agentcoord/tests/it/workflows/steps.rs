@@ -1,5 +1,6 @@
 //! Steps, sleeps, and what the worker does when a handler misuses them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -19,6 +20,7 @@ on_both_backends!(
     steps_match_by_name_and_each_try_keeps_its_outcome,
     errors_keep_their_meaning_inside_anyhow,
     misuse_is_fatal_even_if_it_is_ignored,
+    call_whose_result_is_lost_is_only_repeated_on_request,
     loop_that_ignores_the_end_of_its_run_is_dropped,
     loop_that_ignores_a_lost_session_can_be_dropped,
     wait_lets_running_steps_save_first,
@@ -109,6 +111,51 @@ async fn misuse_is_fatal_even_if_it_is_ignored(env: &TestEnv) {
     }
 }
 
+async fn call_whose_result_is_lost_is_only_repeated_on_request(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("job").await.unwrap().key;
+    let calls = Arc::new(AtomicU64::new(0));
+    let refund = move || {
+        let count = calls.fetch_add(1, Ordering::Relaxed) + 1;
+        // JSON has no keys like these.
+        async move { Ok::<_, Failure>(BTreeMap::from([((1, 2), count)])) }
+    };
+    let pay = {
+        let refund = refund.clone();
+        move |task: Arc<Task>| {
+            let refund = refund.clone();
+            async move { Ok(task.step("refund", refund).await?.len()) }
+        }
+    };
+
+    for _ in 0..2 {
+        let task = run_once(&agent, &id, pay.clone()).await;
+        assert_eq!(task.status, TaskStatus::Failed);
+        assert!(task.error.unwrap().contains("--from-step refund"));
+        agent.redrive_task(&id).await.unwrap();
+    }
+    run_once(&agent, &id, pay.clone()).await;
+    agent.restart_task_from(&id, "refund").await.unwrap();
+    run_once(&agent, &id, pay).await;
+    assert_eq!(refund().await.unwrap()[&(1, 2)], 3);
+
+    agent.redrive_task(&id).await.unwrap();
+    let task = run_once(&agent, &id, async |task| {
+        let receipt: Option<String> = task.step("refund", async || ask_model().await.map(Some)).await?;
+        assert_eq!(receipt, None);
+
+        // This type was optional all along, so a null would pass for a real result.
+        let dump = || async { Ok::<_, Failure>(Some("x".repeat(limits::STEP_BYTES))) };
+        Ok(task.step("dump", dump).await?)
+    })
+    .await;
+    assert!(task.error.unwrap().contains("at most 8 MiB"));
+    assert_eq!(
+        step_names(&agent, &find_task(&agent, &id).await).await,
+        ["refund", "dump"]
+    );
+}
+
 #[tokio::test]
 async fn a_task_has_a_limited_number_of_steps() {
     let env = TestEnv::sqlite();
@@ -127,9 +174,12 @@ async fn a_task_has_a_limited_number_of_steps() {
         task.error
             .as_ref()
             .unwrap()
-            .starts_with("step `turn-1000`: a task can have at most")
+            .starts_with("step `turn-2000`: a task can have at most")
     );
     assert_eq!(step_names(&agent, &task).await.len(), limits::SAVED_STEPS);
+
+    let log = agent.store().await.unwrap().call_log(&task.id).await.unwrap();
+    assert!(matches!(&log.warnings_and_advice()[..], [warning] if warning.contains("has made 1600 steps")));
 }
 
 /// Skips whatever goes wrong, until it's told to stop. A loop that never yields is caught by its neighbor not running.

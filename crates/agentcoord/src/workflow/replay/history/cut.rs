@@ -13,6 +13,7 @@ impl History {
         let failed = self.failures().map(|(_, tried)| &tried.step);
         let all = self.saved.iter().chain(failed);
         let all = all.chain(self.log.forgotten.keys()).chain(self.log.starts.keys());
+        let all = all.chain(self.log.sections.keys());
 
         let mut seen = HashSet::new();
         all.map(String::as_str).filter(|name| seen.insert(*name)).collect()
@@ -20,23 +21,24 @@ impl History {
 
     /// Forgets a call from where it began, and everything after that. Returns the steps and the entries that are left.
     pub(in crate::workflow) fn cut_at(mut self, name: &str) -> Result<(Vec<String>, String)> {
-        let mut place = self
-            .saved
-            .iter()
-            .position(|saved| saved == name)
-            .unwrap_or(self.saved.len());
+        let mut calls = self.members(name);
+        calls.insert(name.to_owned());
+
+        let first_saved = self.saved.iter().position(|saved| calls.contains(saved));
+        let mut place = first_saved.unwrap_or(self.saved.len());
         // A failure that has been forgotten only leaves its place.
-        let forgotten = self.log.forgotten.get(name).copied();
-        let first_try = self.failures().find(|(_, tried)| tried.step == name);
+        let forgotten = calls.iter().filter(|call| !self.is_saved(call));
+        let forgotten = forgotten.filter_map(|call| self.log.forgotten.get(call).copied()).min();
+        let first_try = self.failures().find(|(_, tried)| calls.contains(&tried.step));
         let first_try = first_try.map(|(index, tried)| (index, tried.saved_before));
         if let Some((index, saved_before)) = first_try {
             self.log.entries.truncate(index);
             place = place.min(saved_before);
-        } else if let Some(saved_before) = forgotten.filter(|_| !self.is_saved(name)) {
+        } else if let Some(saved_before) = forgotten {
             place = place.min(saved_before);
         }
 
-        let start = self.log.starts.get(name).copied();
+        let start = calls.iter().filter_map(|call| self.log.starts.get(call).copied()).min();
         place = place.min(start.unwrap_or(place));
         self.saved.truncate(place);
 
@@ -54,6 +56,7 @@ impl History {
         log.subtask_lists.retain(|name, _| saved.contains(name));
         log.places.retain(|_, name| saved.contains(name));
         log.unpromised.retain(|name| saved.contains(name));
+        log.sections.retain(|section, _| !calls.contains(section));
         log.charges.clear();
         log.forgotten.clear();
         log.unusable.clear();

@@ -3,6 +3,7 @@
 mod cut;
 mod failures;
 mod implied_order;
+mod sections;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -48,6 +49,16 @@ pub(in crate::workflow) struct Draft {
     pub(in crate::workflow) record: CallLogRecord,
     pub(in crate::workflow) entries: String,
     pub(in crate::workflow) version: u64,
+}
+
+/// The calls that earlier runs of a handler have made.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct EarlierCalls {
+    /// In order, each with the IDs of its approval or subtasks.
+    pub saved: Vec<(String, Vec<String>)>,
+    /// The steps with a failure to replay.
+    pub failed: Vec<String>,
 }
 
 impl History {
@@ -99,6 +110,17 @@ impl History {
 
     pub(super) fn earlier_steps(&self) -> impl ExactSizeIterator<Item = &Arc<SavedStep>> {
         self.earlier.values()
+    }
+
+    pub(super) fn list_earlier(&self, prefix: &str) -> EarlierCalls {
+        let saved = self.saved.iter().filter(|name| name.starts_with(prefix));
+        let saved = saved.filter_map(|name| Some((name.clone(), self.earlier(name)?.targets.clone())));
+        let failed = self.failures().map(|(_, tried)| tried);
+        let failed = failed.filter(|tried| !tried.is_new && tried.step.starts_with(prefix));
+        EarlierCalls {
+            saved: saved.collect(),
+            failed: failed.map(|tried| tried.step.clone()).collect(),
+        }
     }
 
     pub(super) fn is_stored(&self) -> bool {

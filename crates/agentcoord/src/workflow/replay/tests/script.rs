@@ -2,7 +2,8 @@
 //!
 //! A script is a list of words, and `|` starts the next run. A run ends without warning, as in a crash, unless a
 //! word ends it. Each call adds a word to the transcript: `A` if `a` has acted, `a` if its result was replayed, and `a!`
-//! if its failure was. A step named `outer/inner` is called inside `outer`.
+//! if its failure was. A step named `outer/inner` is called inside `outer`, and a call named `outer.inner` inside
+//! that section.
 //!
 //! | Word | Means |
 //! |---|---|
@@ -11,6 +12,7 @@
 //! | `^a` | Send its result, without hearing that it's been saved. |
 //! | `?a`, `skip:a` | Ask whether `a` may end, which shows as `a?` if it's held back. Give up waiting. |
 //! | `sleep:w`, `yes:w`, `no:w`, `receive:w`, `subtasks:w` | A wait that ends at once. `+` leaves it open. |
+//! | `begin:s`, `end:s`, `leave:s` | A section, whose function returns, or is left by an error. |
 //! | `error`, `error:a`, `snooze:a`, `done`, `shutdown` | The end of the handler, with the call that caused it. |
 //! | `quote:a` | An error that quotes a step's panic, as a `JoinError` does. |
 //! | `from:a` | A retry from that step, between two runs. |
@@ -105,6 +107,9 @@ impl Player {
             "unusable" => self.replay.record(name, Event::Unusable("gone"))?,
             "from" => self.cut_at(name),
             "error" | "snooze" | "quote" | "done" => self.end(verb, name),
+            "begin" => self.open(Method::Section, name)?,
+            "end" => self.end_section(name)?,
+            "leave" => drop(self.replay.close(name)),
             _ if !name.is_empty() => self.wait(verb, name)?,
             _ => self.step(word)?,
         }
@@ -129,9 +134,25 @@ impl Player {
         Ok(())
     }
 
+    fn end_section(&mut self, name: &str) -> Result<(), WorkflowError> {
+        if self.calls[name].1 == Found::Nothing {
+            self.start(name)?;
+        }
+        self.finish(name, "");
+        Ok(())
+    }
+
+    fn start(&mut self, name: &str) -> Result<(), WorkflowError> {
+        self.replay.start(name)?;
+        self.store_log();
+        self.transcript.push(name.to_uppercase());
+        Ok(())
+    }
+
     fn open(&mut self, method: Method, name: &str) -> Result<(), WorkflowError> {
         let caller = Caller {
             enclosing: name.rsplit_once('/').map(|(outer, _)| outer.to_owned()),
+            section: name.rsplit_once('.').map(|(outer, _)| outer.to_owned()),
             ..Caller::default()
         };
         let id = self.replay.open(method, name, caller)?.id;
@@ -143,10 +164,8 @@ impl Player {
         };
         self.calls.insert(name.to_owned(), (id, found));
 
-        if found == Found::Nothing {
-            self.replay.start(name)?;
-            self.store_log();
-            self.transcript.push(name.to_uppercase());
+        if found == Found::Nothing && method != Method::Section {
+            self.start(name)?;
         }
         Ok(())
     }
@@ -230,7 +249,7 @@ impl Player {
 
     fn send(&mut self, method: Method, name: &str, value: Option<&str>) {
         let total = match method {
-            Method::Step => self.replay.number_result(name) * u32::from(!self.is_older),
+            Method::Step | Method::Section => self.replay.number_result(name) * u32::from(!self.is_older),
             Method::Receive | Method::Subtasks => 1,
             Method::Approval | Method::Sleep => 0,
         };

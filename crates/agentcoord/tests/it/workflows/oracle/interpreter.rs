@@ -93,6 +93,7 @@ impl Lane {
                 }
             }
             Statement::Nested(name, body) => self.note(self.step(name, || self.clone().run(body)).await?),
+            Statement::Section(name, body) => self.note(task.section(name, || self.clone().run(body)).await?),
             Statement::Sleep(name) => task.sleep(name, MOMENT).await?,
             Statement::Receive(name) if name.starts_with("silence") => {
                 match task.receive::<String>(name).timeout(MOMENT).await {

@@ -28,6 +28,7 @@ pub(super) enum Statement {
         body: Option<String>,
     },
     Nested(String, Vec<Statement>),
+    Section(String, Vec<Statement>),
     Sleep(String),
     /// A message is sent once the task waits for it, unless the name says that it's a silence.
     Receive(String),
@@ -127,8 +128,9 @@ impl Generator {
 
     /// Returns any statement. A wait is only beside caught failures, since a denial would make the others permanent.
     fn main_statement(&mut self) -> Statement {
-        match self.random.below(8) {
+        match self.random.below(9) {
             0 | 1 => self.wait(),
+            8 => Statement::Section(self.name("section"), vec![self.main_statement(), self.main_statement()]),
             2 => {
                 self.catches_all = true;
                 let statement = Statement::Join(vec![self.wait()], self.block(1));
@@ -162,7 +164,7 @@ impl Generator {
 
     /// Returns a statement without any waits.
     fn statement(&mut self, depth: usize) -> Statement {
-        match self.random.below(if depth < 2 { 13 } else { 10 }) {
+        match self.random.below(if depth < 2 { 14 } else { 10 }) {
             0 => Statement::Step(self.call()),
             1 => Statement::Retry(Call {
                 is_caught: true,
@@ -183,6 +185,7 @@ impl Generator {
                 body: (!self.random.one_in(3)).then(|| self.name("body")),
             },
             10 => Statement::Nested(self.name("outer"), self.block(depth + 1)),
+            11 => Statement::Section(self.name("section"), self.block(depth + 1)),
             _ => Statement::Join(self.block(depth + 1), self.block(depth + 1)),
         }
     }
