@@ -1,27 +1,44 @@
-"""Turns an agent's calls into a task's steps and approvals, with names that are the same in every replay."""
+"""Turns an agent's calls into a task's steps and approvals, and keeps a changed agent from repeating them.
+
+A replay runs today's agent against yesterday's replies, so a deploy can send it down another path. If the run had
+finished, the adapter then returns its saved result. If it hadn't, the task fails before the agent acts.
+"""
 
 from __future__ import annotations
 
-import hashlib
-from collections import Counter
+import shlex
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from contextvars import ContextVar
-from typing import Any
+from typing import Any, NoReturn
 
+from .. import _json, _native
+from .._awaiting import run
 from .._bridge import parse
 from .._bridge.parse import Duration
+from .._workflow.failures.causes import find_causes, mark
+from .._workflow.failures.severity import unwrap
 from ..aio import Task
-from ..errors import Denied, Fatal
+from ..errors import Denied, Fatal, LeaseLost, SessionEnded, Snooze
+from ._names import END, Names, is_milestone, is_reply, switch_streaming
+from ._trail import Trail
 
-# This leaves half of a step's name for the name of the run.
-_MAX_LABEL_BYTES = 48
+Function = Callable[[], Awaitable[object]]
 
 # The runs whose steps enclose the current code.
 _enclosing: ContextVar[tuple[AgentSteps, ...]] = ContextVar("agentcoord agent runs", default=())
 
 
+class Diverged(Exception):
+    """Stops the replay of a finished run, which would otherwise act or take another course."""
+
+
+class ReplyRejected(Exception):
+    """Stands for the framework's error in the task's history."""
+
+
 class AgentSteps:
-    """The steps of one run of an agent. Unfinished tasks depend on their names, so those must never change."""
+    """The steps of one run of an agent. Call `load` first, and `finish` or `recover` last."""
 
     def __init__(self, task: Task, name: str, approval_expires_in: Duration | None) -> None:
         if not isinstance(task, Task):
@@ -29,38 +46,191 @@ class AgentSteps:
             raise Fatal(f"a durable agent needs an agentcoord.aio.Task, but got {given}; use an asyncio worker")
 
         self._task = task
-        self._name = parse.text("name", name)
+        self._prefix = parse.text("name", name) + "/"
         self._approval_expires_in = approval_expires_in
-        self._counts: Counter[str] = Counter()
+        self._names = Names()
+        self._trail: Trail | None = None
+        # The latest reply, until the run acts on it.
+        self._unused_reply: str | None = None
+        self._record: dict[str, Any] | None = None
 
-    async def save(self, label: str, function: Callable[[], Awaitable[object]], call_id: str | None = None) -> Any:
-        """Runs a step that returns JSON. `call_id` identifies the tool call that it belongs to, if any."""
-        outer = _enclosing.get()
-        if self in outer:
+    async def load(self) -> Trail:
+        if self._trail is None:
+            saved, failed = await run(self._task._task.list_earlier_calls(self._prefix))
+            start = len(self._prefix)
+            # Anything with another slash belongs to a run whose name merely starts with this one's.
+            own = {name[start:]: ids for name, ids in saved if "/" not in name[start:]}
+            self._trail = self._trail or Trail(own, (name[start:] for name in failed if "/" not in name[start:]))
+        return self._trail
+
+    async def save_reply(self, function: Function, *, is_streamed: bool = False) -> Any:
+        """Runs a step that asks the model, and returns JSON."""
+        if self in _enclosing.get():
+            return await function()
+
+        self._unused_reply = None
+        name = await self._find_reply("model-stream" if is_streamed else "model")
+        trail = await self.load()
+        # This can't wait until the end, because the caller of a streamed run reads it before then.
+        if trail.is_finished and name in trail.saved and trail.find_missed(name):
+            raise Diverged("the agent has changed")
+
+        reply = await self._run_step(name, function)
+        self._unused_reply = name
+        return reply
+
+    async def _find_reply(self, label: str) -> str:
+        trail = await self.load()
+        while True:
+            name = self._names.take(label, None)
+            # A deploy may have turned streaming on or off.
+            if not trail.has(name) and trail.is_ahead(switch_streaming(name)):
+                name = switch_streaming(name)
+            # If the handler has caught the rejection, it has to get that again.
+            if f"{name}-rejected" not in trail.saved or f"{name}-check" in trail.failed:
+                return name
+            await self._run_step(name, _do_nothing)
+            await self._run_step(f"{name}-rejected", _do_nothing)
+
+    async def save(self, label: str, function: Function, call_id: str | None, *, is_optional: bool = False) -> Any:
+        """Runs any other step that returns JSON. `call_id` identifies the tool call that it belongs to, if any.
+
+        A finished run gets `None` for an optional step that it hadn't made.
+        """
+        if self in _enclosing.get():
             # A replay skips the enclosing step, so counting this call would shift the names of later ones.
             return await function()
 
+        name = self._names.take(label, call_id)
+        trail = await self.load()
+        if is_optional and trail.is_finished and not trail.has(name):
+            return None
+        if is_milestone(name):
+            self._unused_reply = None
+            await self._require_no_denial(name, self._names.peek(f"approve-{label}", call_id))
+        return await self._run_step(name, function)
+
+    async def _run_step(self, name: str, function: Function) -> Any:
+        trail = await self._begin(name, may_act=is_milestone(name))
+        outer = _enclosing.get()
         _enclosing.set((*outer, self))
         try:
-            return await self._task.step(self._next_name(label, call_id), function)
+            # A step whose failure can't be rebuilt would run again.
+            return await self._task.step(self._prefix + name, _diverge if trail.is_finished else function)
         finally:
             _enclosing.set(outer)
 
     async def ask_approval(self, tool: str, arguments: object, call_id: str | None) -> str | None:
         """Asks people to approve a tool call. Returns `None` if they do, or else a denial for the model to read."""
-        name = self._next_name(f"approve-{tool}", call_id)
+        name = self._names.take(f"approve-{tool}", call_id)
+        self._unused_reply = None
+        trail = await self.load()
+        if not trail.has(name) and trail.is_ahead(self._names.peek(tool, call_id)):
+            # It ran before a deploy made it need approval.
+            return None
+
+        await self._begin(name, may_act=True)
         try:
-            await self._task.approval(name, f"Call {tool}", payload=arguments, expires_in=self._approval_expires_in)
+            expires_in = self._approval_expires_in
+            await self._task.approval(self._prefix + name, f"Call {tool}", payload=arguments, expires_in=expires_in)
         except Denied as denied:
             return f"This call wasn't approved: {denied.note or denied.status}"
         return None
 
-    def _next_name(self, label: str, call_id: str | None) -> str:
-        # Concurrent tool calls can start in another order in a replay, so each one is counted separately.
-        short_label = label.encode()[:_MAX_LABEL_BYTES].decode(errors="ignore")
-        if call_id or short_label != label:
-            digest = hashlib.sha256(f"{label}/{call_id}".encode()).hexdigest()
-            label = f"{short_label}-{digest[:8]}"
+    async def _begin(self, name: str, *, may_act: bool) -> Trail:
+        """Lets a call through if it's a replay, or if it follows on from everything that the run has done."""
+        trail = await self.load()
+        trail.reach(name)
+        if trail.has(name):
+            return trail
+        if trail.is_finished:
+            raise Diverged("the agent has changed")
 
-        self._counts[label] += 1
-        return f"{self._name}/{label}-{self._counts[label]}"
+        if may_act and (missed := trail.find_missed() if is_reply(name) else trail.find_missed_by_tool()):
+            self._stop(f"would go on to `{name}` as if `{missed}` hadn't happened", missed)
+        return trail
+
+    async def _require_no_denial(self, name: str, approval: str) -> None:
+        """Stops a tool call that people haven't approved, even if a deploy has since removed the need for that."""
+        trail = await self.load()
+        if approval in trail.saved and not trail.has(name) and not trail.is_finished:
+            request = await run(_native.Approvals(self._task._session).get(trail.saved[approval][0]))
+            if request.status != "approved":
+                self._stop(f"would call `{name}`, although its request is {request.status}", approval)
+
+    def _stop(self, problem: str, step: str) -> NoReturn:
+        self._task._task.halt_fatally(
+            f"the agent of run `{self._prefix[:-1]}` has changed, and {problem}. Restore the tool or setting until the "
+            "run has finished, and retry the task. To repeat that call and everything after it instead, run "
+            f"`agentcoord tasks retry {self._task.id} --from-step {shlex.quote(self._prefix + step)}`"
+        )
+
+    async def reject_reply(self, error: BaseException) -> None:
+        """Makes the next attempt ask for the last reply again, if `error` ends the handler and nothing has used it."""
+        trail, reply = await self.load(), self._unused_reply
+        # If only a replay rejects it, the agent has changed, and a new reply could repeat what the old one led to.
+        if reply is None or (reply in trail.saved and f"{reply}-rejected" not in trail.saved):
+            return
+
+        await self._run_step(f"{reply}-rejected", _do_nothing)
+        try:
+            # Like any step's failure, this one is forgotten if it escapes, and replayed if the handler carries on.
+            await self._run_step(f"{reply}-check", _reject)
+        except ReplyRejected as rejected:
+            mark(error, *find_causes(rejected))
+
+    async def finish(self, describe: Callable[[], dict[str, Any]]) -> None:
+        """Saves what's needed to rebuild the run's result. Raises `Diverged` if a replay has ended in another way."""
+        trail = await self.load()
+        missed = trail.find_missed()
+        if trail.is_finished:
+            if missed:
+                raise Diverged("the agent has changed")
+            await self.read_record()
+        elif missed:
+            self._stop(f"would finish as if `{missed}` hadn't happened", missed)
+        else:
+            await self._task.step(self._prefix + END, _describe_if_possible, describe)
+
+    async def read_record(self) -> dict[str, Any]:
+        """Returns what `finish` has saved, which is empty if the result couldn't be stored."""
+        if self._record is None:
+            self._record = await self._run_step(END, _diverge)
+        return self._record or {}
+
+    async def recover(self, error: BaseException) -> dict[str, Any] | None:
+        """Returns the saved result, if the run had finished and only its replay has failed."""
+        is_for_worker = isinstance(unwrap(error), LeaseLost | SessionEnded | Snooze) or not isinstance(error, Exception)
+        if is_for_worker or not (trail := await self.load()).is_finished:
+            return None
+
+        reason = str(error) if isinstance(error, Diverged) else f"replaying it raised {type(error).__name__}"
+        if not (record := await self.read_record()):
+            self._stop("can't replay the run, whose result couldn't be stored", next(iter(trail.saved)))
+        # This leaves out the run's name, or a long chat would get a warning for every turn.
+        self.warn(f"a finished run of an agent has returned its saved result, because {reason}")
+        return record
+
+    def warn(self, warning: str) -> None:
+        self._task._task.warn(warning)
+
+
+def _describe_if_possible(describe: Callable[[], dict[str, Any]]) -> Any:
+    # The run has succeeded, and can still be replayed without this.
+    with suppress(Exception):
+        text = _json.encode("the result", describe()) or ""
+        _native.Step.check_size(text)
+        return _json.decode(text)
+    return {}
+
+
+async def _do_nothing() -> None:
+    pass
+
+
+async def _diverge() -> NoReturn:
+    raise Diverged("one of its failures can't be rebuilt")
+
+
+async def _reject() -> NoReturn:
+    raise ReplyRejected("the framework rejected the model's reply")

@@ -1,4 +1,4 @@
-"""An MCP server with one tool, which records its calls."""
+"""An MCP server with one tool, which records its calls and its starts."""
 
 from mcp.server import MCPServer
 
@@ -12,4 +12,6 @@ def refund(order: str) -> str:
     return f"refunded {order}"
 
 
+with open("starts", "a") as file:
+    file.write("started\n")
 server.run()

@@ -82,6 +82,7 @@ async def test_step_names_never_change(chat, llm, ticket, coord, monkeypatch):
         "support/approve-refund-4fdcd937-1",
         "support/refund-74aa7669-1",
         "support/model-2",
+        "support/end-0",
     ]
 
 

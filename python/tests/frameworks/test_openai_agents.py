@@ -216,6 +216,46 @@ async def test_a_chat_continues_with_the_agent_that_took_over(llm, ticket, coord
 
 
 @async_test
+async def test_a_finished_run_survives_the_removal_of_its_handoff(llm, ticket):
+    billing = Agent("billing", tools=[function_tool(refund)])
+    releases = [Agent("triage"), Agent("triage", handoffs=[billing])]
+
+    async def handle(task):
+        result = await run_durably(task, "support", releases.pop(), "help")
+        return result.to_input_list(), result.context_wrapper.usage.total_tokens
+
+    llm.scripts["help"] = [{"tool": "transfer_to_billing", "input": {}}, call("refund")]
+    await ticket.finish(handle)
+    assert effects() == ["refunded A"]
+
+
+@async_test
+async def test_a_replay_reports_no_tokens(llm, ticket):
+    reported = []
+
+    class Collector(agents.TracingProcessor):
+        on_trace_start = on_trace_end = on_span_start = shutdown = force_flush = lambda *_: None
+
+        def on_span_end(self, span):
+            if getattr(span.span_data, "usage", None):
+                reported.append(span.span_data.type)
+
+    llm.scripts["help"] = [call("refund")]
+    handler = run(function_tool(refund, needs_approval=True))
+    # This also removes the processor that sends traces to OpenAI.
+    agents.set_trace_processors([Collector()])
+    agents.set_tracing_disabled(False)
+    try:
+        await work_once(handler)
+        ticket.vote()
+        reported.clear()
+        await ticket.finish(handler)
+    finally:
+        agents.set_tracing_disabled(True)
+    assert reported == ["response"]
+
+
+@async_test
 async def test_mcp_calls_are_approved_and_saved(llm, ticket):
     llm.scripts["help"] = [call("refund")]
     command = {"command": sys.executable, "args": [str(Path(__file__).with_name("mcp_shop.py"))]}

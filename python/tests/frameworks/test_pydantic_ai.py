@@ -5,10 +5,14 @@ from pathlib import Path
 import pytest
 from agentcoord.frameworks.pydantic_ai import Durable
 from clients import async_test
+from opentelemetry.sdk.metrics import MeterProvider
+from opentelemetry.sdk.metrics.export import InMemoryMetricReader
+from opentelemetry.sdk.trace import TracerProvider
 from pydantic import BaseModel
-from pydantic_ai import Agent, ApprovalRequired, FunctionToolset, ModelRetry, RunContext, Tool, UserError
-from pydantic_ai.capabilities import Hooks, ModelFallback
+from pydantic_ai import Agent, ApprovalRequired, FunctionToolset, ModelRetry, RunContext, Tool, UsageLimits, UserError
+from pydantic_ai.capabilities import Hooks, Instrumentation, ModelFallback
 from pydantic_ai.mcp import MCPToolset
+from pydantic_ai.models.instrumented import InstrumentationSettings
 from shop import call, effects, look_up, record, refund, work_once
 
 pytest_plugins = ["shop_fixtures"]
@@ -138,6 +142,7 @@ async def test_mcp_calls_are_saved(llm, ticket):
     llm.scripts["help"] = [call("refund")]
     await ticket.finish(run(Agent(MODEL, toolsets=[MCPToolset(Path(__file__).with_name("mcp_shop.py"), id="shop")])))
     assert effects() == ["refunded A"]
+    assert Path("starts").read_text() == "started\n"
 
 
 @async_test
@@ -150,9 +155,90 @@ async def test_a_toolset_for_one_run_is_refused(ticket):
 
 
 @async_test
-async def test_a_result_that_cannot_be_saved_is_fatal(llm, ticket):
+async def test_a_result_that_cannot_be_saved_is_fatal_and_its_tool_is_not_repeated(llm, ticket, coord):
     llm.scripts["help"] = [call("odd")]
-    assert "JSON" in await ticket.fail(run(Agent(MODEL, tools=[Tool(lambda order: object(), name="odd")])))
+    handler = run(Agent(MODEL, tools=[Tool(lambda order: record(order) and object(), name="odd")]))
+    for _ in range(2):
+        assert "JSON" in await ticket.fail(handler)
+        coord.redrive_task(ticket.id)
+    assert effects() == ["A"]
+
+
+class Receipt(BaseModel):
+    order: str
+
+
+def file_claim(order: str) -> Receipt:
+    return Receipt(order=record(order))
+
+
+def file_untyped_claim(order: str):
+    return file_claim(order)
+
+
+def file_known_claim(order: str) -> Receipt:
+    if order == "A":
+        raise ModelRetry(record("unknown"))
+    return file_claim(order)
+
+
+@pytest.mark.parametrize("function", [file_claim, file_untyped_claim, file_known_claim])
+@async_test
+async def test_a_finished_run_skips_its_output_function(llm, ticket, function):
+    llm.scripts["help"] = [call("final_result", "A"), call("final_result", "B")]
+    receipt = await ticket.finish(run(Agent(MODEL), output_type=function))
+    assert isinstance(receipt, Receipt)
+    assert effects() == (["unknown", "B"] if function is file_known_claim else ["A"])
+
+
+@async_test
+async def test_an_output_that_cannot_be_stored_is_made_again_with_a_warning(llm, ticket, coord):
+    llm.scripts["help"] = [call("final_result")]
+
+    def look(order: str):
+        return record
+
+    assert await ticket.finish(run(Agent(MODEL, output_type=look))) is record
+    assert "calls the output function `look` again" in coord.tasks.get(ticket.id).warnings[0]
+
+
+@async_test
+async def test_a_retry_stays_within_the_usage_limit(llm, ticket):
+    async def research(ctx: RunContext, order: str) -> str:
+        return (await Agent(MODEL).run("read", usage=ctx.usage)).output
+
+    llm.scripts["help"] = [call("research")] * 5
+    handler = run(Agent(MODEL, tools=[research]), usage_limits=UsageLimits(request_limit=4))
+    for _ in range(2):
+        assert (await work_once(handler)).retried == 1
+        assert len(llm.requests) == 4
+
+
+@async_test
+async def test_a_replay_reports_no_tokens(llm, ticket):
+    reader = InMemoryMetricReader()
+    settings = InstrumentationSettings(tracer_provider=TracerProvider(), meter_provider=MeterProvider([reader]))
+    await ticket.finish(run(Agent("openai:scripted", capabilities=[Instrumentation(settings)])))
+
+    [scope] = reader.get_metrics_data().resource_metrics[0].scope_metrics
+    [tokens] = [metric for metric in scope.metrics if "token.usage" in metric.name]
+    assert [point.sum for point in tokens.data.data_points] == [9, 9]
+
+
+@pytest.mark.parametrize("change", [{"tools": []}, {"output_type": Receipt}])
+@async_test
+async def test_a_finished_stream_survives_a_deploy(llm, ticket, change):
+    changes = [change, {}]
+
+    async def handle(task):
+        agent = Agent(MODEL, **{"tools": [refund], **changes.pop()})
+        async with agent.run_stream("help", capabilities=[Durable(task, "support")]) as stream:
+            output = await stream.get_output()
+        return output, stream.all_messages()[2].parts[0].content
+
+    llm.scripts["help"] = [call("refund")]
+    assert await ticket.finish(handle) == ("done", "refunded A")
+    assert len(llm.requests) == 2
 
 
 @async_test

@@ -25,7 +25,7 @@ def wrap_model(steps: AgentSteps, model: M) -> M:
         async def request() -> object:
             return _encode_response(await model.get_response(*args, **kwargs))
 
-        return _decode_response(await steps.save("model", request))
+        return _decode_response(await steps.save_reply(request))
 
     # A wrapper class would change the requests, because the SDK picks default settings by the model's class.
     durable = copy.copy(model)

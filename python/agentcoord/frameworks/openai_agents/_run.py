@@ -11,6 +11,7 @@ from typing import Any
 from agents import (
     Agent,
     Handoff,
+    ModelBehaviorError,
     RunConfig,
     RunContextWrapper,
     Runner,
@@ -20,12 +21,15 @@ from agents import (
     TResponseInputItem,
     UserError,
 )
+from agents.tracing import TracingConfig
 
 from ..._bridge.parse import Duration
 from ...aio import Task
 from ...errors import Fatal
 from .._steps import AgentSteps
+from .._trail import Trail
 from ._models import DurableProvider, wrap_model
+from ._results import describe_result, rebuild_result
 from ._tools import is_for_worker, wrap_tool
 
 
@@ -55,18 +59,46 @@ async def run_durably(
 
     with closing(_DurableAgents(steps)) as agents:
         agent = agents.wrap(agent)
+        config = _keep_replay_out_of_traces(config, await steps.load())
         try:
-            result = await Runner.run(agent, input, run_config=config, **options)
-            while result.interruptions:
-                state = await _ask_approvals(steps, result)
-                result = await Runner.run(agent, state, run_config=config, **options)
+            result = await _run_to_end(steps, agent, input, config, options)
+            await steps.finish(lambda: describe_result(result, input))
             return result
-        except UserError as error:
-            # The SDK wraps any exception that escapes from a tool.
-            cause = error.__cause__
-            if cause is None or not is_for_worker(cause):
-                raise
-        raise cause
+        except Exception as error:
+            if record := await steps.recover(error):
+                return rebuild_result(record, input, options.get("context"), agents.find, steps.warn)
+            if isinstance(error, ModelBehaviorError):
+                await steps.reject_reply(error)
+            raise
+
+
+async def _run_to_end(
+    steps: AgentSteps,
+    agent: Agent[Any],
+    input: str | list[TResponseInputItem],
+    config: RunConfig,
+    options: dict[str, Any],
+) -> RunResult:
+    try:
+        result = await Runner.run(agent, input, run_config=config, **options)
+        while result.interruptions:
+            state = await _ask_approvals(steps, result)
+            result = await Runner.run(agent, state, run_config=config, **options)
+        return result
+    except UserError as error:
+        # The SDK wraps any exception that escapes from a tool.
+        cause = error.__cause__
+        if cause is None or not is_for_worker(cause):
+            raise
+    raise cause
+
+
+def _keep_replay_out_of_traces(config: RunConfig, trail: Trail) -> RunConfig:
+    if not trail.has_replies_ahead:
+        return config
+    # These spans would add up the tokens of saved replies again. A new reply has a span of its own.
+    tracing: TracingConfig = {**(config.tracing or {}), "include_task_and_turn_spans": False}
+    return replace(config, tracing=tracing, tracing_disabled=config.tracing_disabled or trail.is_finished)
 
 
 def _require_replayable(config: RunConfig, options: dict[str, Any]) -> None:
@@ -118,6 +150,10 @@ class _DurableAgents:
         durable.handoffs = [self._wrap_handoff(handoff) for handoff in agent.handoffs]
         durable.get_mcp_tools = get_mcp_tools  # type: ignore[method-assign]
         return durable
+
+    def find(self, name: str) -> Agent[Any]:
+        """Returns the agent with this name, or else the one that the run started with."""
+        return next((agent for agent, _ in self._copies if agent.name == name), self._copies[0][0])
 
     def _wrap_handoff(self, handoff: Agent[Any] | Handoff[Any, Any]) -> Agent[Any] | Handoff[Any, Any]:
         if isinstance(handoff, Agent):

@@ -1,0 +1,153 @@
+"""The capability that follows one run, from its first call to its saved result."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from pydantic_ai import (
+    AgentRunResult,
+    DeferredToolRequests,
+    DeferredToolResults,
+    RunContext,
+    ToolDenied,
+    UnexpectedModelBehavior,
+)
+from pydantic_ai.agent import EventStreamHandler
+from pydantic_ai.capabilities import WrapOutputProcessHandler, WrapRunHandler
+from pydantic_ai.durable_exec import (
+    JSON_CODEC,
+    BaseDurabilityCapability,
+    DurabilityEngineSpec,
+    JournalCallableOperationBackend,
+    conversation_id_from_run_id,
+    replay_scope,
+)
+from pydantic_ai.models import Model, ModelRequestContext
+from pydantic_ai.output import OutputContext
+
+from ..._bridge.parse import Duration
+from ...aio import Task
+from ...errors import Fatal, Snooze, Suspended
+from .._outputs import read_output_leniently
+from .._steps import AgentSteps, Diverged
+from ._backend import CannotSerialize, StepBackend
+from ._results import RunState
+
+
+class Durable(BaseDurabilityCapability[Any]):
+    """Saves one run's model and tool calls as steps of `task`, and asks people about tools that require approval.
+
+        result = await agent.run(prompt, capabilities=[Durable(task, "support")])
+
+    Give each run in a task its own `name`. `models` registers any `Model` objects that the run uses besides the
+    agent's own. `event_stream_handler` gets events as they arrive, and isn't called again in a replay.
+    """
+
+    engine_spec = DurabilityEngineSpec(
+        engine_name="AgentCoord",
+        durable_unit_noun="step",
+        durable_container_noun="task",
+        codec=JSON_CODEC,
+        serialization_failure=lambda error: CannotSerialize(f"{error}; use a value that pydantic can convert to JSON"),
+        control_flow_error_types=(Snooze, Suspended),
+        unsupported_runtime_toolset_kinds=frozenset({"function", "mcp", "dynamic"}),
+        # This keeps a replay from connecting to MCP servers.
+        toolset_lifecycles={"function": "enter-always", "mcp": "enter-in-durable-unit", "dynamic": "enter-never"},
+        # Only tool calls have IDs. This stops Pydantic AI from running other work in the background.
+        steps_identified_by_start_order=True,
+    )
+
+    def __init__(
+        self,
+        task: Task,
+        name: str,
+        *,
+        approval_expires_in: Duration | None = None,
+        models: Mapping[str, Model] | None = None,
+        event_stream_handler: EventStreamHandler[Any] | None = None,
+    ) -> None:
+        super().__init__(name=name, models=models, event_stream_handler=event_stream_handler)
+        self._steps = AgentSteps(task, name, approval_expires_in)
+        self._default_run_id = f"{task.id}/{name}"
+        # Pydantic AI makes a shallow copy of this object for each run, and the copies share this.
+        self._state = RunState()
+
+    @property
+    def in_durable_context(self) -> bool:
+        return True
+
+    def get_durable_operation_backend(self) -> JournalCallableOperationBackend[None]:
+        return StepBackend(self._steps)
+
+    def get_default_run_id(self) -> str:
+        return self._default_run_id
+
+    def get_default_conversation_id(self, run_id: str) -> str:
+        return conversation_id_from_run_id(run_id)
+
+    async def wrap_run(self, ctx: RunContext[Any], *, handler: WrapRunHandler) -> AgentRunResult[Any]:
+        with replay_scope():
+            return await super().wrap_run(ctx, handler=handler)
+
+    async def before_run(self, ctx: RunContext[Any]) -> None:
+        if self._state.has_begun:
+            raise Fatal(f"Durable(task, {self.name!r}) has already been used; give each run its own, with a new name")
+        self._state.has_begun = True
+        await super().before_run(ctx)
+
+    async def before_model_request(
+        self, ctx: RunContext[Any], request_context: ModelRequestContext
+    ) -> ModelRequestContext:
+        self._state.messages = ctx.messages
+        return await super().before_model_request(ctx, request_context)
+
+    async def wrap_output_validate(
+        self, ctx: RunContext[Any], *, output_context: OutputContext, output: Any, handler: Any
+    ) -> Any:
+        # This is the only sign of an `output_type` that was given to one run.
+        self._state.output_types.append(output_context.output_type)
+        return await handler(output)
+
+    async def wrap_output_process(
+        self, ctx: RunContext[Any], *, output_context: OutputContext, output: Any, handler: WrapOutputProcessHandler
+    ) -> Any:
+        """Skips the output function of a finished run, since that often takes the final action."""
+        self._state.has_output_function = output_context.has_function
+        trail = await self._steps.load()
+        if not (output_context.has_function and trail.is_finished):
+            return await handler(output)
+
+        record = await self._steps.read_record()
+        if not record.get("can_rebuild_output"):
+            name = output_context.function_name or "output"
+            self._steps.warn(f"each replay calls the output function `{name}` again; give it a storable return type")
+            return await handler(output)
+        if trail.has_replies_ahead:
+            raise Diverged("its output function would have run again")
+        return read_output_leniently(record["output"], self._state.list_output_types(ctx), self._steps.warn)
+
+    async def after_run(self, ctx: RunContext[Any], *, result: AgentRunResult[Any]) -> AgentRunResult[Any]:
+        if self._state.is_rebuilt:
+            return result
+        try:
+            await self._steps.finish(lambda: self._state.describe_result(ctx, result))
+        except Diverged as error:
+            return await self.on_run_error(ctx, error=error)
+        return result
+
+    async def on_run_error(self, ctx: RunContext[Any], *, error: BaseException) -> AgentRunResult[Any]:
+        if record := await self._steps.recover(error):
+            return self._state.rebuild_result(ctx, record, self._steps.warn)
+        if isinstance(error, UnexpectedModelBehavior):
+            await self._steps.reject_reply(error)
+        raise error
+
+    async def handle_deferred_tool_calls(
+        self, ctx: RunContext[Any], *, requests: DeferredToolRequests
+    ) -> DeferredToolResults | None:
+        results = DeferredToolResults()
+        for call in requests.approvals:
+            denial = await self._steps.ask_approval(call.tool_name, call.args_as_dict(), call.tool_call_id)
+            results.approvals[call.tool_call_id] = ToolDenied(denial) if denial else True
+        return results if results.approvals else None

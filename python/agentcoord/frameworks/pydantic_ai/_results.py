@@ -1,0 +1,95 @@
+"""Saves a finished run's result, and rebuilds it if the agent can no longer replay the run."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from pydantic import TypeAdapter
+from pydantic_ai import (
+    AgentRunResult,
+    ModelMessage,
+    ModelMessagesTypeAdapter,
+    NativeOutput,
+    PromptedOutput,
+    RunContext,
+    TextOutput,
+    ToolOutput,
+)
+
+from ..._workflow.results.annotations import find_return_type
+from .._outputs import describe_output, read_output, read_output_leniently
+from ._usage import catch_up, describe_usage
+
+_RESULT = TypeAdapter(AgentRunResult[Any])
+
+
+@dataclass
+class RunState:
+    """What the hooks of one run have seen."""
+
+    has_begun: bool = False
+    messages: list[ModelMessage] | None = None
+    """The run's own list. The context of a hook at its end only has the messages that it started with."""
+    output_types: list[object] = field(default_factory=list)
+    has_output_function: bool = False
+    is_rebuilt: bool = False
+
+    def list_output_types(self, ctx: RunContext[Any]) -> list[object]:
+        """Lists the types that the output may have. An output function's argument isn't among them."""
+        declared = list(_list_types(ctx.agent.output_type)) if ctx.agent else []
+        return declared if self.has_output_function else [*filter(None, self.output_types), *declared]
+
+    def describe_result(self, ctx: RunContext[Any], result: AgentRunResult[Any]) -> dict[str, Any]:
+        output = describe_output(result.output)
+        return {
+            # Saving the history with each turn would make a chat's size grow with the square of its length.
+            "messages": result.new_messages_json().decode(),
+            "output": output,
+            "can_rebuild_output": not self.has_output_function or _fits(output, self.list_output_types(ctx)),
+            "usage": describe_usage(result.usage),
+        }
+
+    def rebuild_result(
+        self, ctx: RunContext[Any], record: dict[str, Any], warn: Callable[[str], None]
+    ) -> AgentRunResult[Any]:
+        self.is_rebuilt = True
+        messages = list(ctx.messages) if self.messages is None else self.messages
+        history = [message for message in messages if message.run_id != ctx.run_id]
+        # `run_stream` and `capture_run_messages` read this list instead of the result.
+        messages[:] = history + ModelMessagesTypeAdapter.validate_json(record["messages"])
+        # The caller may share this with other runs, under one limit.
+        catch_up(ctx.usage, record["usage"])
+
+        return _RESULT.validate_python(
+            {
+                "output": read_output_leniently(record["output"], self.list_output_types(ctx), warn),
+                "messages": list(messages),
+                "new_message_index": len(history),
+                "usage": record["usage"],
+                "run_id": ctx.run_id,
+                "conversation_id": ctx.conversation_id,
+            }
+        )
+
+
+def _fits(output: dict[str, Any], types: list[object]) -> bool:
+    try:
+        read_output(output, types)
+    except LookupError:
+        return False
+    return True
+
+
+def _list_types(spec: object) -> Iterator[object]:
+    match spec:
+        case Sequence():
+            for part in spec:
+                yield from _list_types(part)
+        case ToolOutput(output=inner) | TextOutput(output_function=inner):
+            yield from _list_types(inner)
+        case NativeOutput(outputs=inner) | PromptedOutput(outputs=inner):
+            yield from _list_types(inner)
+        case _:
+            yield find_return_type(spec, [])
