@@ -1,7 +1,7 @@
-//! Keeps secrets out of text that we capture in passing: commands, prompts and URLs.
+//! Keeps secrets out of text that we capture in passing: commands, prompts, errors and URLs.
 //!
 //! Nobody chose to publish such text, so it's reduced to a [`Redacted`] summary before it's stored or shown. Text
-//! that's handed over on purpose, such as payloads, results, messages and audit entries, is never altered.
+//! that's handed over on purpose, such as payloads, results, messages and logged decisions, is never altered.
 //!
 //! Hooks call this for every command and prompt, so a summary only looks at a bounded prefix, and nothing uses regular
 //! expressions.
@@ -20,7 +20,7 @@ pub use self::command::command;
 pub use self::private_key::PrivateKeyScanner;
 pub use self::prose::{message, prose};
 pub use self::text::secrets;
-pub use self::url::{origin, url};
+pub use self::url::{origin, url, urls_to_hosts};
 
 /// Stands for something that was hidden.
 const MASK: &str = "***";
