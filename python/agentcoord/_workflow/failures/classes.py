@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import sys
 
-# The attribute that marks a subclass whose only purpose is to restore an exception's text.
+# The attribute that marks a stand-in, and holds the name of the class that it passes for.
 _STAND_IN = "_agentcoord_stand_in"
 
 
 def name_class(cls: type) -> list[str]:
     """Returns a class's module and name. If those don't lead back to it, they're followed by its ancestors."""
     if _STAND_IN in vars(cls):
-        cls = cls.__bases__[0]
+        return list(vars(cls)[_STAND_IN])
 
     name = [cls.__module__, cls.__qualname__]
     if _look_up(*name) is cls:
@@ -25,7 +25,7 @@ def find_class(name: list[str]) -> type | None:
     if not ancestors:
         return _look_up(module, qualname)
 
-    # A function may have created it, as in botocore, or it may have taken another's name, as in Pydantic AI.
+    # A function may have created it, or it may have taken another's name, as in Pydantic AI.
     matches: set[type] = set()
     pending: list[type] = [BaseException]
     while pending:
@@ -38,10 +38,11 @@ def find_class(name: list[str]) -> type | None:
     return matches.pop() if len(matches) == 1 else None
 
 
-def create_stand_in(cls: type, text: str) -> type:
-    """Returns a subclass that passes for `cls`, and always has this text."""
-    members = {"__module__": cls.__module__, "__qualname__": cls.__qualname__, "__str__": lambda _: text}
-    return type(cls.__name__, (cls,), {**members, _STAND_IN: True})
+def create_stand_in(base: type, name: list[str], members: dict[str, object]) -> type:
+    """Returns a subclass with these members, which passes for the class that `name_class` gives this name."""
+    module, qualname, *_ = name
+    identity = {"__module__": module, "__qualname__": qualname, _STAND_IN: name}
+    return type(qualname.rpartition(".")[2], (base,), members | identity)
 
 
 def _look_up(module: str, qualname: str) -> type | None:

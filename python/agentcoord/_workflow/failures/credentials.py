@@ -26,9 +26,13 @@ _IN_TEXT = re.compile(
     r"|(://[^/:\s]*:)[^/@\s]+(?=@)",
     re.IGNORECASE,
 )
+# The groups are the scheme, the host, the path and the query. It matches any text, even an invalid URL.
+_URL = re.compile(r"(?:([\w+.-]+://)(?:[^/?#]*@)?([^/?#]*))?([^?#]*)([^#]*)")
+_REDACTED = "[redacted]"
 
 # Anything shorter is likely to appear in other text by chance.
 _MIN_LENGTH = 12
+_MIN_SECRET_PATH_LENGTH = 20
 _MAX_DEPTH = 4
 
 
@@ -43,8 +47,8 @@ def _select(pairs: Iterable[tuple[str, str]]) -> Iterator[str]:
             yield value
 
 
-def find_credentials(error: BaseException) -> list[str]:
-    """Returns the credentials in the environment, and in an exception, its request and its causes, longest first."""
+def find_credentials(error: BaseException) -> list[re.Pattern[str]]:
+    """Returns patterns for the credentials in the environment, and in an exception, its request and its causes."""
     found = list(_select(os.environ.items()))
     seen: set[int] = set()
     pending: list[BaseException | None] = [error]
@@ -59,7 +63,22 @@ def find_credentials(error: BaseException) -> list[str]:
 
     # A header has a scheme before its key, as in `Bearer KEY`.
     words = {word for value in found for word in value.split() if len(word) >= _MIN_LENGTH}
-    return sorted(words, key=len, reverse=True)
+    patterns = {*map(re.escape, words), *_search_webhooks()}
+    # One credential may contain another.
+    return [re.compile(pattern) for pattern in sorted(patterns, key=len, reverse=True)]
+
+
+def _search_webhooks() -> Iterator[str]:
+    """Returns patterns for the long paths of the URLs in the environment. A webhook's path is its password."""
+    for value in os.environ.values():
+        scheme, _, path, query = _split_url(value.strip())
+        if scheme not in ("http://", "https://"):
+            continue
+
+        for secret in {path.strip("/"), (path + query).strip("/")}:
+            if len(secret) >= _MIN_SECRET_PATH_LENGTH:
+                # Some errors quote the path without its host. If it continues, the variable only holds a base URL.
+                yield rf"(?<=/){re.escape(secret)}(?!/?[\w-])"
 
 
 def _search_rejected_input(error: Any) -> Iterator[str]:
@@ -85,11 +104,33 @@ def _search(fields: dict[str, Any], depth: int = 0) -> Iterator[str]:
 def _search_request(request: Any) -> Iterator[str]:
     # It may not be an HTTP request.
     with suppress(Exception):
+        if type(request.headers) is Unsaved:
+            return
         yield from _select((str(header), str(text)) for header, text in request.headers.items())
         yield from _select(_PARAMETER.findall(str(request.url)))
 
 
-def redact(text: str, credentials: Iterable[str]) -> str:
+def redact(text: str, credentials: list[re.Pattern[str]]) -> str:
     for credential in credentials:
-        text = text.replace(credential, "[redacted]")
-    return _IN_TEXT.sub(r"\1\2[redacted]", text)
+        text = credential.sub(_REDACTED, text)
+    return _IN_TEXT.sub(rf"\1\2{_REDACTED}", text)
+
+
+def redact_url(url: str, credentials: list[re.Pattern[str]], error_text: str) -> str:
+    """Keeps a URL's scheme and host. Its path and query may be secret, so they only stay if `error_text` has them."""
+    scheme, host, path, query = _split_url(url)
+
+    whole = redact(path + query, credentials)
+    if whole == "/" or whole in error_text:
+        return scheme + host + whole
+
+    path = redact(path, credentials)
+    if path == "/" or path in error_text:
+        return f"{scheme}{host}{path}?{_REDACTED}"
+    return f"{scheme}{host}/{_REDACTED}"
+
+
+def _split_url(url: str) -> tuple[str, ...]:
+    match = _URL.match(url)
+    assert match is not None
+    return match.groups("")

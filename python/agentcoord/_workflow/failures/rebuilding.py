@@ -1,6 +1,6 @@
 """Rebuilds an exception from what `saving` has stored.
 
-Stored data never causes an import, and an exception's own constructor isn't called.
+Stored data can't choose a module to import, and an exception's own constructor isn't called.
 """
 
 from __future__ import annotations
@@ -14,8 +14,9 @@ from enum import Enum
 from types import BuiltinFunctionType
 from typing import Any, NoReturn, cast
 
-from .classes import create_stand_in, find_class
-from .saving import HEADER_CLASS, RESPONSE_CLASSES, TEXT_CLASSES, VALIDATION_CLASS, identify
+from .aws import impersonate
+from .classes import create_stand_in, find_class, name_class
+from .saving import HEADER_CLASS, REQUEST_CLASSES, RESPONSE_CLASSES, TEXT_CLASSES, UNSAVED, VALIDATION_CLASS, identify
 from .unsaved import Unsaved
 
 _COLLECTIONS: dict[str, Callable[[Any], object]] = {"list": list, "tuple": tuple, "set": set, "frozenset": frozenset}
@@ -33,7 +34,7 @@ def rebuild(text: str, on_missing: Callable[[str], NoReturn]) -> BaseException:
 
     decoder = _Decoder()
     try:
-        error = decoder.decode_exception(_require_class(parts[0]), parts[1])
+        error = decoder.decode_exception(*parts)
     except CannotRebuild:
         raise
     except Exception as problem:
@@ -72,15 +73,17 @@ class _Decoder:
                 return timedelta(seconds=seconds)
             case [kind, items]:
                 return _COLLECTIONS[kind](self._decode(item, place) for item in items)
+            case ["exception", name, content]:
+                return self.decode_exception(name, content)
             case [kind, name, content]:
                 return self._decode_instance(kind, _require_class(name), content, place)
         return self._unsaved(place)
 
     def _decode_instance(self, kind: str, cls: Any, content: Any, place: str) -> object:
-        if kind == "exception":
-            return self.decode_exception(cls, content)
         if kind == "text" and identify(cls) in TEXT_CLASSES:
             return getattr(cls, "fromisoformat", cls)(content)
+        if kind == "request" and identify(cls) in REQUEST_CLASSES:
+            return self._decode_request(cls, content, place)
         if kind == "response" and identify(cls) in RESPONSE_CLASSES:
             return self._decode_response(cls, content, place)
         if kind == "headers" and identify(cls) == HEADER_CLASS:
@@ -106,23 +109,42 @@ class _Decoder:
                 headers[name] = value
         return headers
 
+    def _decode_request(self, cls: Any, saved: dict[str, Any], place: str) -> object:
+        method, url = saved["method"], saved["url"]
+        if identify(cls)[0] == "botocore":
+            # Its own `repr` uses the headers.
+            cls = create_stand_in(cls, name_class(cls), {"__repr__": lambda _: f"<AWSPreparedRequest {method} {url}>"})
+
+        if identify(cls)[1] == "Request":
+            # httpx has a class for URLs.
+            request = cls(method, url)
+        else:
+            request = object.__new__(cls)
+            vars(request).update(method=method, url=url)
+
+        vars(request).update({name: self._unsaved(f"{place}.{name.lstrip('_')}") for name in saved["unsaved"]})
+        return request
+
     def _decode_response(self, cls: Any, saved: dict[str, Any], place: str) -> object:
         if identify(cls)[0] == "requests":
             response = cls()
             response.status_code = saved["status"]
             vars(response).update(saved["fields"], _content_consumed=True)
-            unsaved = ["request", "url", "elapsed", "cookies"]
+            attributes = ["request", "url", "elapsed", "cookies"]
         else:
-            response = cls(saved["status"])
-            unsaved = ["request", "elapsed"]
+            extensions = {name: self._decode(value, place) for name, value in saved.get("extensions", {}).items()}
+            response = cls(saved["status"], extensions=extensions)
+            attributes = ["request", "elapsed"]
 
         response.headers = self._decode_headers(type(response.headers), saved["headers"], f"{place}.headers")
         response._content = self._decode(saved["body"], f"{place}.content")
-        for name in unsaved:
-            setattr(response, name, self._unsaved(f"{place}.{name}"))
+        # Cookies are never saved, and earlier releases didn't save the others either.
+        for name in attributes:
+            setattr(response, name, self._decode(saved.get(name, UNSAVED), f"{place}.{name}"))
         return response
 
-    def decode_exception(self, cls: type, saved: dict[str, Any]) -> BaseException:
+    def decode_exception(self, name: list[str], saved: dict[str, Any]) -> BaseException:
+        cls = impersonate(name, saved.get("service")) or _require_class(name)
         if not issubclass(cls, BaseException):
             raise CannotRebuild(f"`{cls.__qualname__}` isn't an exception")
 
@@ -132,7 +154,7 @@ class _Decoder:
                 return error
 
         # Its text depends on something that wasn't saved.
-        return self._create_exception(create_stand_in(cls, saved["text"]), saved)
+        return self._create_exception(create_stand_in(cls, name, {"__str__": lambda _: saved["text"]}), saved)
 
     def _create_exception(self, cls: Any, saved: dict[str, Any]) -> BaseException:
         def decode(name: str, value: object) -> Any:

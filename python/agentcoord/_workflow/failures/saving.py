@@ -14,9 +14,10 @@ from types import MemberDescriptorType
 from typing import Any
 
 from ..._json import ExactFloat
+from .aws import find_service
 from .causes import MARK, group_members
 from .classes import name_class
-from .credentials import find_credentials, names_credential, redact
+from .credentials import find_credentials, names_credential, redact, redact_url
 
 # The classes that are saved as `str(value)`, by package and name.
 TEXT_CLASSES = {
@@ -27,11 +28,17 @@ TEXT_CLASSES = {
     ("pathlib", "WindowsPath"),
     ("uuid", "UUID"),
 }
+REQUEST_CLASSES = {
+    ("botocore", "AWSPreparedRequest"),
+    ("httpx", "Request"),
+    ("httpx2", "Request"),
+    ("requests", "PreparedRequest"),
+}
 RESPONSE_CLASSES = {("httpx", "Response"), ("httpx2", "Response"), ("requests", "Response")}
 HEADER_CLASS = ("http", "HTTPMessage")
 VALIDATION_CLASS = ("pydantic_core", "ValidationError")
+UNSAVED = ["unsaved"]
 
-_UNSAVED = ["unsaved"]
 _MAX_DEPTH = 24
 _MAX_VALUES = 20_000
 _MAX_ATTRIBUTE_BYTES = 128 * 1024
@@ -50,7 +57,7 @@ def save(error: BaseException, *, is_brief: bool) -> str:
         text = json.dumps(_Encoder(find_credentials(error), limit).encode(error))
         if len(text) <= _MAX_BYTES:
             return text
-    return json.dumps(_UNSAVED)
+    return json.dumps(UNSAVED)
 
 
 def identify(kind: type) -> tuple[str, str]:
@@ -58,16 +65,18 @@ def identify(kind: type) -> tuple[str, str]:
 
 
 class _Encoder:
-    def __init__(self, credentials: list[str], limit: int) -> None:
+    def __init__(self, credentials: list[re.Pattern[str]], limit: int) -> None:
         self._limit = limit
         self._credentials = credentials
         self._path: list[int] = []
         self._count = 0
+        # The redacted texts of the exceptions that have been encoded so far.
+        self._texts: list[str] = []
 
     def encode(self, value: object) -> object:
         self._count += 1
         if id(value) in self._path or len(self._path) > _MAX_DEPTH or self._count > _MAX_VALUES:
-            return _UNSAVED
+            return UNSAVED
 
         self._path.append(id(value))
         try:
@@ -101,34 +110,51 @@ class _Encoder:
             return ["text", name, self._redact(str(value))]
         if identify(kind) == HEADER_CLASS:
             return ["headers", name, self._encode_headers(value)]
+        if identify(kind) in REQUEST_CLASSES:
+            return ["request", name, self._encode_request(value)]
         if identify(kind) in RESPONSE_CLASSES:
             return ["response", name, self._encode_response(value)]
-        return _UNSAVED
+        return UNSAVED
 
     def _redact(self, text: str) -> str:
         return redact(text, self._credentials)
 
+    def _encode_url(self, url: object) -> object:
+        if type(url) is not str:
+            return self.encode(url)
+        return redact_url(url, self._credentials, "\n".join(self._texts))
+
     def _encode_field(self, name: object, value: object) -> object:
         # Something like `{"password": "is too short"}` is only a message.
         is_credential = names_credential(name) and type(value) is str and " " not in value
-        return _UNSAVED if is_credential else self.encode(value)
+        return UNSAVED if is_credential else self.encode(value)
 
     def _encode_attribute(self, name: str, value: object) -> object:
         encoded = self._encode_field(name, value)
         # A response limits its own body, and keeps the rest.
         if identify(type(value)) in RESPONSE_CLASSES:
             return encoded
-        return encoded if len(json.dumps(encoded)) <= self._limit else _UNSAVED
+        return encoded if len(json.dumps(encoded)) <= self._limit else UNSAVED
 
     def _encode_exception(self, error: Any) -> dict[str, object]:
+        text = self._redact(str(error))
+        self._texts.append(text)
+
+        fields = {name: self._encode_attribute(name, item) for name, item in vars(error).items() if name != MARK}
+        # requests and botocore wrap urllib3's errors, which have the request's path.
+        if identify(type(error))[0] == "urllib3" and "url" in fields:
+            fields["url"] = self._encode_url(error.url)
+
         members = group_members(error)
         saved = {
-            "text": self._redact(str(error)),
+            "text": text,
             "args": [self.encode(arg) for arg in ((error.message, list(members)) if members else error.args)],
             "slots": {name: self._encode_attribute(name, value) for name, value in _read_slots(error).items()},
-            "fields": {name: self._encode_attribute(name, item) for name, item in vars(error).items() if name != MARK},
+            "fields": fields,
             "cause": self.encode(error.__cause__),
         }
+        if service := find_service(type(error)):
+            saved["service"] = service
         if identify(type(error)) == VALIDATION_CLASS:
             # If the model hides its input from errors, this replaces it with something that isn't saved.
             hidden = {} if "input_value=" in str(error) else {"input": object()}
@@ -138,15 +164,32 @@ class _Encoder:
     def _encode_headers(self, headers: Any) -> list[tuple[str, str | None]]:
         return [(name, None if _UNSAFE_HEADER.search(name) else self._redact(text)) for name, text in headers.items()]
 
+    def _encode_request(self, request: Any) -> dict[str, object]:
+        return {
+            "method": self.encode(request.method),
+            "url": self._encode_url(str(request.url)),
+            "unsaved": [name for name in vars(request) if name not in ("method", "url")],
+        }
+
     def _encode_response(self, response: Any) -> dict[str, object]:
-        # Asking for `content` could read from the network.
-        body = vars(response).get("_content")
+        # Its properties can raise an exception, and `content` could read from the network.
+        fields = vars(response)
+        body = fields.get("_content")
         is_saved = type(body) is bytes and len(body) <= self._limit // 2
         return {
             "status": int(response.status_code),
             "headers": self._encode_headers(response.headers),
-            "body": self.encode(body) if is_saved else _UNSAVED,
-            "fields": {name: self.encode(vars(response).get(name)) for name in ("reason", "encoding")},
+            "body": self.encode(body) if is_saved else UNSAVED,
+            "fields": {name: self.encode(fields.get(name)) for name in ("reason", "encoding")},
+            "request": self.encode(fields.get("request", fields.get("_request"))),
+            "elapsed": self.encode(fields.get("elapsed", fields.get("_elapsed"))),
+            "url": self._encode_url(fields.get("url")),
+            # httpx keeps the rest of the status line here.
+            "extensions": {
+                name: self.encode(value)
+                for name, value in fields.get("extensions", {}).items()
+                if name in ("http_version", "reason_phrase")
+            },
         }
 
 
