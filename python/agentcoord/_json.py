@@ -37,6 +37,10 @@ SCALARS = {str, int, float, bool, type(None)}
 
 _LABEL_KEY = "$agentcoord.type"
 
+_MAX_PAYLOAD_BYTES = 1 << 20
+# Only steps and subtasks may return this much.
+_MAX_RESULT_BYTES = 8 << 20
+
 _decode = json.JSONDecoder(parse_float=_parse_float).decode
 # By default, Python writes NaN and Infinity, which aren't JSON, and escapes text to as much as three times its size.
 _encode = json.JSONEncoder(allow_nan=False, ensure_ascii=False).encode
@@ -48,25 +52,29 @@ def decode(text: str | None) -> Any:
 
 def decode_as(cls: object, name: str, text: str | None) -> Any:
     """Reads JSON text as a type. Raises `InvalidInput` if it doesn't fit, or `TypeError` if nothing could."""
-    from ._typed.decoding import read_as
+    from ._typed.restoring import read_with_shape
+    from ._typed.trailer import find_shape
 
-    return read_as(cls, name, decode(text))
+    return read_with_shape(cls, name, decode(text), find_shape(text or ""))
 
 
-def encode(name: str, value: object, *, label: str | None = None) -> str | None:
+def encode(name: str, value: object, *, label: str | None = None, has_shape: bool = True) -> str | None:
     """Returns the argument called `name` as JSON text. `None` stays `None`.
 
     A value that JSON can't represent, such as a dataclass, is converted first, and gets the `label` if there is one.
+    Its shape follows the JSON, unless `has_shape` is false because nothing will read it as a type.
     """
     if value is None:
         return None
 
+    is_typed = False
     try:
         try:
             text = _encode_plain(value)
         except TypeError:
             from ._typed.encoding import to_plain
 
+            is_typed = True
             plain = to_plain(value)
             text = _encode_plain(plain if label is None else {_LABEL_KEY: label, "value": plain})
     except TypeError as error:
@@ -77,7 +85,34 @@ def encode(name: str, value: object, *, label: str | None = None) -> str | None:
         raise InvalidInput(message, field=name, given=reprlib.repr(value), allowed=allowed) from None
 
     # UTF-8 can't represent a lone surrogate, but JSON can escape it.
-    return text.encode(errors="backslashreplace").decode()
+    text = text.encode(errors="backslashreplace").decode()
+    return _append_shape(name, value, text, is_step=label is not None) if is_typed and has_shape else text
+
+
+def _append_shape(name: str, value: object, text: str, *, is_step: bool) -> str:
+    """Also warns about whatever won't come back. A step does that itself, since it knows the type that it's read as."""
+    from ._typed.changes import FIELD_ADVICE, summarize, warn_once
+    from ._typed.shapes import describe, find_losses
+    from ._typed.trailer import encode_trailer
+
+    plain = decode(text)["value"] if is_step else decode(text)
+    try:
+        shape = describe(value, plain)
+        losses = "" if is_step else summarize(find_losses(value, plain, shape))
+    except Exception as error:
+        # This runs the program's own code, and recurses deeply. The JSON is still worth storing.
+        warn_once(f"{name} may not come back as it was, because checking it raised {type(error).__name__}")
+        return text
+    if losses:
+        warn_once(f"{name} won't come back as it was: {losses}; {FIELD_ADVICE}")
+
+    trailer = encode_trailer(shape) if shape else ""
+    size = len(text.encode())
+    limits = [_MAX_RESULT_BYTES] if is_step else [_MAX_PAYLOAD_BYTES, _MAX_RESULT_BYTES]
+    if any(size <= limit < size + len(trailer) for limit in limits):
+        warn_once(f"{name} is too near its size limit to keep its classes and unset fields; make it smaller")
+        return text
+    return text + trailer
 
 
 def has_label(text: str) -> bool:

@@ -645,7 +645,7 @@ class CoordinationClient:
         call = self._session.request_approval(
             parse.text("action_type", action_type),
             parse.text("description", description),
-            payload=_json.encode("payload", payload),
+            payload=_json.encode("payload", payload, has_shape=False),
             diff=parse.optional(parse.text, "diff", diff),
             quorum=parse.integer("quorum", quorum),
             expires_in=parse.optional(parse.seconds, "expires_in", expires_in),

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
-from ._json import decode, split_label
+from ._json import decode, decode_as, split_label
 from ._votes import ApprovalOutcome as ApprovalOutcome
 from ._votes import ApprovalStatus as ApprovalStatus
 from ._votes import Vote as Vote
@@ -60,19 +60,20 @@ class TaskOutcome:
         Raises `TimeoutError` if the task hasn't finished yet, or `TaskFailed` if it finished unsuccessfully or is a
         subtask whose result was too large.
         """
+        return decode(self._require_json())
+
+    def result_as(self, cls: TypeForm[T], /) -> T:
+        """Like `result`, but returns any type that pydantic supports. Raises `InvalidInput` if it doesn't fit."""
+        return cast(T, decode_as(cls, f"the result of task {self.id}", self._require_json()))
+
+    def _require_json(self) -> str | None:
         if self.is_completed and self.reason is None:
-            return decode(self._json)
+            return self._json
         if not self.is_finished:
             raise TimeoutError(f"task {self.id} is {self.reason}")
 
         summary = f"task {self.id} failed" if self.status == "failed" else f"task {self.id} has no result"
         raise TaskFailed(f"{summary}: {self.reason}", id=self.id, status=self.status, reason=self.reason)
-
-    def result_as(self, cls: TypeForm[T], /) -> T:
-        """Like `result`, but returns any type that pydantic supports. Raises `InvalidInput` if it doesn't fit."""
-        from ._typed.decoding import read_as
-
-        return cast(T, read_as(cls, f"the result of task {self.id}", self.result()))
 
 
 @dataclass(frozen=True)

@@ -122,7 +122,7 @@ class WorkflowMethods:
         with open_wait(self._task, "approval", name) as step:
             call = step.approval(
                 parse.text("description", description),
-                payload=_json.encode("payload", payload),
+                payload=_json.encode("payload", payload, has_shape=False),
                 diff=parse.optional(parse.text, "diff", diff),
                 quorum=parse.integer("quorum", quorum),
                 expires_in=parse.optional(parse.seconds, "expires_in", expires_in),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import functools
+import traceback
 from typing import TYPE_CHECKING, Any, get_origin
 
 from ..errors import InvalidInput
@@ -93,6 +94,15 @@ def _describe_problems(error: Exception) -> str:
     from pydantic import ValidationError
 
     if not isinstance(error, ValidationError):
-        return repr(error)
+        return repr(error) + _name_validator(error)
     problems = [(".".join(map(str, problem["loc"])), problem["msg"]) for problem in error.errors()[:_MAX_PROBLEMS]]
     return "; ".join(f"{place}: {message}" if place else message for place, message in problems)
+
+
+def _name_validator(error: Exception) -> str:
+    """pydantic doesn't say which field it was reading when a validator raises an unexpected exception."""
+    for frame, line in traceback.walk_tb(error.__traceback__):
+        module = frame.f_globals.get("__name__", "")
+        if module.partition(".")[0] not in ("agentcoord", "pydantic"):
+            return f" in {frame.f_code.co_name}, at line {line} of {module}"
+    return ""

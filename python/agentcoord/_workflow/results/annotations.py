@@ -8,6 +8,8 @@ from collections.abc import Awaitable, Coroutine, Sequence
 from types import SimpleNamespace, UnionType
 from typing import Any, TypeVar, Union, get_args, get_origin, get_type_hints
 
+from ..._typed.classes import has_fields
+
 
 def find_return_type(function: Any, arguments: Sequence[object]) -> object:
     """Returns `Any` if the function doesn't declare a type, or if that type can't be resolved at run time."""
@@ -29,6 +31,17 @@ def find_return_type(function: Any, arguments: Sequence[object]) -> object:
 def list_members(cls: object) -> tuple[object, ...]:
     """Returns the members of a union, or else the type itself."""
     return get_args(cls) if get_origin(cls) in (Union, UnionType) else (cls,)
+
+
+def list_type_arguments(arguments: Sequence[object]) -> tuple[object, ...]:
+    """Returns the types among a call's arguments and their parts, as in Gemini's `config={"response_schema": City}`."""
+    parts = list(arguments)
+    for argument in arguments:
+        if isinstance(argument, dict):
+            parts += argument.values()
+        elif has_fields(type(argument)):
+            parts += getattr(argument, "__dict__", {}).values()
+    return tuple(part for part in parts if isinstance(part, type))
 
 
 def _is_type(value: object) -> bool:

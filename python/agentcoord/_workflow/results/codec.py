@@ -11,14 +11,17 @@ import inspect
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date, datetime, time, timedelta
-from typing import Any, get_origin
+from typing import Any
 from uuid import UUID
 
 from ... import _json, _native
 from ..._typed import providers
-from ..._typed.decoding import check_type, read_as
+from ..._typed.classes import get_label
+from ..._typed.decoding import check_type
+from ..._typed.restoring import read_with_shape
+from ..._typed.trailer import find_shape
 from ...errors import InvalidInput
-from .annotations import find_return_type, list_members
+from .annotations import find_return_type, list_members, list_type_arguments
 from .changes import warn_if_changed
 
 # Functions such as `datetime.now` and `uuid4` have no annotations at run time.
@@ -68,7 +71,7 @@ class ResultCodec:
             return self.step.lose_result(result.problem, self._is_optional())
 
         try:
-            text = _json.encode("its result", result, label=_get_label(type(result))) or "null"
+            text = _json.encode("its result", result, label=get_label(type(result))) or "null"
             self.step.check_size(text)
         except Exception as error:
             return self.step.lose_result(str(error), self._is_optional())
@@ -82,7 +85,8 @@ class ResultCodec:
             return None
 
         try:
-            return read_as(self._choose_type(label), "its saved result", plain)
+            hints = list_type_arguments([*self.args, *self.kwargs.values()])
+            return read_with_shape(self._choose_type(label), "its saved result", plain, find_shape(text), hints)
         except TypeError as error:
             self.step.fail_task(f"{error}. Its result is saved, so retrying the task won't repeat the call")
         except InvalidInput as error:
@@ -112,7 +116,7 @@ class ResultCodec:
         is_unknown = self.cls is None and declared in (Any, object)
 
         candidates = _STANDARD_TYPES if is_unknown else list_members(declared)
-        matches = [cls for cls in candidates if _get_label(cls) == label]
+        matches = [cls for cls in candidates if get_label(cls) == label]
         if len(matches) == 1:
             return matches[0]
         if is_unknown:
@@ -121,7 +125,3 @@ class ResultCodec:
                 "annotate it, or name the type with task.step_as"
             )
         return declared
-
-
-def _get_label(cls: object) -> str:
-    return getattr(get_origin(cls) or cls, "__name__", "").partition("[")[0]

@@ -1,0 +1,111 @@
+"""Finds out what a type declares: its fields, the members of a union, and the items of a container."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import operator
+from collections import deque
+from contextlib import suppress
+from types import SimpleNamespace, UnionType
+from typing import Annotated, Any, TypeVar, Union, get_args, get_origin, get_type_hints
+
+SEQUENCES = (list, tuple, deque)
+
+Members = tuple[Any, ...]
+"""The types that are allowed in one place."""
+
+
+def get_class(cls: Any) -> Any:
+    """Returns a type without its type arguments."""
+    return getattr(cls, "__pydantic_generic_metadata__", {}).get("origin") or get_origin(cls) or cls
+
+
+def get_label(cls: object) -> str:
+    return getattr(get_class(cls), "__name__", "")
+
+
+def has_fields(cls: object) -> bool:
+    """Returns whether a class is a pydantic model or a dataclass."""
+    return hasattr(cls, "__pydantic_fields__") or hasattr(cls, "__dataclass_fields__")
+
+
+@functools.lru_cache(maxsize=1024)
+def list_fields(cls: Any) -> dict[str, Members]:
+    """Returns the types of each field of a model or a dataclass, without their validators."""
+    origin = get_origin(cls) or cls
+    if hasattr(origin, "__pydantic_fields__"):
+        annotations = {name: field.annotation for name, field in origin.__pydantic_fields__.items()}
+    else:
+        hints = _get_hints(origin)
+        annotations = {field.name: hints.get(field.name, field.type) for field in dataclasses.fields(origin)}
+
+    arguments = dict(zip(getattr(origin, "__parameters__", ()), get_args(cls), strict=False))
+    return {name: list_members(_fill_in(annotation, arguments)) for name, annotation in annotations.items()}
+
+
+def list_members(cls: Any) -> Members:
+    """Returns the members of a union, or else the type itself, looking through aliases and annotations."""
+    origin = get_origin(cls)
+    if origin in (Union, UnionType):
+        return tuple(member for argument in get_args(cls) for member in list_members(argument))
+    if origin is Annotated:
+        return list_members(get_args(cls)[0])
+    if type(cls).__name__ == "TypeAliasType":
+        return list_members(cls.__value__)
+    if origin is not None:
+        # This removes the annotations of its arguments.
+        return (_get_hints(SimpleNamespace(__annotations__={"type": cls})).get("type", cls),)
+    return (cls,)
+
+
+def join_members(members: Members) -> object:
+    return functools.reduce(operator.or_, members)
+
+
+def list_item_types(containers: Members, position: int, key: object) -> Members:
+    """Returns the types that any of these containers allows for one item. `key` is its key, if it's in a dictionary."""
+    found: list[object] = []
+    for container in containers:
+        arguments = [argument for argument in get_args(container) if argument is not ...]
+        if hasattr(container, "__required_keys__"):
+            found.append(_get_hints(container).get(str(key), Any))
+        elif hasattr(container, "_fields"):
+            found += list(_get_hints(container).values())[position : position + 1]
+        elif get_class(container) is tuple and ... not in get_args(container):
+            found += arguments[position : position + 1]
+        elif not has_fields(get_class(container)):
+            found += arguments[-1:]
+    return tuple(member for cls in found for member in list_members(cls))
+
+
+def get_stored_fields(cls: object, plain: object) -> dict[str, Any]:
+    """Returns the JSON of each field of an object. A custom serializer may have left out any of them."""
+    if getattr(cls, "__pydantic_root_model__", False):
+        return {"root": plain}
+    return plain if isinstance(plain, dict) else {}
+
+
+def pair_items(value: object, plain: object) -> list[tuple[Any, Any, Any]]:
+    """Returns the key, the value and the JSON of each item in a container, or nothing if they don't line up."""
+    if isinstance(value, dict) and isinstance(plain, dict) and len(value) == len(plain):
+        return list(zip(plain, value.values(), plain.values(), strict=True))
+    if isinstance(value, SEQUENCES) and isinstance(plain, list) and len(value) == len(plain):
+        return list(zip(range(len(plain)), value, plain, strict=True))
+    return []
+
+
+def _get_hints(owner: object) -> dict[str, Any]:
+    # An annotation can be any expression, and may name a local class.
+    with suppress(Exception):
+        return get_type_hints(owner)
+    return {}
+
+
+def _fill_in(annotation: Any, arguments: dict[object, object]) -> object:
+    """Replaces the type variables in a field of a generic dataclass."""
+    if isinstance(annotation, TypeVar):
+        return arguments.get(annotation, annotation)
+    if arguments and get_origin(annotation) and (variables := getattr(annotation, "__parameters__", ())):
+        return annotation[tuple(arguments.get(variable, variable) for variable in variables)]
+    return annotation

@@ -1,0 +1,199 @@
+"""Reads JSON as a type, and then applies its shape, which puts back what JSON has left out.
+
+A shape is a JSON object. All its members are optional:
+
+| Member | Meaning |
+|---|---|
+| `class` | The name of the value's class. It only ever selects a type that the reader has declared in that place. |
+| `unset` | The fields of a model that weren't set, or those that a dataclass's constructor doesn't take. |
+| `raw` | The fields that a validator or `__post_init__` would change if it ran again. |
+| `fields` | The shapes of an object's fields, by name. |
+| `value` | The JSON of a model that its parent has written as `{}`, because the field's type is just `BaseModel`. |
+| `items`, `order` | The distinct shapes of a container's items and, if there are several, which one each item has. |
+| `zone` | The time zone of a `datetime`. |
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import datetime
+from typing import Any
+from zoneinfo import ZoneInfo
+
+from ..errors import InvalidInput
+from . import providers
+from .changes import warn_once
+from .classes import (
+    Members,
+    get_class,
+    get_label,
+    get_stored_fields,
+    has_fields,
+    join_members,
+    list_fields,
+    list_item_types,
+    list_members,
+    pair_items,
+)
+from .decoding import read_as
+
+Shape = dict[str, Any]
+
+
+def read_with_shape(cls: object, name: str, plain: object, shape: Shape | None, hints: Members = ()) -> Any:
+    """Like `read_as`, for JSON that has a shape. `cls` may be a union, from which the shape selects a member.
+
+    `hints` are the types to choose from for a field that's only declared as `BaseModel`.
+    """
+    if not shape:
+        return read_as(cls, name, plain)
+    return _Reader(name, hints).read(cls, plain, shape)
+
+
+def list_item_shapes(shape: Shape, count: int) -> list[Shape]:
+    """Returns the shape of each item in a container."""
+    order = shape.get("order", [0] * count)
+    return [shape["items"][index] for index in order] if "items" in shape and len(order) == count else [{}] * count
+
+
+class _Reader:
+    def __init__(self, name: str, hints: Members) -> None:
+        self._name = name
+        self._hints = hints
+
+    def read(self, cls: object, plain: object, shape: Shape) -> Any:
+        return self._restore(self._validate(cls, plain, shape), list_members(cls), plain, shape)
+
+    def _validate(self, cls: object, plain: object, shape: Shape) -> Any:
+        try:
+            return read_as(cls, self._name, plain)
+        except InvalidInput:
+            # pydantic doesn't validate defaults, so a validator may never have seen one, such as `None`.
+            with suppress(InvalidInput):
+                return read_as(cls, self._name, _drop_unset(plain, shape))
+            raise
+
+    def _restore(self, value: Any, declared: Members, plain: Any, shape: Shape) -> Any:
+        if "value" in shape:
+            plain = shape["value"]
+            value, declared = self._read_undeclared(value, declared, shape)
+
+        cls = _select(declared, shape["class"]) if "class" in shape else None
+        if cls is None:
+            self._warn_if_guessed(value, declared, shape)
+        elif _needs_reading(value, cls, declared):
+            value = self._read_member(value, cls, plain, shape)
+
+        if has_fields(type(value)):
+            self._restore_fields(value, cls, plain, shape)
+        elif "items" in shape:
+            return self._restore_items(value, declared, plain, shape)
+        elif "zone" in shape and isinstance(value, datetime) and value.tzinfo:
+            return self._restore_zone(value, shape["zone"])
+        return value
+
+    def _read_undeclared(self, value: Any, declared: Members, shape: Shape) -> tuple[Any, Members]:
+        """Replaces the empty model that pydantic has made of `{}`, which is of no use to anyone."""
+        if cls := _select(declared, shape["class"]) or _select(self._hints, shape["class"]):
+            return self._validate(cls, shape["value"], shape), (cls,)
+        if isinstance(value, dict) or get_label(type(value)) == "BaseModel":
+            return read_as(Any, self._name, shape["value"]), ()
+        return value, declared
+
+    def _read_member(self, value: Any, cls: object, plain: object, shape: Shape) -> Any:
+        """Reads a value again, because pydantic has chosen another member of a union."""
+        try:
+            return self._validate(cls, plain, shape)
+        except (InvalidInput, TypeError):
+            # Acting on a debit as though it were a credit would be worse than failing.
+            if has_fields(get_class(cls)):
+                raise
+            return value
+
+    def _warn_if_guessed(self, value: object, declared: Members, shape: Shape) -> None:
+        written, chosen = shape.get("class", "").partition("[")[0], get_label(type(value))
+        if not written or written in map(get_label, type(value).__mro__):
+            return
+        if sum(has_fields(get_class(cls)) for cls in declared) > 1:
+            warn_once(f"{written} comes back as {chosen}, because the union that it's read as has no {written}")
+
+    def _restore_fields(self, value: Any, cls: object, plain: object, shape: Shape) -> None:
+        stored = get_stored_fields(type(value), plain)
+        fields = list_fields(cls if get_class(cls) is type(value) else type(value))
+        parts = shape.get("fields", {})
+        # Another class has its own validators, which haven't run yet.
+        is_same_class = shape.get("class", "").partition("[")[0] == get_label(type(value))
+        raw = shape.get("raw", []) if is_same_class else []
+
+        for name in {*raw, *parts} & fields.keys() & stored.keys():
+            part = getattr(value, name, None)
+            if name in raw and stored[name] is None and name not in parts:
+                part = None
+            elif name in raw:
+                # If a deploy has changed the field's type, its validator knows best.
+                with suppress(InvalidInput, TypeError):
+                    part = self._validate(join_members(fields[name]), stored[name], parts.get(name, {}))
+            # This skips `validate_assignment` and `frozen`.
+            object.__setattr__(value, name, self._restore(part, fields[name], stored[name], parts.get(name, {})))
+
+        if hasattr(value, "model_fields_set"):
+            value.model_fields_set.difference_update(shape.get("unset", ()))
+
+    def _restore_items(self, value: Any, declared: Members, plain: object, shape: Shape) -> Any:
+        pairs = pair_items(value, plain)
+        if not pairs:
+            return value
+
+        items = []
+        has_keyed_types = any(isinstance(cls, type) or get_class(cls) is tuple for cls in declared)
+        types = list_item_types(declared, 0, None)
+        for position, part in enumerate(list_item_shapes(shape, len(pairs))):
+            key, item, stored = pairs[position]
+            if part and has_keyed_types:
+                types = list_item_types(declared, position, key)
+            items.append(self._restore(item, types, stored, part) if part else item)
+
+        if isinstance(value, tuple):
+            return getattr(value, "_make", type(value))(items)
+        for key, item in zip(list(value) if isinstance(value, dict) else range(len(items)), items, strict=True):
+            value[key] = item
+        return value
+
+    def _restore_zone(self, value: datetime, zone: str) -> datetime:
+        try:
+            return value.astimezone(ZoneInfo(zone))
+        except (LookupError, ValueError, OverflowError):
+            warn_once(f"the time zone {zone!r} comes back as a fixed offset; run `pip install tzdata`")
+            return value
+
+
+def _select(declared: Members, name: str) -> Any:
+    """Returns the only type with this name, preferring one that has the same type arguments."""
+    matches = [cls for cls in declared if get_label(cls) == name.partition("[")[0]]
+    matches = [cls for cls in matches if getattr(cls, "__name__", None) == name] or matches
+    return matches[0] if matches and matches.count(matches[0]) == len(matches) else None
+
+
+def _needs_reading(value: object, cls: object, declared: Members) -> bool:
+    # Without a union there was nothing to choose, and a validator may have a reason to return another class.
+    if value is not None and sum(member is not type(None) for member in declared) < 2:
+        return False
+    # A generic model's class includes its type arguments, but the SDKs leave those to the caller.
+    if isinstance(cls, type) and has_fields(cls) and not providers.is_model(cls):
+        return type(value) is not cls
+    return get_class(type(value)) is not get_class(cls)
+
+
+def _drop_unset(plain: Any, shape: Shape) -> object:
+    if "items" in shape and isinstance(plain, list):
+        return list(map(_drop_unset, plain, list_item_shapes(shape, len(plain))))
+    if "items" in shape and isinstance(plain, dict):
+        return dict(zip(plain, map(_drop_unset, plain.values(), list_item_shapes(shape, len(plain))), strict=True))
+
+    parts = shape.get("fields", {})
+    if "root" in parts and not (isinstance(plain, dict) and "root" in plain):
+        return _drop_unset(plain, parts["root"])
+    if isinstance(plain, dict):
+        kept = [name for name in plain if name not in shape.get("unset", ())]
+        return {name: _drop_unset(plain[name], parts.get(name, {})) for name in kept}
+    return plain
