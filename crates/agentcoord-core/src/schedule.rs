@@ -55,6 +55,14 @@ impl Schedule {
         self.cron == request.cron && self.zone == request.zone
     }
 
+    /// Returns whether a bid can change its times. It can't if an earlier release has set them, because that process's
+    /// silence wouldn't mean that it's gone.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_contestable(&self) -> bool {
+        self.contestable_times == Some(self.format_times())
+    }
+
     pub(crate) fn format_times(&self) -> String {
         format!("{} {}", self.zone, self.cron)
     }

@@ -47,10 +47,8 @@ pub(super) fn bid(txn: &mut Transaction<'_>, request: BidForSchedule) -> Transac
         return Ok(reply(false));
     }
 
-    // If an earlier release has set the times, silence wouldn't mean that its process is gone.
-    let is_contestable = schedule.contestable_times == Some(schedule.format_times());
     let mut has_changed = false;
-    if schedule.has_times_of(&times) || !is_contestable {
+    if schedule.has_times_of(&times) || !schedule.is_contestable() {
         schedule.bidder = None;
         schedule.bid_at = None;
     } else if bidder != Some(request.started) {

@@ -81,12 +81,13 @@ impl Scheduler {
                 Ok((schedule, _)) if schedule.is_removed => return,
                 Ok((schedule, now)) => {
                     has_warned = false;
-                    let delay = Duration::from_millis(schedule.next_run.saturating_sub(now));
                     if schedule.bidder == Some(self.started.load(Ordering::Relaxed)) {
                         // Take over soon after the bid has stood for long enough.
-                        delay.min(RECHECK_INTERVAL)
+                        RECHECK_INTERVAL
+                    } else if self.is_overruled(&schedule) {
+                        self.max_sleep
                     } else {
-                        delay
+                        Duration::from_millis(schedule.next_run.saturating_sub(now))
                     }
                 }
                 Err(error) => {
@@ -105,11 +106,11 @@ impl Scheduler {
     #[boxed]
     pub(super) async fn catch_up(&self, connection: &Connection) -> Result<(Schedule, WallMs)> {
         let (schedule, now) = self.bid_if_contested(connection).await?;
-        if schedule.is_removed || now < schedule.next_run {
+        if schedule.is_removed || now < schedule.next_run || self.is_overruled(&schedule) {
             return Ok((schedule, now));
         }
 
-        // Follow the stored times, so that old and new processes agree during a deployment.
+        // If an earlier release has set other times, they may outlast its process, so follow those.
         let times = self.plan(&schedule.cron, &schedule.zone, now)?;
         let mut request = RunSchedule::new(times, self.task.with_new_id());
         request.skip_if_unfinished = self.skip_if_unfinished;
@@ -122,8 +123,7 @@ impl Scheduler {
     #[boxed]
     async fn bid_if_contested(&self, connection: &Connection) -> Result<(Schedule, WallMs)> {
         let (schedule, now) = self.read(connection).await?;
-        let has_own_times = schedule.cron == self.cron && schedule.zone == self.zone;
-        if schedule.is_removed || (has_own_times && schedule.bidder.is_none()) {
+        if schedule.is_removed || (self.has_own_times(&schedule) && schedule.bidder.is_none()) {
             return Ok((schedule, now));
         }
 
@@ -146,6 +146,15 @@ impl Scheduler {
             let times = self.plan(&self.cron, &self.zone, state.clock.wall)?;
             connection.run(&Actor::System, times).await?;
         }
+    }
+
+    fn has_own_times(&self, schedule: &Schedule) -> bool {
+        schedule.cron == self.cron && schedule.zone == self.zone
+    }
+
+    /// Returns whether another process decides. Its times were chosen for its own task, which may not be this one's.
+    fn is_overruled(&self, schedule: &Schedule) -> bool {
+        !self.has_own_times(schedule) && schedule.is_contestable()
     }
 
     fn plan(&self, cron: &str, zone: &str, now: WallMs) -> Result<SetSchedule> {

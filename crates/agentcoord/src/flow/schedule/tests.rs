@@ -115,6 +115,29 @@ async fn times_follow_a_new_version_for_as_long_as_it_lives() {
 }
 
 #[tokio::test]
+async fn an_old_version_never_runs_its_task_at_a_new_versions_times() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = Config::new(dir.path(), dir.path().join("state"));
+    let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
+
+    let mut schedulers = Vec::new();
+    for (cron, title) in [("0 0 29 2 *", "Purge"), ("@hourly", "Check")] {
+        connection.host().skip_time(1_000);
+        let scheduler = Scheduler::new("job".into(), cron.into(), "UTC".into(), title.into()).unwrap();
+        scheduler.start(&connection, &Actor::System).await.unwrap();
+        schedulers.push(scheduler);
+    }
+    connection.host().skip_time(HOUR);
+    for scheduler in &schedulers {
+        scheduler.catch_up(&connection).await.unwrap();
+    }
+
+    let store = connection.store().await.unwrap();
+    let tasks = store.tasks().list(&TaskFilter::default()).await.unwrap().items;
+    assert_eq!(Vec::from_iter(tasks.iter().map(|task| &task.title)), ["Check"]);
+}
+
+#[tokio::test]
 async fn times_that_an_earlier_release_has_set_are_never_contested() {
     let server = RedisServer::start();
     let dir = tempfile::tempdir().unwrap();
