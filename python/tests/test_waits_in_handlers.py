@@ -10,7 +10,7 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 import pytest
-from agentcoord import AgentCoordError, CoordinationClient, Event, NewTask, aio
+from agentcoord import AgentCoordError, CoordinationClient, Event, LeaseLost, NewTask, aio
 from clients import PATIENCE
 from operations import data, eventually
 
@@ -155,6 +155,25 @@ def test_every_wait_against_a_cancellation(coord, client):
 
     expected = {title: "LeaseLost" if client in wait.raises_in else "returned" for title, wait in WAITS.items()}
     assert scene.read_outcomes(WAITS) == expected
+
+
+def test_a_step_in_a_thread_pool_follows_its_task(coord):
+    limiter = coord.limiter("model", **QUOTA)
+    limiter.take(50_000)
+    errors = []
+
+    def ask():
+        data("tasks", "cancel", task_id)
+        limiter.take(wait=86_400)
+
+    def handle(task):
+        with ThreadPoolExecutor() as pool:
+            errors.append(pool.submit(task.step, "ask", ask).exception())
+
+    task_id = coord.create_task("job")
+    coord.work(handle, limit=1)
+    eventually(lambda: errors)
+    assert isinstance(errors[0], LeaseLost)
 
 
 def test_an_asyncio_handler_is_cancelled_before_any_wait_raises(coord):

@@ -12,13 +12,31 @@ if TYPE_CHECKING:
 
 handled_task: ContextVar[Task | None] = ContextVar("agentcoord task", default=None)
 
+_running: set[Task] = set()
+
 
 @contextmanager
 def handling(task: Task) -> Generator[None, None, None]:
     """Surrounds a handler, which must have a context of its own."""
     handled_task.set(task)
     task.enter()
+    _running.add(task)
     try:
         yield
     finally:
+        _running.discard(task)
         task.leave()
+
+
+@contextmanager
+def acting_for(task: Task) -> Generator[None, None, None]:
+    """Surrounds a step, which belongs to its handler even in a pool's thread that hasn't inherited the context."""
+    if handled_task.get() is not None or task not in _running:
+        yield
+        return
+
+    handled_task.set(task)
+    try:
+        yield
+    finally:
+        handled_task.set(None)

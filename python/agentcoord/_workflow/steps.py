@@ -10,6 +10,7 @@ from contextvars import ContextVar
 
 from .. import _native
 from .._bridge import parse
+from .._bridge.current_task import acting_for
 from ..errors import InvalidInput, Suspended
 from ..records import StepKind
 from .failures.causes import find_causes, is_cancellation, mark, mark_timeout
@@ -56,8 +57,9 @@ def _open(task: _native.Task, kind: str, name: str, is_side_branch: bool = False
 def open_step(task: _native.Task, name: str, is_main_branch: bool) -> Generator[_native.Step, None, None]:
     """Surrounds a step. `is_main_branch` says whether the caller is the handler's own thread or asyncio task."""
     is_side_branch = not is_main_branch and sys.exc_info()[1] is None
-    with _open(task, "step", name, is_side_branch) as step, _step.enter(task, name), record_cancellation(step):
-        yield step
+    with _open(task, "step", name, is_side_branch) as step, _step.enter(task, name):
+        with acting_for(task), record_cancellation(step):
+            yield step
 
 
 @contextmanager
