@@ -231,7 +231,7 @@ def test_a_replayed_denial_does_not_overtake_the_tool_beside_it(coord):
     assert seen == [5, 5]
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(4))
 def test_a_replay_gets_concurrent_outcomes_in_their_first_order(coord, seed):
     sent, delays = [], random.Random(seed)
 
@@ -243,9 +243,12 @@ def test_a_replay_gets_concurrent_outcomes_in_their_first_order(coord, seed):
 
     async def draft(task, number):
         try:
-            return await task.step(f"draft-{number}", write, number)
+            await task.step(f"draft-{number}", write, number)
         except ConnectionError:
-            return number
+            pass
+        if seed % 2:
+            await task.progress(f"{number} is drafted")
+        return number
 
     async def handle(task):
         letters = []

@@ -6,6 +6,7 @@
 //!
 //! [`CoordinationClient::wait_tasks`] returns each task's [`TaskOutcome`]. To list tasks, use the [`TaskQueue`].
 
+pub(crate) mod claim_check;
 mod complete_and_claim;
 mod creation;
 pub(crate) mod failure;
@@ -31,6 +32,8 @@ use agentcoord_core::task::{
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::ParkTask;
 use agentcoord_core::{Result, limits};
+use agentcoord_system::polling::keep_polling;
+use claim_check::require_claim;
 pub use complete_and_claim::CompleteAndClaimBuilder;
 pub(crate) use complete_and_claim::EndRequest;
 pub use failure::{Failure, FailureCause, IntoFailure};
@@ -81,6 +84,8 @@ pub struct Task {
     /// Set by the first step or wait.
     pub(crate) run: OnceLock<Arc<Run>>,
     pub(crate) refused_calls: RefusedCalls,
+    /// Held while progress is being reported.
+    reports: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl fmt::Debug for Task {
@@ -122,6 +127,7 @@ impl Task {
             worker_mode: OnceLock::new(),
             run: OnceLock::new(),
             refused_calls: RefusedCalls::default(),
+            reports: Arc::default(),
         })
     }
 
@@ -292,18 +298,26 @@ impl Task {
     /// # Errors
     /// `Stale` if the claim is over.
     pub async fn progress(&self, note: impl Into<String> + Send, percent: Option<u8>) -> Result<()> {
-        if self.is_replaying().await? {
-            self.record_progress();
-            return self.require_claim().await;
-        }
-
+        let is_replaying = self.is_replaying().await?;
+        self.record_progress();
         let request = ProgressTask {
             key: self.key(),
             token: self.token(),
             note: Some(note.into()),
             percent,
         };
-        self.update(request).await.map(drop)
+
+        // If reports overtook each other, so would the concurrent steps before them, and differently in a replay.
+        let (client, reports) = (self.client.clone(), Arc::clone(&self.reports));
+        keep_polling(async move {
+            let _turn = reports.lock().await;
+            if is_replaying {
+                require_claim(&client, &request.key, request.token).await
+            } else {
+                client.run(request).await.map(drop)
+            }
+        })
+        .await
     }
 
     /// Records that the task's handler has made progress. The next heartbeat reports it.

@@ -34,7 +34,7 @@ use std::sync::Arc;
 
 use agentcoord_core::ids::Id;
 use agentcoord_core::workflow::{KnownSteps, SaveCallLog, SaveStep};
-use agentcoord_core::{Error, Noun, Result, Store, boxed};
+use agentcoord_core::{Result, Store, boxed};
 use agentcoord_system::polling::keep_polling;
 pub use approval::TaskApprovalBuilder;
 pub use messages::{ReceiveBuilder, SendBuilder};
@@ -231,15 +231,6 @@ impl Task {
         let request = request.with_value(value);
         self.run().known.lock().expect_value(&request);
         request
-    }
-
-    fn stale_claim_error(&self) -> Error {
-        Error::Stale {
-            noun: Noun::Task,
-            id: self.id().to_owned(),
-            owner: None,
-            current: None,
-        }
     }
 }
 

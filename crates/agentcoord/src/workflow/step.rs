@@ -16,6 +16,7 @@ use tracing::{Instrument, info_span};
 
 use crate::session::Mark;
 use crate::task::Task;
+use crate::task::claim_check::require_claim;
 use crate::task::failure::{Failure, FailureCause, IntoFailure};
 use crate::workflow::replay::{Caller, Event, Fault, Method, Poller, Stage, WorkflowError};
 use crate::workflow::results::allows_null;
@@ -171,7 +172,7 @@ impl Task {
             }
 
             self.start_call(call).await?;
-            self.require_claim().await?;
+            require_claim(self.client(), self.id(), self.token()).await?;
             call.mark
                 .get_or_init(|| self.client().mark(Mark::Step(call.name().to_owned())));
             Ok(None)
@@ -239,21 +240,6 @@ impl Task {
         call.record(Event::Saved)?;
         call.wait_for_turn().await;
         Ok(())
-    }
-
-    /// Fails if the claim is over. Unlike [`Task::check_claim`], this usually takes a single read.
-    pub(crate) async fn require_claim(&self) -> Result<()> {
-        let store = self.patient_client().store().await?;
-        let record = store.task_records(&[self.id().to_owned()]).await?.pop().flatten();
-
-        let is_held = match record {
-            Some(record) if record.token == Some(self.token()) => match record.deadline {
-                Some(deadline) => store.state().await?.clock.now < deadline,
-                None => true,
-            },
-            _ => false,
-        };
-        if is_held { Ok(()) } else { Err(self.stale_claim_error()) }
     }
 
     pub(super) async fn open_in_rust(&self, method: Method, name: &str) -> Result<Call, WorkflowError> {

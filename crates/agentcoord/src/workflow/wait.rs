@@ -9,6 +9,7 @@ use agentcoord_core::time::{Deadline, NEVER};
 use agentcoord_core::workflow::SavedStep;
 
 use crate::task::Task;
+use crate::task::claim_check::stale_claim_error;
 use crate::workflow::replay::{Event, WorkflowError};
 use crate::workflow::run::Call;
 
@@ -74,7 +75,7 @@ impl Task {
         let _call = self.client().begin_call();
         tokio::select! {
             outcome = block => Ok(outcome?),
-            () = self.lost() => Err(self.stale_claim_error().into()),
+            () = self.lost() => Err(stale_claim_error(self.id()).into()),
         }
     }
 

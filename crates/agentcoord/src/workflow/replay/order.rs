@@ -154,13 +154,15 @@ impl Order {
         self.is_changed = true;
     }
 
-    /// Expects the skipped outcomes again, if this one is among them.
-    pub(super) fn welcome_back(&mut self, scope: Scope<'_>, outcome: &Outcome) {
+    /// Expects the skipped outcomes again, if this one is among them. Returns whether it is.
+    pub(super) fn welcome_back(&mut self, scope: Scope<'_>, outcome: &Outcome) -> bool {
         let queue = self.queues.get_mut(scope.unwrap_or_default());
-        if let Some(queue) = queue.filter(|queue| queue.skipped.contains(outcome)) {
-            queue.expected = queue.skipped.drain(..).chain(queue.expected.drain(..)).collect();
-            self.is_changed = true;
-        }
+        let Some(queue) = queue.filter(|queue| queue.skipped.contains(outcome)) else {
+            return false;
+        };
+        queue.expected = queue.skipped.drain(..).chain(queue.expected.drain(..)).collect();
+        self.is_changed = true;
+        true
     }
 
     /// Drops the outcomes that have been forgotten.

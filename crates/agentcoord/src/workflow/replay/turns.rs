@@ -61,9 +61,19 @@ impl Replay {
             return Turn::Now;
         };
 
-        let scope = call.caller.enclosing.as_deref();
-        self.history.order.welcome_back(scope, &outcome);
-        let Some(next) = self.history.order.next(scope) else {
+        if self
+            .history
+            .order
+            .welcome_back(call.caller.enclosing.as_deref(), &outcome)
+        {
+            self.warn(
+                "a replay has got concurrent results in another order, because it made a call later than the first run \
+                 did; move semaphores, limiters and slow work inside the steps",
+            );
+        }
+
+        let call = &self.open[name];
+        let Some(next) = self.history.order.next(call.caller.enclosing.as_deref()) else {
             return Turn::Now;
         };
 

@@ -85,6 +85,7 @@ const ROWS: &[Row] = &[
     ("A replay doesn't make", "+a +b -a -b | b skip:b -b", "b? b"),
     ("A replay doesn't make", "+a +b -a -b | b skip:b -b +c | b", "b"),
     ("A replay doesn't make", "+a +b +c -b -a -c | c skip:c -c +a +b -a -b -a", "c? c a? b a"),
+    ("A replay doesn't make", "+a +b -a -b | b skip:b -b a done warnings", "b? b a a replay has got concurrent results in another order…"),
     ("A replay doesn't make", "a b c | c b", "c b"),
     ("A timeout fires while", "+a +b -a -b | b -b~ c error", "b? fatal(…) PutBack(step `b` was cancelled while…)"),
     ("A timeout fires while", "+a +b -a -b | b -b~ error | b", "b"),
