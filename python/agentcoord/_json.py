@@ -92,19 +92,18 @@ def encode(name: str, value: object, *, label: str | None = None, has_shape: boo
 def _append_shape(name: str, value: object, text: str, *, is_step: bool) -> str:
     """Also warns about whatever won't come back. A step does that itself, since it knows the type that it's read as."""
     from ._typed.changes import FIELD_ADVICE, summarize, warn_once
-    from ._typed.shapes import describe, find_losses
+    from ._typed.shapes import describe, describe_with_losses
     from ._typed.trailer import encode_trailer
 
     plain = decode(text)["value"] if is_step else decode(text)
     try:
-        shape = describe(value, plain)
-        losses = "" if is_step else summarize(find_losses(value, plain, shape))
+        shape, losses = (describe(value, plain), []) if is_step else describe_with_losses(value, plain)
     except Exception as error:
         # This runs the program's own code, and recurses deeply. The JSON is still worth storing.
         warn_once(f"{name} may not come back as it was, because checking it raised {type(error).__name__}")
         return text
     if losses:
-        warn_once(f"{name} won't come back as it was: {losses}; {FIELD_ADVICE}")
+        warn_once(f"{name} won't come back as it was: {summarize(losses)}; {FIELD_ADVICE}")
 
     trailer = encode_trailer(shape) if shape else ""
     size = len(text.encode())
@@ -113,6 +112,13 @@ def _append_shape(name: str, value: object, text: str, *, is_step: bool) -> str:
         warn_once(f"{name} is too near its size limit to keep its classes and unset fields; make it smaller")
         return text
     return text + trailer
+
+
+def list_defaults(value: object, text: str | None) -> list[str]:
+    """Returns JSON Pointers to the fields of an encoded value that merely have their defaults."""
+    from ._typed.defaults import find_defaults
+
+    return list(find_defaults(value, decode(text)))
 
 
 def has_label(text: str) -> bool:

@@ -152,7 +152,14 @@ class Step:
         self, session: Session, tasks: list[dict[str, object]], timeout: float
     ) -> Call[list[records.TaskOutcome]]: ...
     def approval(
-        self, description: str, *, payload: str | None, diff: str | None, quorum: int, expires_in: float | None
+        self,
+        description: str,
+        *,
+        payload: str | None,
+        defaults: list[str],
+        diff: str | None,
+        quorum: int,
+        expires_in: float | None,
     ) -> Call[tuple[records.ApprovalOutcome, str]]: ...
 
 class TaskWatch:

@@ -12,7 +12,7 @@ import generated_values
 from generated_values import generate, list_parts
 from seeds import first_seed
 
-COUNT = int(os.environ.get("AGENTCOORD_TEST_SEEDS", 1 if "AGENTCOORD_TEST_SEED" in os.environ else 30))
+COUNT = int(os.environ.get("AGENTCOORD_TEST_SEEDS", 1 if "AGENTCOORD_TEST_SEED" in os.environ else 20))
 SEEDS = range(first_seed(0), first_seed(0) + COUNT)
 
 

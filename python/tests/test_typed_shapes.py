@@ -6,13 +6,15 @@ import sys
 from collections import deque
 from dataclasses import dataclass, make_dataclass
 from datetime import datetime
+from enum import Enum
 from typing import Annotated, Any, Generic, NamedTuple, TypeVar
 from zoneinfo import ZoneInfo
 
 import pytest
 from agentcoord import Fatal, NewTask
 from agentcoord._json import decode_as
-from generated_values import list_parts
+from clients import PATIENCE
+from generated_values import Color, list_parts
 from pydantic import BaseModel, BeforeValidator, Field, create_model, field_validator
 from test_typed import new_task, returning, run_twice
 from typing_extensions import TypeAliasType, TypedDict
@@ -44,6 +46,10 @@ class Update(BaseModel):
         return name.strip()
 
 
+class Login(Update):
+    password: str
+
+
 @dataclass
 class Box(Generic[T]):
     items: list[T]
@@ -66,7 +72,7 @@ class Form(TypedDict):
 class Response(BaseModel):
     """This is how Gemini's SDK declares its structured output."""
 
-    parsed: BaseModel | dict | None = None
+    parsed: BaseModel | dict | Enum | None = None
 
 
 @pytest.fixture(autouse=True)
@@ -108,6 +114,9 @@ def test_subtasks_retries_and_schedules_keep_a_shape(coord):
     coord.work(handle, until_done=True)
     assert coord.wait_task(task.id).result_as(Entry) == Debit(30)
 
+    coord.schedule("post", "* * * * * *", NewTask("Post", payload=Debit(30)))
+    assert coord.claim_task(wait=PATIENCE).payload_as(Entry) == Debit(30)
+
 
 def test_other_programs_and_types_only_get_the_json(coord, agentcoord):
     task = new_task(coord, payload=[Debit(30)], key="post")
@@ -121,15 +130,25 @@ def test_other_programs_and_types_only_get_the_json(coord, agentcoord):
     assert "\t" not in shown and "Debit" not in shown
 
 
-def test_a_field_for_any_model_gets_the_class_that_the_call_names(coord, caplog):
-    def generate(config) -> Response:
-        return Response(parsed=Update(cents="19.99"))
+@pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")
+@pytest.mark.parametrize(
+    ("response", "schema", "parsed", "plain"),
+    [
+        (Response, Update, Update(cents="19.99"), {"name": None, "cents": 1999}),
+        (Response, list[Update], [Update(cents="19.99")], [{"name": None, "cents": 1999}]),
+        (Response, Color, Color.RED, "red"),
+        (create_model("Bare", parsed=BaseModel), Update, Update(cents="19.99"), {"name": None, "cents": 1999}),
+    ],
+)
+def test_a_field_for_any_model_gets_the_type_that_the_call_names(coord, caplog, response, schema, parsed, plain):
+    def generate(config) -> response:
+        return response.model_construct(parsed=parsed)
 
-    parsed = run_twice(coord, lambda task: task.step("ask", generate, config={"response_schema": Update})).parsed
-    assert list_parts(parsed) == list_parts(Update(cents="19.99")) and not caplog.messages
+    returned = run_twice(coord, lambda task: task.step("ask", generate, config={"response_schema": schema}))
+    assert list_parts(returned) == list_parts(generate(None)) and not caplog.messages
 
-    assert run_twice(coord, lambda task: task.step("ask", generate, None)).parsed == {"name": None, "cents": 1999}
-    assert "`parsed`: Update comes back as dict" in caplog.text
+    assert run_twice(coord, lambda task: task.step("ask", generate, None)).parsed == plain
+    assert "`parsed`: " in caplog.text
 
 
 @pytest.mark.parametrize(
@@ -137,7 +156,7 @@ def test_a_field_for_any_model_gets_the_class_that_the_call_names(coord, caplog)
     [
         ((str, Field("", exclude=True)), "hunter2", "`Order.part`: str comes back with another value"),
         ((Any, ...), (1, 2), "`Order.part`: tuple comes back as list"),
-        ((Update, ...), create_model("Login", __base__=Update, password="str")(password="hunter2"), "Login comes back"),
+        ((Update, ...), Login(password="hunter2"), "`Order.part`: Login comes back as Update"),
         ((frozenset[Entry], ...), frozenset([Debit(30)]), "`Order.part`: Debit comes back as Credit"),
         ((Annotated[Cents, Field(le=2000)], ...), "19.99", "doesn't fit Order (part: "),
         ((Annotated[list, BeforeValidator(lambda text: text.split())], ...), "a b", "in <lambda>, at line"),
@@ -147,8 +166,22 @@ def test_the_writer_is_told_which_field_will_not_come_back(coord, caplog, field,
     order = create_model("Order", part=field)(part=value)
     for _ in range(2):
         coord.create_task("order", payload=[order, order])
-    [message] = caplog.messages
+    [message] = [message for message in caplog.messages if message.startswith("payload")]
     assert message.count(warning) == 1 and "hunter2" not in message
+
+
+@pytest.mark.parametrize(
+    ("cls", "value", "warning"),
+    [
+        (list[Update], [Login(password="x")], "Login comes back as Update"),
+        (Debit | Update, Credit(30), "Credit comes back as Debit"),
+        (make_dataclass("Debit", [("amount", int)]) | Debit, Debit(30), "Debit may come back as another class"),
+    ],
+)
+def test_the_reader_is_told_when_its_type_cannot_select_the_class(coord, caplog, cls, value, warning):
+    new_task(coord, payload=value).payload_as(cls)
+    [message] = caplog.messages
+    assert warning in message
 
 
 def test_a_deploy_can_migrate_a_field_or_reorder_a_union(coord, caplog):
@@ -157,7 +190,6 @@ def test_a_deploy_can_migrate_a_field_or_reorder_a_union(coord, caplog):
 
     task = new_task(coord, payload=Credit(30))
     assert task.payload_as(Debit | Credit) == Credit(30) and not caplog.messages
-    assert task.payload_as(Debit | Update) == Debit(30) and "has no Credit" in caplog.text
     with pytest.raises(Fatal, match="reason: Field required"):
         task.payload_as(Debit | make_dataclass("Credit", [("amount", int), ("reason", str)]))
 
@@ -188,3 +220,35 @@ def test_a_stored_shape_stays_readable():
     value = decode_as(list[Entry | Update], "it", stored + trailer)
     assert list_parts(value) == list_parts([Debit(1), Update(cents="19.99")])
     assert decode_as(list[dict], "it", stored + trailer[:20]) == json.loads(stored)
+
+
+def draft(**fields):
+    return create_model("Draft", text=str, **fields)
+
+
+@pytest.mark.parametrize(
+    ("cls", "change", "unseen"),
+    [
+        (draft(subtitle=(str | None, None), tags=(list, Field(default_factory=list)), pages=(int, 1)), None, None),
+        (make_dataclass("Draft", [("text", str), ("subtitle", str | None, None)]), None, None),
+        (draft(subtitle=(str | None, None)), lambda draft: setattr(draft, "subtitle", None), "subtitle"),
+        (draft(tags=(list, [])), lambda draft: draft.tags.append("secret"), "tags"),
+        (draft(at=(datetime, Field(default_factory=datetime.now))), None, "at"),
+        (dict, lambda draft: draft.update(subtitle=None), "subtitle"),
+    ],
+)
+def test_an_approval_only_covers_new_fields_that_nothing_has_set(coord, cls, change, unseen):
+    def handle(task, cls, change=None):
+        post = task.step_as(cls, "draft", lambda: draft()(text="Hello"))
+        if change:
+            change(post)
+        task.approval("publish", "Publish the draft", payload={"a/b": [post]})
+
+    task_id = coord.create_task("Post")
+    coord.work(lambda task: handle(task, draft()), limit=1)
+    coord.approvals.vote(coord.approvals.list()[0].id, "approve", by="reviewer")
+    coord.work(lambda task: handle(task, cls, change), limit=1)
+
+    task = coord.tasks.get(task_id)
+    assert task.status == ("failed" if unseen else "completed")
+    assert not unseen or f"doesn't have `/a~1b/0/{unseen}`" in task.error

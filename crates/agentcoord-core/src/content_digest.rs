@@ -39,6 +39,12 @@ fn write_separated<'a>(fields: impl Iterator<Item = &'a dyn DigestField>, out: &
 
 impl DigestField for String {
     fn write_to(&self, out: &mut String) {
+        self.as_str().write_to(out);
+    }
+}
+
+impl DigestField for &str {
+    fn write_to(&self, out: &mut String) {
         out.push('"');
         for c in self.chars() {
             match c {

@@ -223,12 +223,14 @@ impl Step {
     }
 
     /// Returns the outcome, whatever it is, and a sentence that describes it.
-    #[pyo3(signature = (description, *, payload, diff, quorum, expires_in))]
+    #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
+    #[pyo3(signature = (description, *, payload, defaults, diff, quorum, expires_in))]
     fn approval(
         &self,
         py: Python<'_>,
         description: String,
         payload: Option<String>,
+        #[pyo3(from_py_with = from_list)] defaults: Vec<String>,
         diff: Option<String>,
         quorum: i64,
         expires_in: Option<f64>,
@@ -245,7 +247,7 @@ impl Step {
             if let Some(expiry) = expires_in {
                 request.expires_in = millis(seconds("expires_in", expiry).map_err(fatal)?);
             }
-            Ok(task.run_approval(&call, request).await?)
+            Ok(task.run_approval(&call, request, &defaults).await?)
         };
         Ok(Call::with_conversion(work, outcome_record))
     }

@@ -115,14 +115,17 @@ class WorkflowMethods:
         ```
 
         `name` is also the kind of action, and the options are the same as for `request_approval`. Make `payload` and
-        `diff` in a step, because the task fails if they differ on a later run. Concurrent approvals take turns.
+        `diff` in a step, because the task fails if they differ on a later run. A deploy may add a field with a constant
+        default to a model, as long as nothing sets it. Concurrent approvals take turns.
 
         Raises `Denied` unless the action is approved. If you don't catch that, the task fails without a retry.
         """
         with open_wait(self._task, "approval", name) as step:
+            text = _json.encode("payload", payload, has_shape=False)
             call = step.approval(
                 parse.text("description", description),
-                payload=_json.encode("payload", payload, has_shape=False),
+                payload=text,
+                defaults=_json.list_defaults(payload, text),
                 diff=parse.optional(parse.text, "diff", diff),
                 quorum=parse.integer("quorum", quorum),
                 expires_in=parse.optional(parse.seconds, "expires_in", expires_in),

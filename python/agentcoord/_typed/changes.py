@@ -10,11 +10,9 @@ from enum import Enum
 from itertools import chain
 from typing import Any
 
-from .classes import SEQUENCES, get_class, has_fields, list_fields
+from .classes import SCALARS, SEQUENCES, get_class, has_fields, list_fields
 
 FIELD_ADVICE = "declare the field's exact type, and make sure that it's serialized in full"
-
-_SCALARS = {str, int, float, bool, type(None)}
 
 _reported: set[str] = set()
 
@@ -37,12 +35,12 @@ def summarize(changes: Iterable[str]) -> str:
 
 def _find_changes(before: Any, after: Any, path: str) -> Iterator[tuple[str, str]]:
     cls = type(before)
-    if cls in _SCALARS and cls is type(after) and before == after:
+    if cls in SCALARS and cls is type(after) and before == after:
         return
-    if cls in (dict, list) and _is_pure_json(before) and _is_equal(before, after):
+    if cls in (dict, list) and is_pure_json(before) and _is_equal(before, after):
         return
 
-    old, new = get_class(cls), get_class(type(after))
+    old, new = (cls, cls) if cls is type(after) else (get_class(cls), get_class(type(after)))
     is_record = has_fields(cls) or hasattr(cls, "_fields")
     # A step's plain result is decoded JSON, so only a tuple in a field is expected to stay one.
     needs_class = is_record or isinstance(before, Enum | Decimal) or (path and isinstance(before, SEQUENCES))
@@ -70,7 +68,7 @@ def _compare_fields(before: Any, after: Any, prefix: str) -> Iterator[tuple[str,
     names = list(list_fields(cls) if has_fields(cls) else cls._fields)
     # Other private attributes tend to be caches, clients and locks.
     private = getattr(before, "__pydantic_private__", None) or {}
-    names += [name for name in private if type(private[name]) in _SCALARS]
+    names += [name for name in private if type(private[name]) in SCALARS]
     for name in names:
         yield from _find_changes(getattr(before, name, None), getattr(after, name, None), prefix + name)
 
@@ -92,10 +90,10 @@ def _has_zone_rules(value: object) -> bool:
     return isinstance(value, datetime) and value.tzinfo is not None and value.tzinfo.utcoffset(None) is None
 
 
-def _is_pure_json(value: object) -> bool:
+def is_pure_json(value: object) -> bool:
     """Checks a whole level at a time, which is much faster than comparing a large result item by item."""
     level: list[Any] = [value]
-    while types := set(map(type, level)) - _SCALARS:
+    while types := set(map(type, level)) - SCALARS:
         if not types <= {dict, list}:
             return False
         dicts = [item for item in level if type(item) is dict]

@@ -10,6 +10,7 @@ from contextlib import suppress
 from types import SimpleNamespace, UnionType
 from typing import Annotated, Any, TypeVar, Union, get_args, get_origin, get_type_hints
 
+SCALARS = {str, int, float, bool, type(None)}
 SEQUENCES = (list, tuple, deque)
 
 Members = tuple[Any, ...]
@@ -28,6 +29,11 @@ def get_label(cls: object) -> str:
 def has_fields(cls: object) -> bool:
     """Returns whether a class is a pydantic model or a dataclass."""
     return hasattr(cls, "__pydantic_fields__") or hasattr(cls, "__dataclass_fields__")
+
+
+def has_base_model(declared: Members) -> bool:
+    """Returns whether any model is allowed, as in Gemini's `parsed`."""
+    return any(get_label(cls) == "BaseModel" and cls.__module__ == "pydantic.main" for cls in declared)
 
 
 @functools.lru_cache(maxsize=1024)
@@ -102,7 +108,7 @@ def _get_hints(owner: object) -> dict[str, Any]:
     return {}
 
 
-def _fill_in(annotation: Any, arguments: dict[object, object]) -> object:
+def _fill_in(annotation: Any, arguments: dict[Any, Any]) -> object:
     """Replaces the type variables in a field of a generic dataclass."""
     if isinstance(annotation, TypeVar):
         return arguments.get(annotation, annotation)

@@ -9,6 +9,7 @@ A shape is a JSON object. All its members are optional:
 | `raw` | The fields that a validator or `__post_init__` would change if it ran again. |
 | `fields` | The shapes of an object's fields, by name. |
 | `value` | The JSON of a model that its parent has written as `{}`, because the field's type is just `BaseModel`. |
+| `undeclared` | The fields of that type that hold a list or an enum all the same, as Gemini's `parsed` may. |
 | `items`, `order` | The distinct shapes of a container's items and, if there are several, which one each item has. |
 | `zone` | The time zone of a `datetime`. |
 """
@@ -17,7 +18,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from datetime import datetime
-from typing import Any
+from typing import Any, get_origin
 from zoneinfo import ZoneInfo
 
 from ..errors import InvalidInput
@@ -28,6 +29,7 @@ from .classes import (
     get_class,
     get_label,
     get_stored_fields,
+    has_base_model,
     has_fields,
     join_members,
     list_fields,
@@ -74,15 +76,16 @@ class _Reader:
             raise
 
     def _restore(self, value: Any, declared: Members, plain: Any, shape: Shape) -> Any:
-        if "value" in shape:
-            plain = shape["value"]
-            value, declared = self._read_undeclared(value, declared, shape)
-
+        plain = shape.get("value", plain)
         cls = _select(declared, shape["class"]) if "class" in shape else None
-        if cls is None:
-            self._warn_if_guessed(value, declared, shape)
-        elif _needs_reading(value, cls, declared):
-            value = self._read_member(value, cls, plain, shape)
+        if cls is not None:
+            if "value" in shape or _needs_reading(value, cls, declared):
+                value = self._read_member(value, cls, plain, shape)
+        elif "class" in shape and has_base_model(declared) and isinstance(plain, dict):
+            # pydantic has made an empty `BaseModel` of it, which is of no use to anyone.
+            return self._read_undeclared(plain, shape)
+        elif "class" in shape and has_fields(type(value)) and not providers.is_model(type(value)):
+            _warn_if_guessed(shape["class"].partition("[")[0], type(value), declared)
 
         if has_fields(type(value)):
             self._restore_fields(value, cls, plain, shape)
@@ -92,13 +95,9 @@ class _Reader:
             return self._restore_zone(value, shape["zone"])
         return value
 
-    def _read_undeclared(self, value: Any, declared: Members, shape: Shape) -> tuple[Any, Members]:
-        """Replaces the empty model that pydantic has made of `{}`, which is of no use to anyone."""
-        if cls := _select(declared, shape["class"]) or _select(self._hints, shape["class"]):
-            return self._validate(cls, shape["value"], shape), (cls,)
-        if isinstance(value, dict) or get_label(type(value)) == "BaseModel":
-            return read_as(Any, self._name, shape["value"]), ()
-        return value, declared
+    def _read_undeclared(self, plain: object, shape: Shape) -> Any:
+        cls = _select(self._hints, shape.get("class", "list"))
+        return read_as(Any, self._name, plain) if cls is None else self.read(cls, plain, shape)
 
     def _read_member(self, value: Any, cls: object, plain: object, shape: Shape) -> Any:
         """Reads a value again, because pydantic has chosen another member of a union."""
@@ -110,34 +109,39 @@ class _Reader:
                 raise
             return value
 
-    def _warn_if_guessed(self, value: object, declared: Members, shape: Shape) -> None:
-        written, chosen = shape.get("class", "").partition("[")[0], get_label(type(value))
-        if not written or written in map(get_label, type(value).__mro__):
-            return
-        if sum(has_fields(get_class(cls)) for cls in declared) > 1:
-            warn_once(f"{written} comes back as {chosen}, because the union that it's read as has no {written}")
-
     def _restore_fields(self, value: Any, cls: object, plain: object, shape: Shape) -> None:
         stored = get_stored_fields(type(value), plain)
-        fields = list_fields(cls if get_class(cls) is type(value) else type(value))
+        # A generic dataclass's instances don't know its type arguments.
+        fields = list_fields(cls if get_origin(cls) is type(value) else type(value))
         parts = shape.get("fields", {})
-        # Another class has its own validators, which haven't run yet.
-        is_same_class = shape.get("class", "").partition("[")[0] == get_label(type(value))
-        raw = shape.get("raw", []) if is_same_class else []
+        raw, undeclared = shape.get("raw", []), shape.get("undeclared", [])
+        if (raw or undeclared) and shape["class"].partition("[")[0] != get_label(type(value)):
+            # Another class has its own validators, which haven't run before.
+            raw = undeclared = []
 
-        for name in {*raw, *parts} & fields.keys() & stored.keys():
-            part = getattr(value, name, None)
-            if name in raw and stored[name] is None and name not in parts:
-                part = None
-            elif name in raw:
-                # If a deploy has changed the field's type, its validator knows best.
-                with suppress(InvalidInput, TypeError):
-                    part = self._validate(join_members(fields[name]), stored[name], parts.get(name, {}))
+        for name in {*raw, *undeclared, *parts} & fields.keys() & stored.keys():
+            field, part = getattr(value, name, None), parts.get(name, {})
+            if name in raw:
+                field = self._read_raw(field, fields[name], stored[name], part)
+            if name in undeclared:
+                field = self._read_undeclared(stored[name], part)
+            else:
+                field = self._restore(field, fields[name], stored[name], part)
             # This skips `validate_assignment` and `frozen`.
-            object.__setattr__(value, name, self._restore(part, fields[name], stored[name], parts.get(name, {})))
+            object.__setattr__(value, name, field)
 
-        if hasattr(value, "model_fields_set"):
-            value.model_fields_set.difference_update(shape.get("unset", ()))
+        if (given := getattr(value, "model_fields_set", None)) is not None:
+            given.update(undeclared)
+            given.difference_update(shape.get("unset", ()))
+
+    def _read_raw(self, validated: object, declared: Members, plain: object, shape: Shape) -> object:
+        if plain is None and not shape:
+            return None
+        try:
+            return self._validate(join_members(declared), plain, shape)
+        except (InvalidInput, TypeError):
+            # A deploy may have changed the field's type, and then its validator knows best.
+            return validated
 
     def _restore_items(self, value: Any, declared: Members, plain: object, shape: Shape) -> Any:
         pairs = pair_items(value, plain)
@@ -169,9 +173,24 @@ class _Reader:
 
 def _select(declared: Members, name: str) -> Any:
     """Returns the only type with this name, preferring one that has the same type arguments."""
-    matches = [cls for cls in declared if get_label(cls) == name.partition("[")[0]]
-    matches = [cls for cls in matches if getattr(cls, "__name__", None) == name] or matches
+    matches = [cls for cls in declared if getattr(cls, "__name__", None) == name]
+    matches = matches or [cls for cls in declared if get_label(cls) == name.partition("[")[0]]
     return matches[0] if matches and matches.count(matches[0]) == len(matches) else None
+
+
+def _warn_if_guessed(written: str, chosen: type, declared: Members) -> None:
+    """A reader may have its own class for the JSON, so another name is only suspect in a union, or for a subclass."""
+    label = get_label(chosen)
+    classes = [get_label(cls) for cls in declared if has_fields(get_class(cls))]
+    if classes.count(written) > 1:
+        warn_once(f"{written} may come back as another class of that name; rename one of those in the union")
+    elif written != label and (len(classes) > 1 or _has_subclass(chosen, written)):
+        warn_once(f"{written} comes back as {label}, because the type that it's read as has no {written}")
+
+
+def _has_subclass(cls: type, label: str) -> bool:
+    subclasses: list[type] = cls.__subclasses__()
+    return any(get_label(subclass) == label or _has_subclass(subclass, label) for subclass in subclasses)
 
 
 def _needs_reading(value: object, cls: object, declared: Members) -> bool:
@@ -194,6 +213,6 @@ def _drop_unset(plain: Any, shape: Shape) -> object:
     if "root" in parts and not (isinstance(plain, dict) and "root" in plain):
         return _drop_unset(plain, parts["root"])
     if isinstance(plain, dict):
-        kept = [name for name in plain if name not in shape.get("unset", ())]
-        return {name: _drop_unset(plain[name], parts.get(name, {})) for name in kept}
+        dropped = {*shape.get("unset", ()), *shape.get("undeclared", ())}
+        return {name: _drop_unset(plain[name], parts.get(name, {})) for name in plain if name not in dropped}
     return plain

@@ -6,35 +6,171 @@ validator from a later deploy can still migrate the value.
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Iterator
 from datetime import datetime
+from enum import Enum
 from typing import Any, get_args
 from zoneinfo import ZoneInfo
 
 from ..errors import InvalidInput
-from .changes import list_changes
-from .classes import Members, get_label, get_stored_fields, has_fields, join_members, list_fields, pair_items
+from .changes import is_pure_json, list_changes
+from .classes import (
+    SCALARS,
+    Members,
+    get_label,
+    get_stored_fields,
+    has_base_model,
+    has_fields,
+    join_members,
+    list_fields,
+    pair_items,
+)
 from .encoding import to_plain
 from .restoring import Shape, list_item_shapes, read_with_shape
-
-_SCALARS = {str, int, float, bool, type(None)}
-_JSON_TYPES = {*_SCALARS, list, dict}
 
 
 def describe(value: object, plain: object) -> Shape:
     """Returns the shape of a value, given its decoded JSON. The shape is JSON too, and may be empty."""
-    return _describe(value, plain, is_thorough=True)
+    return _Describer().describe(value, plain, is_thorough=True)
 
 
-def find_losses(value: Any, plain: object, shape: Shape) -> Iterator[str]:
-    """Describes what will differ in the objects in a value, even if each is read as its own class."""
+def describe_with_losses(value: object, plain: object) -> tuple[Shape, list[str]]:
+    """Also says what will differ in the objects in a value, even if each is read as its own class."""
+    describer = _Describer()
+    shape = describer.describe(value, plain, is_thorough=True)
+    return shape, list(_find_losses(value, plain, shape)) if describer.has_doubts else []
+
+
+class _Describer:
+    def __init__(self) -> None:
+        self.has_doubts = False
+        """Whether there's any object that hasn't been seen to come back at the first try."""
+
+    def describe(self, value: Any, plain: object, is_thorough: bool, is_any_model: bool = False) -> Shape:
+        """Unless `is_thorough`, this only describes the objects in a value, and doesn't read them back."""
+        cls: Any = type(value)
+        if cls in SCALARS or (cls in (list, dict) and is_pure_json(value)):
+            return {}
+        if has_fields(cls):
+            # pydantic may write nothing for a field that's declared as `BaseModel`.
+            if is_any_model and plain == {} and (own := _dump_alone(value)):
+                return {**self._describe_object(value, own, is_thorough), "value": own}
+            return self._describe_object(value, plain, is_thorough)
+
+        items = [self.describe(item, stored, is_thorough, is_any_model) for _, item, stored in pair_items(value, plain)]
+        shape = _join_item_shapes(items)
+        if is_thorough and cls not in (list, dict):
+            shape["class"] = cls.__name__
+            self.has_doubts |= isinstance(value, set | frozenset)
+        if is_thorough and isinstance(value, datetime) and isinstance(value.tzinfo, ZoneInfo) and value.tzinfo.key:
+            shape["zone"] = value.tzinfo.key
+        return shape
+
+    def _describe_object(self, value: Any, plain: object, is_thorough: bool) -> Shape:
+        cls: Any = type(value)
+        stored = get_stored_fields(cls, plain)
+        names = [name for name in list_fields(cls) if name in stored]
+
+        shape: Shape = {"class": cls.__name__}
+        if unset := _list_unset(value, names):
+            shape["unset"] = unset
+        if undeclared := [name for name in _list_any_model_fields(cls) if _is_undeclared(value, name)]:
+            shape["undeclared"] = undeclared
+        self._describe_fields(value, stored, names, shape, is_thorough=False)
+        if not is_thorough:
+            return shape
+
+        try:
+            # Most objects come back with just that.
+            again = read_with_shape(cls, "its JSON", plain, shape)
+            if list_changes(value, again):
+                self.has_doubts = True
+                self._add_remedies(value, plain, list(_count_changes(value, again, names)), shape)
+        except InvalidInput:
+            # Its reader will get this error too, unless it has another class.
+            self.has_doubts = True
+        except TypeError:
+            # Without pydantic there's no telling, so assume the worst.
+            self._describe_fields(value, stored, names, shape, is_thorough=True)
+            if hasattr(cls, "__post_init__"):
+                shape["raw"] = names
+        return shape
+
+    def _describe_fields(
+        self, value: Any, stored: dict[str, Any], names: list[str], shape: Shape, is_thorough: bool
+    ) -> None:
+        cls: Any = type(value)
+        any_model = _list_any_model_fields(cls)
+        for name in names:
+            if part := self.describe(getattr(value, name, None), stored[name], is_thorough, name in any_model):
+                shape.setdefault("fields", {})[name] = part
+
+    def _add_remedies(self, value: object, plain: object, names: list[str], shape: Shape) -> None:
+        """Looks for the cause of a difference inside each of these fields, and then in the object's own validators."""
+        cls = type(value)
+        self._describe_fields(value, get_stored_fields(cls, plain), names, shape, is_thorough=True)
+        changes = _count_changes(value, read_with_shape(cls, "its JSON", plain, shape), names)
+        if not changes:
+            return
+
+        left = _count_changes(value, read_with_shape(cls, "its JSON", plain, {**shape, "raw": list(changes)}), names)
+        if raw := [name for name in changes if left.get(name, 0) < changes[name]]:
+            shape["raw"] = raw
+
+
+def _join_item_shapes(items: list[Shape]) -> Shape:
+    if not any(items):
+        return {}
+    positions: dict[str, int] = {}
+    order = [positions.setdefault(repr(item), len(positions)) for item in items]
+    distinct = list(dict(zip(order, items, strict=True)).values())
+    return {"items": distinct, "order": order} if len(distinct) > 1 else {"items": distinct}
+
+
+def _list_unset(value: Any, names: list[str]) -> list[str]:
+    if (given := getattr(value, "model_fields_set", None)) is not None:
+        return [name for name in names if name not in given]
+    return [name for name in names if not value.__dataclass_fields__[name].init]
+
+
+@functools.lru_cache(maxsize=1024)
+def _list_any_model_fields(cls: type) -> list[str]:
+    def mentions_base_model(declared: Members) -> bool:
+        return has_base_model(declared) or any(mentions_base_model(get_args(member)) for member in declared)
+
+    return [name for name, declared in list_fields(cls).items() if mentions_base_model(declared)]
+
+
+def _is_undeclared(value: Any, name: str) -> bool:
+    cls: Any = type(value)
+    field, declared = getattr(value, name, None), list_fields(cls)[name]
+    is_declared = get_label(type(field)) in map(get_label, declared)
+    return isinstance(field, list | Enum) and has_base_model(declared) and not is_declared
+
+
+def _count_changes(value: object, again: object, names: list[str]) -> dict[str, int]:
+    """Returns the number of differences in each field that has any."""
+    counts = {name: len(list_changes(getattr(value, name, None), getattr(again, name, None), name)) for name in names}
+    return {name: count for name, count in counts.items() if count}
+
+
+def _dump_alone(value: object) -> object:
+    try:
+        return to_plain(value)
+    except (TypeError, ValueError):
+        # It may hold a secret, for example. It'll be reported as a loss.
+        return None
+
+
+def _find_losses(value: Any, plain: object, shape: Shape) -> Iterator[str]:
     cls: Any = type(value)
     type_variables: object = getattr(cls, "__parameters__", ())
     if has_fields(cls) and type_variables:
         # Only the reader knows the type arguments.
         stored, parts = get_stored_fields(cls, plain), shape.get("fields", {})
-        for name in parts.keys() & stored.keys():
-            yield from find_losses(getattr(value, name), stored[name], parts[name])
+        for name in parts:
+            yield from _find_losses(getattr(value, name), stored[name], parts[name])
     elif has_fields(cls):
         yield from _try_reading(value, cls, plain, shape)
     elif isinstance(value, set | frozenset) and any(has_fields(type(item)) for item in value):
@@ -43,7 +179,7 @@ def find_losses(value: Any, plain: object, shape: Shape) -> Iterator[str]:
     elif "items" in shape:
         pairs = pair_items(value, plain)
         for (_, item, stored), part in zip(pairs, list_item_shapes(shape, len(pairs)), strict=True):
-            yield from find_losses(item, stored, part)
+            yield from _find_losses(item, stored, part)
 
 
 def _try_reading(value: object, cls: object, plain: object, shape: Shape) -> list[str]:
@@ -54,94 +190,3 @@ def _try_reading(value: object, cls: object, plain: object, shape: Shape) -> lis
     except TypeError:
         # pydantic is missing, or doesn't support the class. The reader may not need it.
         return []
-
-
-def _describe(value: Any, plain: object, is_thorough: bool, is_any_model: bool = False) -> Shape:
-    """Unless `is_thorough`, this only describes the objects in a value, and doesn't read them back."""
-    cls: Any = type(value)
-    if has_fields(cls):
-        # pydantic writes nothing for a field that's declared as `BaseModel`, such as Gemini's `parsed`.
-        if is_any_model and plain == {} and (own := _dump_alone(value)):
-            return {**_describe_object(value, own, is_thorough), "value": own}
-        return _describe_object(value, plain, is_thorough)
-
-    shape: Shape = {}
-    if is_thorough and cls not in _JSON_TYPES:
-        shape["class"] = cls.__name__
-    if is_thorough and isinstance(value, datetime) and isinstance(value.tzinfo, ZoneInfo) and value.tzinfo.key:
-        shape["zone"] = value.tzinfo.key
-
-    items = [_describe(item, stored, is_thorough, is_any_model) for _, item, stored in pair_items(value, plain)]
-    if any(items):
-        positions: dict[str, int] = {}
-        order = [positions.setdefault(repr(item), len(positions)) for item in items]
-        shape["items"] = list(dict(zip(order, items, strict=True)).values())
-        if len(positions) > 1:
-            shape["order"] = order
-    return shape
-
-
-def _describe_object(value: Any, plain: object, is_thorough: bool) -> Shape:
-    cls: Any = type(value)
-    shape: Shape = {"class": cls.__name__}
-    stored = get_stored_fields(cls, plain)
-    names = [name for name in list_fields(cls) if name in stored]
-    if unset := [name for name in names if not _was_given(value, name)]:
-        shape["unset"] = unset
-    _describe_fields(value, stored, names, shape, is_thorough=False)
-    if not is_thorough:
-        return shape
-
-    # Most objects come back with just that. For the others, each remedy is only applied where it's still needed.
-    try:
-        if changed := _count_changes(value, plain, shape, names):
-            _describe_fields(value, stored, list(changed), shape, is_thorough=True)
-            changed = _count_changes(value, plain, shape, names)
-        if changed:
-            left = _count_changes(value, plain, {**shape, "raw": list(changed)}, names)
-            if raw := [name for name in changed if left.get(name, 0) < changed[name]]:
-                shape["raw"] = raw
-    except InvalidInput:
-        # Its reader will get this error, unless it has another class. `find_losses` tells the writer.
-        pass
-    except TypeError:
-        # Without pydantic there's no telling, so assume the worst.
-        _describe_fields(value, stored, names, shape, is_thorough=True)
-        if hasattr(cls, "__post_init__"):
-            shape["raw"] = names
-    return shape
-
-
-def _was_given(value: Any, name: str) -> bool:
-    if hasattr(value, "model_fields_set"):
-        return name in value.model_fields_set
-    return bool(value.__dataclass_fields__[name].init)
-
-
-def _describe_fields(value: Any, stored: dict[str, Any], names: list[str], shape: Shape, is_thorough: bool) -> None:
-    cls: Any = type(value)
-    for name in names:
-        field = getattr(value, name, None)
-        if type(field) in _SCALARS:
-            continue
-        if part := _describe(field, stored[name], is_thorough, _allows_any_model(list_fields(cls)[name])):
-            shape.setdefault("fields", {})[name] = part
-
-
-def _count_changes(value: object, plain: object, shape: Shape, names: list[str]) -> dict[str, int]:
-    """Reads an object back, and returns the number of differences in each field that has any."""
-    again = read_with_shape(type(value), "its JSON", plain, shape)
-    counts = {name: len(list_changes(getattr(value, name, None), getattr(again, name, None), name)) for name in names}
-    return {name: count for name, count in counts.items() if count}
-
-
-def _allows_any_model(declared: Members) -> bool:
-    return any(get_label(cls) == "BaseModel" or _allows_any_model(get_args(cls)) for cls in declared)
-
-
-def _dump_alone(value: object) -> object:
-    try:
-        return to_plain(value)
-    except (TypeError, ValueError):
-        # It may hold a secret, for example. It'll be reported as a loss.
-        return None

@@ -36,37 +36,59 @@ pub fn encode<T: Serialize + ?Sized>(field: &'static str, value: &T) -> Result<S
 /// from one run to the next. Numbers must have the same digits.
 #[must_use]
 pub fn is_same(one: &str, other: &str) -> bool {
+    list_additions(one, other).is_some_and(|added| added.is_empty())
+}
+
+/// Returns a JSON Pointer for each member that the objects in `new` have gained, or `None` if the texts differ in any
+/// other way that matters to [`is_same`].
+#[doc(hidden)]
+#[must_use]
+pub fn list_additions(old: &str, new: &str) -> Option<Vec<String>> {
     let as_object = serde_json::from_str::<BTreeMap<String, &RawValue>>;
     let as_array = serde_json::from_str::<Vec<&RawValue>>;
 
-    let mut pairs = vec![(one, other)];
-    while let Some((one, other)) = pairs.pop() {
-        if one == other {
+    let mut added = Vec::new();
+    let mut pairs = vec![(String::new(), old, new)];
+    while let Some((pointer, old, new)) = pairs.pop() {
+        if old == new {
             continue;
         }
 
-        if let (Ok(one), Ok(other)) = (as_object(one), as_object(other))
-            && one.keys().eq(other.keys())
+        if let (Ok(mut old), Ok(new)) = (as_object(old), as_object(new)) {
+            for (key, value) in new {
+                let pointer = format!("{pointer}/{}", key.replace('~', "~0").replace('/', "~1"));
+                match old.remove(&key) {
+                    Some(earlier) => pairs.push((pointer, earlier.get(), value.get())),
+                    None => added.push(pointer),
+                }
+            }
+            if !old.is_empty() {
+                return None;
+            }
+        } else if let (Ok(old), Ok(new)) = (as_array(old), as_array(new))
+            && old.len() == new.len()
         {
-            pairs.extend(
-                one.into_values()
-                    .map(RawValue::get)
-                    .zip(other.into_values().map(RawValue::get)),
-            );
-        } else if let (Ok(one), Ok(other)) = (as_array(one), as_array(other))
-            && one.len() == other.len()
-        {
-            pairs.extend(
-                one.into_iter()
-                    .map(RawValue::get)
-                    .zip(other.into_iter().map(RawValue::get)),
-            );
+            for (index, (earlier, value)) in old.into_iter().zip(new).enumerate() {
+                pairs.push((format!("{pointer}/{index}"), earlier.get(), value.get()));
+            }
         } else {
-            return false;
+            return None;
         }
     }
-    true
+    Some(added)
 }
+
+/// Returns JSON without the shape of a Python value, which `_typed/trailer.py` appends to it as spaces and tabs.
+pub(crate) fn strip_shape(text: &str) -> &str {
+    let json = text.trim_end_matches([' ', '\t']);
+    if text[json.len()..].starts_with(SHAPE_MARK) {
+        json
+    } else {
+        text
+    }
+}
+
+const SHAPE_MARK: &str = "\t \t\t  \t ";
 
 const ENCODABLE: &str = "a value that can be serialized as JSON";
 const FINITE: &str = "finite numbers only, because JSON has no NaN or infinity; use `None` or a string instead";
@@ -114,6 +136,15 @@ mod tests {
         ] {
             assert!(!is_same(one, other), "{one} and {other}");
         }
+    }
+
+    #[test]
+    fn additions_are_listed_unless_something_else_differs() {
+        let added = list_additions(r#"[{"a":{}}]"#, r#"[{"a":{"b/~":{"c":1}},"d":null}]"#);
+        assert_eq!(added.expect("only additions"), ["/0/d", "/0/a/b~1~0"]);
+
+        assert_eq!(list_additions(r#"{"a":1,"b":null}"#, r#"{"a":1}"#), None);
+        assert_eq!(list_additions(r#"{"a":1}"#, r#"{"a":2,"b":null}"#), None);
     }
 
     #[test]

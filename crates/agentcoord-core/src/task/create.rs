@@ -9,7 +9,7 @@ use crate::ids::{Id, IdPrefix};
 use crate::lock::LockPath;
 use crate::op::{Blob, Verb};
 use crate::time::{NEVER, WallMs};
-use crate::{check, limits};
+use crate::{check, json, limits};
 
 /// A task to be created. Start with [`NewTask::titled`], and add whatever else the task needs:
 ///
@@ -165,6 +165,8 @@ impl NewTask {
 
         self.has_description = self.description.is_some();
         self.has_payload = self.payload.is_some();
+        // Earlier releases send the same payload without a shape.
+        let payload = self.payload.as_deref().map(json::strip_shape);
         self.digest = content_digest(&[
             &self.title,
             &u64::from(self.priority),
@@ -175,7 +177,7 @@ impl NewTask {
             &self.backoff,
             &self.depends_on,
             &self.description,
-            &self.payload,
+            &payload,
         ]);
         self
     }
@@ -410,6 +412,12 @@ mod tests {
             .requires("gpu")
             .depends_on("3225ab01")
             .description("Run make");
-        assert_eq!(task.seal().digest, "23c3356f7076243d");
+        assert_eq!(task.clone().seal().digest, "23c3356f7076243d");
+
+        let with_shape = NewTask {
+            payload: Some("{\"a\":1}\t \t\t  \t  \t\t ".into()),
+            ..task
+        };
+        assert_eq!(with_shape.seal().digest, "23c3356f7076243d");
     }
 }

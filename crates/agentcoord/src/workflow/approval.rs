@@ -1,5 +1,6 @@
 //! Asks people once, and waits for their decision.
 
+use std::collections::HashSet;
 use std::fmt;
 use std::time::Duration;
 
@@ -53,17 +54,29 @@ impl Task {
     }
 
     /// Carries out [`Task::approval`], but returns a denial like any other outcome.
+    ///
+    /// `defaults` has a JSON Pointer for each field of the payload that nothing has set. A deploy may add those.
     #[doc(hidden)]
     #[boxed]
-    pub async fn run_approval(&self, call: &Call, request: RequestApproval) -> Result<ApprovalOutcome, WorkflowError> {
-        self.run_wait(call, self.ask_once(call, request)).await
+    pub async fn run_approval(
+        &self,
+        call: &Call,
+        request: RequestApproval,
+        defaults: &[String],
+    ) -> Result<ApprovalOutcome, WorkflowError> {
+        self.run_wait(call, self.ask_once(call, request, defaults)).await
     }
 
-    async fn ask_once(&self, call: &Call, request: RequestApproval) -> Result<ApprovalOutcome, WorkflowError> {
+    async fn ask_once(
+        &self,
+        call: &Call,
+        request: RequestApproval,
+        defaults: &[String],
+    ) -> Result<ApprovalOutcome, WorkflowError> {
         let client = self.patient_client();
         let saved = self.prepare_wait(call).await?;
         let standing = match &saved {
-            Some(saved) => self.find_standing_request(call, saved, &request).await?,
+            Some(saved) => self.find_standing_request(call, saved, &request, defaults).await?,
             None => None,
         };
         let is_replay = standing.is_some() && saved.is_some_and(|saved| saved.value.is_some());
@@ -133,13 +146,14 @@ impl Task {
         call: &Call,
         saved: &SavedStep,
         request: &RequestApproval,
+        defaults: &[String],
     ) -> Result<Option<(Asked, Consumed)>, WorkflowError> {
         let check = async {
             let stored = self.read_request(saved).await?;
             if was_denied_before_retry(saved, &stored) {
                 return Ok(None);
             }
-            require_same_action(&stored, request)?;
+            require_same_action(&stored, request, defaults)?;
             // Without a payload or a diff, the description is all that people saw.
             if request.payload.is_none() && request.diff.is_none() && request.description != stored.approval.description
             {
@@ -194,17 +208,33 @@ fn was_denied_before_retry(saved: &SavedStep, stored: &ApprovalDetail) -> bool {
 }
 
 /// Fails unless people were asked about the same thing. A deploy may reword the description, or change the expiry.
-fn require_same_action(stored: &ApprovalDetail, request: &RequestApproval) -> Result<()> {
+fn require_same_action(stored: &ApprovalDetail, request: &RequestApproval, defaults: &[String]) -> Result<()> {
     let approval = &stored.approval;
-    let has_same_payload = match (&stored.payload, &request.payload) {
-        (Some(shown), Some(given)) => json::is_same(shown, given),
-        (shown, given) => shown == given,
+    let additions = match (&stored.payload, &request.payload) {
+        (Some(shown), Some(given)) => json::list_additions(shown, given),
+        (None, None) => Some(Vec::new()),
+        _ => None,
     };
     let has_same_policy = approval.quorum == request.quorum
         && approval.rejections == request.rejections
         && approval.eligible == request.eligible;
 
-    let difference = if !has_same_payload {
+    let refuse = |reason| Error::Refused {
+        policy: "digest_mismatch",
+        reason,
+    };
+
+    // Even a new null can be another action, since it deletes something in a patch. JSON alone can't rule that out.
+    let defaults: HashSet<&String> = defaults.iter().collect();
+    if let Some(field) = additions.iter().flatten().find(|field| !defaults.contains(field)) {
+        return Err(refuse(format!(
+            "its payload differs from the one in approval {}, which doesn't have `{field}`; leave a new field unset \
+             in Python, or give it `skip_serializing_if` in Rust. Then retry the task to ask again",
+            approval.key
+        )));
+    }
+
+    let difference = if additions.is_none() {
         "payload"
     } else if stored.diff != request.diff {
         "diff"
@@ -213,14 +243,11 @@ fn require_same_action(stored: &ApprovalDetail, request: &RequestApproval) -> Re
     } else {
         return Ok(());
     };
-    Err(Error::Refused {
-        policy: "digest_mismatch",
-        reason: format!(
-            "its {difference} differs from the one in approval {}; make it in a step so that it's the same on every \
-             run, and sort any set in it. Then retry the task to ask again",
-            approval.key
-        ),
-    })
+    Err(refuse(format!(
+        "its {difference} differs from the one in approval {}; make it in a step so that it's the same on every run, \
+         and sort any set in it. Then retry the task to ask again",
+        approval.key
+    )))
 }
 
 /// Builds a task's request for approval. Await it to ask, and to wait for the decision.
@@ -242,6 +269,9 @@ impl fmt::Debug for TaskApprovalBuilder<'_> {
 
 impl TaskApprovalBuilder<'_> {
     /// Sets the exact action to approve, which is encoded as JSON and shown to the voters.
+    ///
+    /// If a deploy adds an optional field, give it `#[serde(skip_serializing_if = "Option::is_none")]`. Otherwise, the
+    /// payloads of waiting tasks gain a `null` that nobody has approved, and those tasks fail.
     pub fn payload(mut self, payload: impl Serialize) -> Self {
         self.payload = Some(json::encode("payload", &payload));
         self
@@ -293,7 +323,7 @@ impl<'a> IntoFuture for TaskApprovalBuilder<'a> {
             let call = task.open_in_rust(Method::Approval, &request.action_type).await?;
             request.payload = payload.transpose().map_err(|error| call.fail_task(error))?;
 
-            let outcome = call.watch(task.run_approval(&call, request)).await?;
+            let outcome = call.watch(task.run_approval(&call, request, &[])).await?;
             if outcome.status == ApprovalStatus::Approved {
                 return Ok(outcome);
             }

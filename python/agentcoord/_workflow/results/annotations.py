@@ -41,7 +41,7 @@ def list_type_arguments(arguments: Sequence[object]) -> tuple[object, ...]:
             parts += argument.values()
         elif has_fields(type(argument)):
             parts += getattr(argument, "__dict__", {}).values()
-    return tuple(part for part in parts if isinstance(part, type))
+    return tuple(filter(_is_type, parts))
 
 
 def _is_type(value: object) -> bool:
