@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     async fn poll_once(future: &mut (impl Future + Unpin)) {
-        poll_fn(|context| Poll::Ready(drop(Pin::new(&mut *future).poll(context)))).await;
+        poll_fn(|context| Poll::Ready(Pin::new(&mut *future).poll(context).is_ready())).await;
     }
 
     #[tokio::test]

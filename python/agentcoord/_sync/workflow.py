@@ -12,13 +12,23 @@ from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
 from .._workflow.failures.causes import mark
-from .._workflow.steps import is_failure, open_step, open_wait, record_failure, replay_failure
+from .._workflow.steps import (
+    is_failure,
+    open_section,
+    open_step,
+    open_wait,
+    record_cancellation,
+    record_failure,
+    replay_failure,
+)
 from .._workflow.telemetry import report_step
 from ..errors import Denied, NoMessage
 from ..records import ApprovalOutcome, TaskOutcome
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
+
+    from .._workflow.results.codec import ResultCodec
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -49,7 +59,8 @@ class WorkflowMethods:
         handler, the next attempt calls `function` again, and the task gets its attempts back once that succeeds.
 
         Raises `Fatal` if this run has already used the name, or if the result can't be stored, exceeds 8 MiB or doesn't
-        fit its type. Raises `LeaseLost` instead of calling `function` if you no longer hold the claim.
+        fit its type. An ordinary retry doesn't repeat the call then. Raises `LeaseLost` instead of calling `function`
+        if you no longer hold the claim.
         """
         return cast(T, self._run_step(None, name, function, args, kwargs))
 
@@ -69,13 +80,7 @@ class WorkflowMethods:
 
         with open_step(self._task, name, lane() == self._main_lane) as step:
             codec = ResultCodec(step, name, cls, function, args, kwargs)
-            saved, failure = run(step.replay())
-            while failure is not None:
-                hand_over(self, step)
-                replay_failure(self._task, step, name, failure)
-                saved, failure = run(step.replay())
-            if saved is not None:
-                hand_over(self, step)
+            if (saved := self._replay(step, name)) is not None:
                 return codec.decode(saved)
 
             with report_step(self._task, name):
@@ -88,12 +93,61 @@ class WorkflowMethods:
                         hand_over(self, step)
                         record_failure(step, error)
                     raise
+                return self._save(codec, result)
 
-                # Saving comes first, so that a mistake in the type doesn't lose the result.
-                saved = codec.encode(result)
-                run(step.save(saved))
-                hand_over(self, step)
-                return codec.read_back(saved, result)
+    def section(
+        self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
+    ) -> T:
+        """Calls `function`, which may use steps and waits, and saves its result. Later runs then skip it whole.
+
+        ```python
+        def answer(task: Task, turn: int) -> str:
+            question = task.receive(f"question-{turn}")
+            return task.step(f"answer-{turn}", ask_model, question)
+
+        def handle(task: Task) -> list[str]:
+            return [task.section(f"turn-{turn}", answer, task, turn) for turn in range(10)]
+        ```
+
+        Until it has returned, `function` is replayed like the rest of the handler, so its effects belong in steps.
+        Return whatever the handler needs, because any other change that it makes is skipped too. The result comes back
+        in the same way as a step's.
+
+        A deploy can change the function without affecting the tasks that have finished it. The names of the calls
+        inside get no prefix, so you can wrap existing code, but they still have to be unique in the task.
+        """
+        from .._workflow.results.codec import ResultCodec
+
+        with open_section(self._task, name) as step:
+            codec = ResultCodec(step, name, None, function, args, kwargs)
+            with record_cancellation(step):
+                if (saved := self._replay(step, name)) is not None:
+                    return cast(T, codec.decode(saved))
+
+            codec.check_call()
+            # If this part is cancelled, the calls inside record that.
+            result = resolve(function(*args, **kwargs))
+            with record_cancellation(step):
+                return cast(T, self._save(codec, result))
+
+    def _replay(self, step: _native.Step, name: str) -> str | None:
+        """Returns a saved result, or raises a saved exception. If there's neither, the function has to be called."""
+        saved, failure = run(step.replay())
+        while failure is not None:
+            hand_over(self, step)
+            replay_failure(self._task, step, name, failure)
+            saved, failure = run(step.replay())
+
+        if saved is not None:
+            hand_over(self, step)
+        return saved
+
+    def _save(self, codec: ResultCodec, result: object) -> object:
+        # Saving comes first, so that a mistake in the type doesn't lose the result.
+        saved = codec.encode(result)
+        run(codec.step.save(saved))
+        hand_over(self, codec.step)
+        return codec.read_back(saved, result)
 
     def approval(
         self,

@@ -39,11 +39,11 @@ use agentcoord_system::polling::keep_polling;
 pub use approval::TaskApprovalBuilder;
 pub use messages::{ReceiveBuilder, SendBuilder};
 #[doc(hidden)]
-pub use replay::Method;
+pub use replay::{EarlierCalls, Method};
 pub use replay::{ApprovalOutcome, WorkflowError};
 pub use subtasks::SubtasksBuilder;
 
-use self::replay::{Caller, EarlierCalls, History, Replay};
+use self::replay::{Caller, History, Replay};
 use self::run::{Call, Run, WorkerMode};
 use crate::session::CoordinationClient;
 use crate::task::Task;
