@@ -34,6 +34,8 @@ _tasks: WeakKeyDictionary[asyncio.Task[Any], int] = WeakKeyDictionary()
 _REACTION_ITERATIONS = 8
 # For each handler, a future that's done once it has reacted to its latest outcome.
 _reactions: WeakKeyDictionary[object, asyncio.Future[None]] = WeakKeyDictionary()
+# For each handler, a lock for each event loop that uses it.
+_lines: WeakKeyDictionary[object, dict[asyncio.AbstractEventLoop, asyncio.Lock]] = WeakKeyDictionary()
 
 
 async def run(call: Call[T]) -> T:
@@ -77,6 +79,11 @@ def _finish_after(iterations: int, future: asyncio.Future[None]) -> None:
             future.get_loop().call_soon(_finish_after, iterations - 1, future)
     elif not future.done():
         future.set_result(None)
+
+
+def in_order(handler: object) -> AbstractAsyncContextManager[object]:
+    """Makes a handler's calls take turns. On the native module's threads, they could overtake each other."""
+    return _lines.setdefault(handler, {}).setdefault(asyncio.get_running_loop(), asyncio.Lock())
 
 
 def lane() -> str:

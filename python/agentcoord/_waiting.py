@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import sys
 import threading
+from contextlib import AbstractContextManager, nullcontext
 from contextvars import ContextVar
 from weakref import WeakKeyDictionary
 
@@ -25,6 +26,11 @@ def resolve(result: object) -> object:
 
 def hand_over(handler: object, step: Step) -> None:
     """Does nothing, because there's no telling when a thread has reacted to a step's outcome."""
+
+
+def in_order(handler: object) -> AbstractContextManager[object]:
+    """Does nothing, because threads can overtake each other anyway."""
+    return nullcontext()
 
 
 def lane() -> str:

@@ -17,7 +17,7 @@ from ._async.limiter import Limiter, Reservation
 from ._async.semaphore import Permit, Semaphore
 from ._async.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, TaskQueue
 from ._async.workflow import WorkflowMethods
-from ._awaiting import lane, lock_around, pending, run
+from ._awaiting import in_order, lane, lock_around, pending, run
 from ._bridge import parse
 from ._bridge.calls import call_site
 from ._bridge.parse import Duration, Path, Paths, Priority, Timeout, Words
@@ -828,7 +828,8 @@ class Task(WorkflowMethods):
 
     async def progress(self, note: str, percent: float | None = None) -> None:
         """Reports progress on the task, with a note and an optional percentage. A replay skips old reports."""
-        await run(self._task.progress(parse.text("note", note), parse.optional(parse.percent, "percent", percent)))
+        async with in_order(self):
+            await run(self._task.progress(parse.text("note", note), parse.optional(parse.percent, "percent", percent)))
 
     async def extend(self, lease: Duration) -> None:
         """Extends the claim. `lease` is the time from now until it expires."""

@@ -18,7 +18,7 @@ from ._sync.limiter import Limiter, Reservation
 from ._sync.semaphore import Permit, Semaphore
 from ._sync.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, TaskQueue
 from ._sync.workflow import WorkflowMethods
-from ._waiting import lane, lock_around, run
+from ._waiting import in_order, lane, lock_around, run
 from ._bridge import parse
 from ._bridge.calls import call_site
 from ._bridge.parse import Duration, Path, Paths, Priority, Timeout, Words
@@ -824,7 +824,8 @@ class Task(WorkflowMethods):
 
     def progress(self, note: str, percent: float | None = None) -> None:
         """Reports progress on the task, with a note and an optional percentage. A replay skips old reports."""
-        run(self._task.progress(parse.text("note", note), parse.optional(parse.percent, "percent", percent)))
+        with in_order(self):
+            run(self._task.progress(parse.text("note", note), parse.optional(parse.percent, "percent", percent)))
 
     def extend(self, lease: Duration) -> None:
         """Extends the claim. `lease` is the time from now until it expires."""

@@ -47,6 +47,9 @@ class Release:
     max_turns: int = 10
     is_streamed: bool = False
 
+    async def handle(self, task):
+        return (await self.ask(task, "support", []))[0]
+
     async def ask(self, task, name, history):
         """Returns the output's text, and the history."""
         tools = [*self.refunds, ("ship", ship)]
@@ -56,7 +59,7 @@ class Release:
 
     async def ask_pydantic_ai(self, task, name, history, tools):
         agent = pydantic_ai.Agent(
-            f"openai:{self.model}",
+            f"openai-chat:{self.model}",
             instructions=self.instructions,
             tools=[pydantic_ai.Tool(tool, name=name, requires_approval=name in self.gated) for name, tool in tools],
             output_type=pydantic_ai.PromptedOutput(self.output) if issubclass(self.output, BaseModel) else str,
@@ -153,21 +156,15 @@ async def test_a_finished_turn_keeps_its_history(framework, change, llm, ticket,
 async def test_a_waiting_run_continues_or_stops_until_the_change_is_undone(framework, change, llm, ticket, script):
     before, after = (Release(framework, **difference) for difference in CHANGES[change])
 
-    def serve(release):
-        async def handle(task):
-            return (await release.ask(task, "support", []))[0]
-
-        return handle
-
-    await work_once(serve(before))
+    await work_once(before.handle)
     ticket.vote()
-    task = await work_until_idle(ticket, serve(after))
+    task = await work_until_idle(ticket, after.handle)
 
     assert (task.status != "completed") == (change in STOPPING[framework]), task.error
     if task.status != "completed":
         assert (effects(), len(llm.requests)) == (["refunded A"], 2)
         ticket.coord.redrive_task(ticket.id)
-        await work_once(serve(before))
+        await work_once(before.handle)
 
     assert ticket.outcome().result() == "done"
     assert effects() == ["refunded A", "shipped B"]
@@ -178,10 +175,10 @@ async def test_a_waiting_run_continues_or_stops_until_the_change_is_undone(frame
 @async_test
 async def test_a_rejected_call_stays_rejected_once_it_needs_no_approval(framework, ticket, script):
     release = Release(framework)
-    await work_once(lambda task: release.ask(task, "support", []))
+    await work_once(release.handle)
     ticket.vote("reject", "not this one")
 
-    reason = await ticket.fail(lambda task: replace(release, gated=()).ask(task, "support", []))
+    reason = await ticket.fail(replace(release, gated=()).handle)
     assert "its request is rejected" in reason
     assert "--from-step support/approve-ship-" in reason
     assert effects() == ["refunded A"]
@@ -208,5 +205,5 @@ async def test_a_rejected_reply_is_asked_for_again_unless_the_handler_has_moved_
 @pytest.mark.parametrize("framework", CHATS)
 @async_test
 async def test_rejected_replies_use_up_attempts(framework, llm, ticket):
-    task = await work_until_idle(ticket, lambda task: Release(framework).ask(task, "support", []))
+    task = await work_until_idle(ticket, Release(framework).handle)
     assert (task.status, len(llm.requests)) == ("dead", 4 if framework == "pydantic-ai" else 3)

@@ -38,9 +38,9 @@ use agentcoord_core::{Result, Store, boxed};
 use agentcoord_system::polling::keep_polling;
 pub use approval::TaskApprovalBuilder;
 pub use messages::{ReceiveBuilder, SendBuilder};
+pub use replay::{ApprovalOutcome, WorkflowError};
 #[doc(hidden)]
 pub use replay::{EarlierCalls, Method};
-pub use replay::{ApprovalOutcome, WorkflowError};
 pub use subtasks::SubtasksBuilder;
 
 use self::replay::{Caller, History, Replay};

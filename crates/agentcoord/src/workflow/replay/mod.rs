@@ -79,6 +79,8 @@ pub(super) struct Replay {
     passed_names: HashSet<String>,
     /// Whether any calls have been open side by side.
     is_concurrent: bool,
+    /// Whether it has given up on a call that the handler was free to make.
+    has_waited_in_vain: bool,
     /// The steps inside which calls have had rivals, with `None` for the handler itself.
     concurrent_scopes: HashSet<Option<String>>,
     /// The name of the wait for each denied approval and incomplete subtask, by its short ID.

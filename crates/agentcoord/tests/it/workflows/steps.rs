@@ -131,7 +131,7 @@ async fn call_whose_result_is_lost_is_only_repeated_on_request(env: &TestEnv) {
     for _ in 0..2 {
         let task = run_once(&agent, &id, pay.clone()).await;
         assert_eq!(task.status, TaskStatus::Failed);
-        assert!(task.error.unwrap().contains("--from-step refund"));
+        assert!(task.error.as_ref().unwrap().contains("--from-step refund"));
         agent.redrive_task(&id).await.unwrap();
     }
     run_once(&agent, &id, pay.clone()).await;
@@ -149,7 +149,7 @@ async fn call_whose_result_is_lost_is_only_repeated_on_request(env: &TestEnv) {
         Ok(task.step("dump", dump).await?)
     })
     .await;
-    assert!(task.error.unwrap().contains("at most 8 MiB"));
+    assert!(task.error.as_ref().unwrap().contains("at most 8 MiB"));
     assert_eq!(
         step_names(&agent, &find_task(&agent, &id).await).await,
         ["refund", "dump"]
