@@ -197,6 +197,29 @@ def test_a_call_whose_result_is_lost_is_only_repeated_on_request(coord):
     assert task.warnings == ["step `refund`: its result was lost, so the handler has continued without it"]
 
 
+def test_a_deploy_cannot_change_which_messages_were_acted_on(coord):
+    def serve(cls):
+        def handle(task):
+            read = []
+            for number in range(3):
+                with suppress(InvalidInput):
+                    read.append(task.receive_as(cls, f"message-{number}"))
+            return read
+
+        coord.work(handle, limit=1)
+        return coord.tasks.get(task_id)
+
+    task_id = coord.create_task("chat")
+    coord.send_to_task(task_id, ["refused"])
+    coord.send_to_task(task_id, "accepted")
+    serve(str)
+    coord.send_to_task(task_id, ["new"])
+    assert "step `message-1`: an earlier run has acted on its message" in serve(list[str]).error
+
+    coord.redrive_task(task_id)
+    assert serve(str | list[str]).result == ["accepted", ["new"]]
+
+
 def test_a_section_is_skipped_whole_but_its_names_stay_taken(coord):
     entered = []
 

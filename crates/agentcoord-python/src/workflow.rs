@@ -154,6 +154,13 @@ impl Step {
         self.parts(py).is_ok_and(|(_, call)| call.is_log_crowded())
     }
 
+    /// Records whether the message has fitted its type. Raises an error if an earlier run has found otherwise.
+    fn record_reading(&self, py: Python<'_>, problem: Option<&Bound<'_, PyString>>) -> PyResult<()> {
+        let (_, call) = self.parts(py)?;
+        call.record_reading(problem.map(PyStringMethods::to_string_lossy).as_deref())
+            .map_err(|error| CallError::from(error).raise(py))
+    }
+
     fn record_cancellation(&self, py: Python<'_>) {
         if let Ok((_, call)) = self.parts(py) {
             call.record_cancellation();

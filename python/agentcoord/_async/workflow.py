@@ -13,15 +13,17 @@ from .._new_task import NewTask, encode
 from .._workflow.failures.causes import mark
 from .._workflow.steps import (
     is_failure,
+    open_call,
     open_section,
     open_step,
     open_wait,
     record_cancellation,
     record_failure,
     replay_failure,
+    waiting,
 )
 from .._workflow.telemetry import report_step
-from ..errors import Denied, NoMessage
+from ..errors import Denied, InvalidInput, NoMessage
 from ..records import ApprovalOutcome, TaskOutcome
 
 if TYPE_CHECKING:
@@ -236,17 +238,30 @@ class WorkflowMethods:
         If there's none, this waits in the way that `sleep` describes. Raises `NoMessage` after `timeout`. If you don't
         catch that, the task fails without a retry.
         """
-        return _json.decode(await self._receive(name, timeout))
+        with open_call(self._task, "receive", name) as step:
+            return _json.decode(await self._receive(step, name, timeout))
 
     async def receive_as(self, cls: TypeForm[T], name: str, timeout: Timeout = None) -> T:
-        """Like `receive`, but reads the message as `cls`. One that doesn't fit raises `InvalidInput` and is used up."""
+        """Like `receive`, but reads the message as `cls`. One that doesn't fit raises `InvalidInput` and is used up.
+
+        If the handler then carries on, later runs get that error too, even if `cls` has changed. If a message that an
+        earlier run has acted on no longer fits, the task fails.
+        """
         from .._typed.decoding import check_type
 
         check_type(cls)
-        return cast(T, _json.decode_as(cls, "message", await self._receive(name, timeout)))
+        with open_call(self._task, "receive", name) as step:
+            text = await self._receive(step, name, timeout)
+            try:
+                message = _json.decode_as(cls, "message", text)
+            except InvalidInput as error:
+                step.record_reading(str(error))
+                raise
+            step.record_reading(None)
+            return cast(T, message)
 
-    async def _receive(self, name: str, timeout: Timeout) -> str:
-        with open_wait(self._task, "receive", name) as step:
+    async def _receive(self, step: _native.Step, name: str, timeout: Timeout) -> str:
+        with waiting(self._task, step, "receive", name):
             message = await run(step.receive(parse.timeout("timeout", timeout)))
 
         if message is None:

@@ -23,7 +23,7 @@ from zoneinfo import ZoneInfo
 
 from ..errors import InvalidInput
 from . import providers
-from .changes import warn_once
+from .changes import list_changes, warn_once
 from .classes import (
     Members,
     get_class,
@@ -115,14 +115,17 @@ class _Reader:
         fields = list_fields(cls if get_origin(cls) is type(value) else type(value))
         parts = shape.get("fields", {})
         raw, undeclared = shape.get("raw", []), shape.get("undeclared", [])
-        if (raw or undeclared) and shape["class"].partition("[")[0] != get_label(type(value)):
-            # Another class has its own validators, which haven't run before.
-            raw = undeclared = []
+        written, label = shape.get("class", "").partition("[")[0], get_label(type(value))
+        if written != label:
+            undeclared = []
 
         for name in {*raw, *undeclared, *parts} & fields.keys() & stored.keys():
             field, part = getattr(value, name, None), parts.get(name, {})
             if name in raw:
-                field = self._read_raw(field, fields[name], stored[name], part)
+                validated, field = field, self._read_raw(field, fields[name], stored[name], part)
+                # It has probably been renamed. But it may be another class, whose validator has yet to run.
+                if written != label and list_changes(validated, field, name):
+                    warn_once(f"`{label}.{name}` keeps the value that {written} stored, instead of converting it again")
             if name in undeclared:
                 field = self._read_undeclared(stored[name], part)
             else:

@@ -46,7 +46,7 @@ _step = _Enclosing("step")
 _section = _Enclosing("section")
 
 
-def _open(task: _native.Task, kind: str, name: str, is_side_branch: bool = False) -> closing[_native.Step]:
+def open_call(task: _native.Task, kind: str, name: str, is_side_branch: bool = False) -> closing[_native.Step]:
     step = _native.Step(task, kind, parse.text("name", name), _step.get(task), _section.get(task), is_side_branch)
     if cancelled := step.after_cancelled:
         mark_timeout(sys.exc_info()[1], cancelled)
@@ -57,14 +57,14 @@ def _open(task: _native.Task, kind: str, name: str, is_side_branch: bool = False
 def open_step(task: _native.Task, name: str, is_main_branch: bool) -> Generator[_native.Step, None, None]:
     """Surrounds a step. `is_main_branch` says whether the caller is the handler's own thread or asyncio task."""
     is_side_branch = not is_main_branch and sys.exc_info()[1] is None
-    with _open(task, "step", name, is_side_branch) as step, _step.enter(task, name):
+    with open_call(task, "step", name, is_side_branch) as step, _step.enter(task, name):
         with acting_for(task), record_cancellation(step):
             yield step
 
 
 @contextmanager
 def open_section(task: _native.Task, name: str) -> Generator[_native.Step, None, None]:
-    with _open(task, "section", name) as step, _section.enter(task, name):
+    with open_call(task, "section", name) as step, _section.enter(task, name):
         yield step
 
 
@@ -81,15 +81,20 @@ def record_cancellation(step: _native.Step) -> Generator[None, None, None]:
 
 @contextmanager
 def open_wait(task: _native.Task, kind: StepKind, name: str) -> Generator[_native.Step, None, None]:
+    with open_call(task, kind, name) as step, waiting(task, step, kind, name):
+        yield step
+
+
+@contextmanager
+def waiting(task: _native.Task, step: _native.Step, kind: StepKind, name: str) -> Generator[None, None, None]:
     """Surrounds a wait, and makes a bad argument fatal, since another attempt would only repeat it."""
-    with _open(task, kind, name) as step:
-        try:
-            yield step
-        except Suspended:
-            report_wait(task, kind, name)
-            raise
-        except (TypeError, InvalidInput) as error:
-            step.fail_task(str(error))
+    try:
+        yield
+    except Suspended:
+        report_wait(task, kind, name)
+        raise
+    except (TypeError, InvalidInput) as error:
+        step.fail_task(str(error))
 
 
 def is_failure(error: BaseException) -> bool:

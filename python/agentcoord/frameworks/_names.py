@@ -8,14 +8,16 @@ from collections import Counter
 
 END = "end-0"
 """The step that holds a finished run's result. Every other count starts at 1."""
+ERROR = "error-0"
+"""The step that fails with the error that has ended a run."""
 
 # This leaves half of a step's name for the name of the run.
 _MAX_LABEL_BYTES = 48
 
 _REPLY = re.compile(r"model(-stream)?-\d+")
 _REJECTION = re.compile(r"model(-stream)?-\d+-rejected")
-# A few other calls have a digest too. They only find tools, or decide whether one may run.
-_TOOL = re.compile(r"(?!(needs-approval|approve)-|(\w+_toolset|mcp_server|capability)__).+-[0-9a-f]{8}-\d+")
+# This includes a tool's approval. A few other calls have a digest too, but they only find or check tools.
+_TOOL = re.compile(r"(?!needs-approval-|(\w+_toolset|mcp_server|capability)__).+-[0-9a-f]{8}-\d+")
 
 
 class Names:

@@ -1,7 +1,7 @@
 """Turns an agent's calls into a task's steps and approvals, and keeps a changed agent from repeating them.
 
-A replay runs today's agent against yesterday's replies, so a deploy can send it down another path. If the run had
-finished, the adapter then returns its saved result. If it hadn't, the task fails before the agent acts.
+A replay runs today's agent against yesterday's replies, so a deploy can send it down another path. If the run was
+over, the adapter then gives the handler its saved result or error. If it wasn't, the task fails before the agent acts.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from .._workflow.failures.causes import find_causes, mark
 from .._workflow.failures.severity import unwrap
 from ..aio import Task
 from ..errors import Denied, Fatal, LeaseLost, SessionEnded, Snooze
-from ._names import END, Names, is_milestone, is_reply, switch_streaming
+from ._names import END, ERROR, Names, is_milestone, is_reply, switch_streaming
 from ._trail import Trail
 
 Function = Callable[[], Awaitable[object]]
@@ -30,11 +30,11 @@ _enclosing: ContextVar[tuple[AgentSteps, ...]] = ContextVar("agentcoord agent ru
 
 
 class Diverged(Exception):
-    """Stops the replay of a finished run, which would otherwise act or take another course."""
+    """Stops the replay of a run that's over, which would otherwise act or take another course."""
 
 
-class ReplyRejected(Exception):
-    """Stands for the framework's error in the task's history."""
+class RunFailed(Exception):
+    """Wraps a run's error in the task's history."""
 
 
 class AgentSteps:
@@ -72,7 +72,7 @@ class AgentSteps:
         name = await self._find_reply("model-stream" if is_streamed else "model")
         trail = await self.load()
         # This can't wait until the end, because the caller of a streamed run reads it before then.
-        if trail.is_finished and name in trail.saved and trail.find_missed(name):
+        if trail.is_over and name in trail.saved and trail.find_missed(name):
             raise Diverged("the agent has changed")
 
         reply = await self._run_step(name, function)
@@ -87,7 +87,8 @@ class AgentSteps:
             if not trail.has(name) and trail.is_ahead(switch_streaming(name)):
                 name = switch_streaming(name)
             # If the handler has caught the rejection, it has to get that again.
-            if f"{name}-rejected" not in trail.saved or f"{name}-check" in trail.failed:
+            was_caught = ERROR in trail.failed and trail.count_replies_ahead() == 1
+            if f"{name}-rejected" not in trail.saved or was_caught:
                 return name
             await self._run_step(name, _do_nothing)
             await self._run_step(f"{name}-rejected", _do_nothing)
@@ -95,7 +96,7 @@ class AgentSteps:
     async def save(self, label: str, function: Function, call_id: str | None, *, is_optional: bool = False) -> Any:
         """Runs any other step that returns JSON. `call_id` identifies the tool call that it belongs to, if any.
 
-        A finished run gets `None` for an optional step that it hadn't made.
+        A run that's over gets `None` for an optional step that it hadn't made.
         """
         if self in _enclosing.get():
             # A replay skips the enclosing step, so counting this call would shift the names of later ones.
@@ -103,11 +104,11 @@ class AgentSteps:
 
         name = self._names.take(label, call_id)
         trail = await self.load()
-        if is_optional and trail.is_finished and not trail.has(name):
+        if is_optional and trail.is_over and not trail.has(name):
             return None
         if is_milestone(name):
             self._unused_reply = None
-            await self._require_no_denial(name, self._names.peek(f"approve-{label}", call_id))
+            await self._pass_approval(name, self._names.peek(f"approve-{label}", call_id))
         return await self._run_step(name, function)
 
     async def _run_step(self, name: str, function: Function) -> Any:
@@ -116,7 +117,7 @@ class AgentSteps:
         _enclosing.set((*outer, self))
         try:
             # A step whose failure can't be rebuilt would run again.
-            return await self._task.step(self._prefix + name, _diverge if trail.is_finished else function)
+            return await self._task.step(self._prefix + name, _diverge if trail.is_over else function)
         finally:
             _enclosing.set(outer)
 
@@ -143,17 +144,21 @@ class AgentSteps:
         trail.reach(name)
         if trail.has(name):
             return trail
-        if trail.is_finished:
+        if trail.is_over:
             raise Diverged("the agent has changed")
 
         if may_act and (missed := trail.find_missed() if is_reply(name) else trail.find_missed_by_tool()):
             self._stop(f"would go on to `{name}` as if `{missed}` hadn't happened", missed)
         return trail
 
-    async def _require_no_denial(self, name: str, approval: str) -> None:
-        """Stops a tool call that people haven't approved, even if a deploy has since removed the need for that."""
+    async def _pass_approval(self, name: str, approval: str) -> None:
+        """Applies people's decision to a tool call, even if a deploy has since removed the need to ask."""
         trail = await self.load()
-        if approval in trail.saved and not trail.has(name) and not trail.is_finished:
+        if approval not in trail.saved:
+            return
+
+        trail.reach(approval)
+        if not trail.has(name) and not trail.is_over:
             request = await run(_native.Approvals(self._task._session).get(trail.saved[approval][0]))
             if request.status != "approved":
                 self._stop(f"would call `{name}`, although its request is {request.status}", approval)
@@ -165,28 +170,14 @@ class AgentSteps:
             f"`agentcoord tasks retry {self._task.id} --from-step {shlex.quote(self._prefix + step)}`"
         )
 
-    async def reject_reply(self, error: BaseException) -> None:
-        """Makes the next attempt ask for the last reply again, if `error` ends the handler and nothing has used it."""
-        trail, reply = await self.load(), self._unused_reply
-        # If only a replay rejects it, the agent has changed, and a new reply could repeat what the old one led to.
-        if reply is None or (reply in trail.saved and f"{reply}-rejected" not in trail.saved):
-            return
-
-        await self._run_step(f"{reply}-rejected", _do_nothing)
-        try:
-            # Like any step's failure, this one is forgotten if it escapes, and replayed if the handler carries on.
-            await self._run_step(f"{reply}-check", _reject)
-        except ReplyRejected as rejected:
-            mark(error, *find_causes(rejected))
-
     async def finish(self, describe: Callable[[], dict[str, Any]]) -> None:
         """Saves what's needed to rebuild the run's result. Raises `Diverged` if a replay has ended in another way."""
         trail = await self.load()
         missed = trail.find_missed()
-        if trail.is_finished:
-            if missed:
-                raise Diverged("the agent has changed")
+        if trail.is_finished and not missed:
             await self.read_record()
+        elif trail.is_over:
+            raise Diverged("the agent has changed")
         elif missed:
             self._stop(f"would finish as if `{missed}` hadn't happened", missed)
         else:
@@ -198,18 +189,54 @@ class AgentSteps:
             self._record = await self._run_step(END, _diverge)
         return self._record or {}
 
-    async def recover(self, error: BaseException) -> dict[str, Any] | None:
-        """Returns the saved result, if the run had finished and only its replay has failed."""
-        is_for_worker = isinstance(unwrap(error), LeaseLost | SessionEnded | Snooze) or not isinstance(error, Exception)
-        if is_for_worker or not (trail := await self.load()).is_finished:
-            return None
+    async def recover(self, error: BaseException, *, is_rejection: bool, is_limit: bool) -> dict[str, Any]:
+        """Returns the saved result, if only the replay of a finished run has failed. Otherwise, raises the run's error.
 
-        reason = str(error) if isinstance(error, Diverged) else f"replaying it raised {type(error).__name__}"
+        `is_rejection` says that the framework has rejected a reply, and `is_limit` that it has enforced a limit.
+        """
+        if isinstance(unwrap(error), LeaseLost | SessionEnded | Snooze) or not isinstance(error, Exception):
+            raise error
+
+        trail = await self.load()
+        if trail.is_finished:
+            return await self._fall_back(trail, error)
+
+        # Another error may be a passing one, as from a hook.
+        if (is_rejection or is_limit) and not trail.is_over and (missed := trail.find_missed()):
+            self._stop(f"now raises {type(error).__name__} before it gets to `{missed}`", missed)
+        # If only a replay rejects a reply, the agent has changed, and a new one could repeat what the old one led to.
+        reply = self._unused_reply
+        if is_rejection and reply and (trail.has(f"{reply}-rejected") or not trail.has(reply)):
+            await self._run_step(f"{reply}-rejected", _do_nothing)
+        raise await self._record_error(trail, error)
+
+    async def _fall_back(self, trail: Trail, error: Exception) -> dict[str, Any]:
         if not (record := await self.read_record()):
             self._stop("can't replay the run, whose result couldn't be stored", next(iter(trail.saved)))
         # This leaves out the run's name, or a long chat would get a warning for every turn.
+        reason = str(error) if isinstance(error, Diverged) else f"replaying it raised {type(error).__name__}"
         self.warn(f"a finished run of an agent has returned its saved result, because {reason}")
         return record
+
+    async def _record_error(self, trail: Trail, error: Exception) -> BaseException:
+        """Fails a step, which is forgotten if the error escapes, and replayed if the handler carries on.
+
+        Returns the error that has ended the run, in this replay or the first time.
+        """
+
+        def fail() -> None:
+            raise RunFailed(type(error).__name__) from error
+
+        try:
+            await self._task.step(self._prefix + ERROR, fail)
+        except RunFailed as failed:
+            # Unlike a rebuilt error, this one has all its attributes.
+            first = error if failed.args == (type(error).__name__,) else failed.__cause__
+            if first is None or isinstance(first, Diverged):
+                self._stop("can't replay the error that ended the run", next(iter(trail.saved), ERROR))
+            mark(first, *find_causes(first), *find_causes(failed))
+            return first
+        return error
 
     def warn(self, warning: str) -> None:
         self._task._task.warn(warning)
@@ -230,7 +257,3 @@ async def _do_nothing() -> None:
 
 async def _diverge() -> NoReturn:
     raise Diverged("one of its failures can't be rebuilt")
-
-
-async def _reject() -> NoReturn:
-    raise ReplyRejected("the framework rejected the model's reply")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ._names import END, is_milestone, is_reply
+from ._names import END, ERROR, is_milestone, is_reply
 
 
 class Trail:
@@ -14,6 +14,8 @@ class Trail:
         self.failed = set(failed)
         """The steps with a failure to replay."""
         self.is_finished = END in saved
+        self.is_over = self.is_finished or ERROR in self.failed
+        """Whether the handler has gone on with the run's result or its error."""
         self._unreached = {*saved, *self.failed}
 
     def has(self, name: str) -> bool:
@@ -25,9 +27,8 @@ class Trail:
     def reach(self, name: str) -> None:
         self._unreached.discard(name)
 
-    @property
-    def has_replies_ahead(self) -> bool:
-        return any(map(is_reply, self._unreached))
+    def count_replies_ahead(self) -> int:
+        return sum(map(is_reply, self._unreached))
 
     def find_missed(self, before: str | None = None) -> str | None:
         """Returns the first milestone that the replay hasn't reached, of those saved before a call, or else of all."""

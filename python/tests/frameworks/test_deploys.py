@@ -40,6 +40,7 @@ class Release:
 
     framework: str
     refunds: tuple = (("refund", refund),)
+    shipping: str = "ship"
     gated: tuple = ("ship",)
     model: str = "scripted"
     instructions: str = "Be brief."
@@ -52,7 +53,7 @@ class Release:
 
     async def ask(self, task, name, history):
         """Returns the output's text, and the history."""
-        tools = [*self.refunds, ("ship", ship)]
+        tools = [*self.refunds, (self.shipping, ship)]
         ask = self.ask_pydantic_ai if self.framework == "pydantic-ai" else self.ask_openai
         output, history = await ask(task, name, history, tools)
         return json.loads(output)["text"] if isinstance(output, str) else output.text, history
@@ -160,8 +161,9 @@ async def test_a_waiting_run_continues_or_stops_until_the_change_is_undone(frame
     ticket.vote()
     task = await work_until_idle(ticket, after.handle)
 
-    assert (task.status != "completed") == (change in STOPPING[framework]), task.error
-    if task.status != "completed":
+    assert task.status == ("failed" if change in STOPPING[framework] else "completed"), task.error
+    if task.status == "failed":
+        assert "Restore the tool or setting" in task.error
         assert (effects(), len(llm.requests)) == (["refunded A"], 2)
         ticket.coord.redrive_task(ticket.id)
         await work_once(before.handle)
@@ -171,15 +173,36 @@ async def test_a_waiting_run_continues_or_stops_until_the_change_is_undone(frame
     assert len(llm.requests) == 3
 
 
+@pytest.mark.parametrize("change", [{"max_turns": 10}, {"refunds": ()}])
 @pytest.mark.parametrize("framework", CHATS)
 @async_test
-async def test_a_rejected_call_stays_rejected_once_it_needs_no_approval(framework, ticket, script):
+async def test_a_turn_whose_error_was_caught_keeps_that_error(framework, change, llm, ticket, script):
+    limited = Release(framework, max_turns=1)
+    releases = [replace(limited, **change), limited, limited]
+
+    async def chat(task):
+        with pytest.raises((pydantic_ai.UsageLimitExceeded, agents.MaxTurnsExceeded)):
+            await releases.pop().ask(task, "turn-1", [])
+        return [await task.receive("first"), await task.receive("second")]
+
+    for message in "AB":
+        await work_once(chat)
+        ticket.coord.send_to_task(ticket.id, message)
+    await work_once(chat)
+
+    assert ticket.outcome().result() == ["A", "B"]
+    assert (effects(), len(llm.requests)) == (["refunded A"], 1)
+
+
+@pytest.mark.parametrize("change", [{"gated": ()}, {"gated": (), "shipping": "send"}, {"shipping": "send"}])
+@pytest.mark.parametrize("framework", CHATS)
+@async_test
+async def test_a_rejected_call_stays_rejected(framework, change, ticket, script):
     release = Release(framework)
     await work_once(release.handle)
     ticket.vote("reject", "not this one")
 
-    reason = await ticket.fail(replace(release, gated=()).handle)
-    assert "its request is rejected" in reason
+    reason = await ticket.fail(replace(release, **change).handle)
     assert "--from-step support/approve-ship-" in reason
     assert effects() == ["refunded A"]
 

@@ -216,13 +216,13 @@ async def test_a_chat_continues_with_the_agent_that_took_over(llm, ticket, coord
 
 
 @async_test
-async def test_a_finished_run_survives_the_removal_of_its_handoff(llm, ticket):
+async def test_a_finished_run_survives_a_change_to_its_handoff(llm, ticket):
     billing = Agent("billing", tools=[function_tool(refund)])
-    releases = [Agent("triage"), Agent("triage", handoffs=[billing])]
+    handoffs = [agents.handoff(billing, tool_name_override="pay"), billing]
 
     async def handle(task):
-        result = await run_durably(task, "support", releases.pop(), "help")
-        return result.to_input_list(), result.context_wrapper.usage.total_tokens
+        result = await run_durably(task, "support", Agent("triage", handoffs=[handoffs.pop()]), "help")
+        return result.to_input_list(), result.last_agent.name, result.context_wrapper.usage.total_tokens
 
     llm.scripts["help"] = [{"tool": "transfer_to_billing", "input": {}}, call("refund")]
     await ticket.finish(handle)

@@ -153,7 +153,9 @@ impl Task {
             if was_denied_before_retry(saved, &stored) {
                 return Ok(None);
             }
-            require_same_action(&stored, request, defaults)?;
+            if let Some(difference) = find_difference(&stored, request, defaults) {
+                return Err(refuse_changed_request(call, saved, &difference).into());
+            }
             // Without a payload or a diff, the description is all that people saw.
             if request.payload.is_none() && request.diff.is_none() && request.description != stored.approval.description
             {
@@ -207,8 +209,24 @@ fn was_denied_before_retry(saved: &SavedStep, stored: &ApprovalDetail) -> bool {
     stored.approval.status != ApprovalStatus::Approved && (was_seen || decided_at <= retried_at)
 }
 
-/// Fails unless people were asked about the same thing. A deploy may reword the description, or change the expiry.
-fn require_same_action(stored: &ApprovalDetail, request: &RequestApproval, defaults: &[String]) -> Result<()> {
+fn refuse_changed_request(call: &Call, saved: &SavedStep, difference: &str) -> Error {
+    // An ordinary retry doesn't reopen a wait that the handler has been past.
+    let remedy = match saved.value {
+        None => "Then retry the task to ask again".to_owned(),
+        Some(_) => format!(
+            "If a deploy has changed it, undo that and retry the task. To ask again, and repeat everything after it, \
+             run {}",
+            call.redo_command()
+        ),
+    };
+    Error::Refused {
+        policy: "digest_mismatch",
+        reason: format!("{difference}. {remedy}"),
+    }
+}
+
+/// Says how a request differs from what people were asked. A deploy may reword the description, or change the expiry.
+fn find_difference(stored: &ApprovalDetail, request: &RequestApproval, defaults: &[String]) -> Option<String> {
     let approval = &stored.approval;
     let additions = match (&stored.payload, &request.payload) {
         (Some(shown), Some(given)) => json::list_additions(shown, given),
@@ -219,19 +237,14 @@ fn require_same_action(stored: &ApprovalDetail, request: &RequestApproval, defau
         && approval.rejections == request.rejections
         && approval.eligible == request.eligible;
 
-    let refuse = |reason| Error::Refused {
-        policy: "digest_mismatch",
-        reason,
-    };
-
     // Even a new null can be another action, since it deletes something in a patch. JSON alone can't rule that out.
     let defaults: HashSet<&String> = defaults.iter().collect();
     if let Some(field) = additions.iter().flatten().find(|field| !defaults.contains(field)) {
-        return Err(refuse(format!(
+        return Some(format!(
             "its payload differs from the one in approval {}, which doesn't have `{field}`; leave a new field unset \
-             in Python, or give it `skip_serializing_if` in Rust. Then retry the task to ask again",
+             in Python, or give it `skip_serializing_if` in Rust",
             approval.key
-        )));
+        ));
     }
 
     let difference = if additions.is_none() {
@@ -241,13 +254,13 @@ fn require_same_action(stored: &ApprovalDetail, request: &RequestApproval, defau
     } else if !has_same_policy {
         "voting policy"
     } else {
-        return Ok(());
+        return None;
     };
-    Err(refuse(format!(
+    Some(format!(
         "its {difference} differs from the one in approval {}; make it in a step so that it's the same on every run, \
-         and sort any set in it. Then retry the task to ask again",
+         and sort any set in it",
         approval.key
-    )))
+    ))
 }
 
 /// Builds a task's request for approval. Await it to ask, and to wait for the decision.

@@ -225,8 +225,11 @@ impl<'a, T: DeserializeOwned> IntoFuture for ReceiveBuilder<'a, T> {
                 return Err(WorkflowError::NoMessage { source });
             };
 
+            let message = serde_json::from_str(&json).map_err(|error| error.to_string());
+            call.record_reading(message.as_ref().err().map(String::as_str))?;
+
             let allowed = || format!("JSON that decodes as `{}`", std::any::type_name::<T>());
-            Ok(serde_json::from_str(&json).map_err(|error| Error::invalid("message", error.to_string(), allowed()))?)
+            Ok(message.map_err(|problem| Error::invalid("message", problem, allowed()))?)
         })
     }
 }

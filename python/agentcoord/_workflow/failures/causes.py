@@ -7,20 +7,20 @@ from collections.abc import Sequence
 
 from ...errors import Denied, Fatal, Snooze, TaskFailed
 
-# The attribute that says which try of a step has raised an exception.
+# The attribute that says which tries of steps have raised an exception.
 MARK = "_agentcoord_step"
 
 
-def mark(error: BaseException, call_id: str) -> None:
+def mark(error: BaseException, *call_ids: str) -> None:
     # This also works for a frozen dataclass.
-    vars(error)[MARK] = call_id
+    vars(error)[MARK] = call_ids
 
 
 def mark_timeout(error: BaseException | None, call_id: str) -> None:
     """Marks the timeout that's being handled. A task group between it and the step raises a cancellation of its own."""
     for candidate in (error, error and _find_earlier(error)):
         if candidate is not None and is_cancellation(candidate):
-            vars(candidate).setdefault(MARK, call_id)
+            vars(candidate).setdefault(MARK, (call_id,))
 
 
 def is_cancellation(error: BaseException) -> bool:
@@ -47,20 +47,20 @@ def find_causes(error: BaseException | None) -> list[str]:
             continue
         seen.add(id(error))
 
-        if cause := _identify(error):
-            causes.append(cause)
+        if found := _identify(error):
+            causes += found
         elif not isinstance(error, Fatal):
             pending += [_find_earlier(error), *group_members(error)]
     return causes
 
 
-def _identify(error: BaseException) -> str | None:
+def _identify(error: BaseException) -> list[str]:
     fields = vars(error)
     if MARK in fields:
-        return str(fields[MARK])
+        return list(fields[MARK])
     if isinstance(error, Denied) and error.outcome is not None:
-        return error.outcome.id
-    return fields.get("id") if isinstance(error, TaskFailed) else None
+        return [error.outcome.id]
+    return [fields["id"]] if isinstance(error, TaskFailed) and fields.get("id") else []
 
 
 def _find_earlier(error: BaseException) -> BaseException | None:

@@ -11,6 +11,7 @@ from typing import Any
 from agents import (
     Agent,
     Handoff,
+    MaxTurnsExceeded,
     ModelBehaviorError,
     RunConfig,
     RunContextWrapper,
@@ -64,12 +65,13 @@ async def run_durably(
             result = await _run_to_end(steps, agent, input, config, options)
             await steps.finish(lambda: describe_result(result, input))
             return result
-        except Exception as error:
-            if record := await steps.recover(error):
-                return rebuild_result(record, input, options.get("context"), agents.find, steps.warn)
-            if isinstance(error, ModelBehaviorError):
-                await steps.reject_reply(error)
-            raise
+        except Exception as caught:
+            error = caught
+
+        # Inside `except`, the steps of a concurrent run would count as reacting to this error.
+        is_rejection, is_limit = isinstance(error, ModelBehaviorError), isinstance(error, MaxTurnsExceeded)
+        record = await steps.recover(error, is_rejection=is_rejection, is_limit=is_limit)
+        return rebuild_result(record, input, options.get("context"), agents.find, steps.warn)
 
 
 async def _run_to_end(
@@ -94,11 +96,11 @@ async def _run_to_end(
 
 
 def _keep_replay_out_of_traces(config: RunConfig, trail: Trail) -> RunConfig:
-    if not trail.has_replies_ahead:
+    if not trail.count_replies_ahead():
         return config
     # These spans would add up the tokens of saved replies again. A new reply has a span of its own.
     tracing: TracingConfig = {**(config.tracing or {}), "include_task_and_turn_spans": False}
-    return replace(config, tracing=tracing, tracing_disabled=config.tracing_disabled or trail.is_finished)
+    return replace(config, tracing=tracing, tracing_disabled=config.tracing_disabled or trail.is_over)
 
 
 def _require_replayable(config: RunConfig, options: dict[str, Any]) -> None:
@@ -153,11 +155,19 @@ class _DurableAgents:
 
     def find(self, name: str) -> Agent[Any]:
         """Returns the agent with this name, or else the one that the run started with."""
-        return next((agent for agent, _ in self._copies if agent.name == name), self._copies[0][0])
+        found = next((agent for agent, _ in self._copies if agent.name == name), None)
+        if found is None:
+            self._steps.warn(f"the saved result of a run names its first agent instead of `{name}`, which has gone")
+        return found or self._copies[0][0]
 
     def _wrap_handoff(self, handoff: Agent[Any] | Handoff[Any, Any]) -> Agent[Any] | Handoff[Any, Any]:
         if isinstance(handoff, Agent):
             return self.wrap(handoff)
+
+        # This lets `find` see the target without invoking the handoff, which may have effects.
+        reference = getattr(handoff, "_agent_ref", None)
+        if reference and isinstance(target := reference(), Agent):
+            self.wrap(target)
 
         async def invoke(context: RunContextWrapper[Any], arguments: str) -> Agent[Any]:
             return self.wrap(await handoff.on_invoke_handoff(context, arguments))

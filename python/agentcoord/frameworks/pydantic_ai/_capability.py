@@ -12,6 +12,7 @@ from pydantic_ai import (
     RunContext,
     ToolDenied,
     UnexpectedModelBehavior,
+    UsageLimitExceeded,
 )
 from pydantic_ai.agent import EventStreamHandler
 from pydantic_ai.capabilities import WrapOutputProcessHandler, WrapRunHandler
@@ -112,19 +113,19 @@ class Durable(BaseDurabilityCapability[Any]):
     async def wrap_output_process(
         self, ctx: RunContext[Any], *, output_context: OutputContext, output: Any, handler: WrapOutputProcessHandler
     ) -> Any:
-        """Skips the output function of a finished run, since that often takes the final action."""
+        """Skips the output function of a run that's over, since that often takes the final action."""
         self._state.has_output_function = output_context.has_function
         trail = await self._steps.load()
-        if not (output_context.has_function and trail.is_finished):
+        if not (output_context.has_function and trail.is_over):
             return await handler(output)
+        if not trail.is_finished or trail.count_replies_ahead():
+            raise Diverged("its output function would have run again")
 
         record = await self._steps.read_record()
         if not record.get("can_rebuild_output"):
             name = output_context.function_name or "output"
             self._steps.warn(f"each replay calls the output function `{name}` again; give it a storable return type")
             return await handler(output)
-        if trail.has_replies_ahead:
-            raise Diverged("its output function would have run again")
         return read_output_leniently(record["output"], self._state.list_output_types(ctx), self._steps.warn)
 
     async def after_run(self, ctx: RunContext[Any], *, result: AgentRunResult[Any]) -> AgentRunResult[Any]:
@@ -137,11 +138,9 @@ class Durable(BaseDurabilityCapability[Any]):
         return result
 
     async def on_run_error(self, ctx: RunContext[Any], *, error: BaseException) -> AgentRunResult[Any]:
-        if record := await self._steps.recover(error):
-            return self._state.rebuild_result(ctx, record, self._steps.warn)
-        if isinstance(error, UnexpectedModelBehavior):
-            await self._steps.reject_reply(error)
-        raise error
+        is_rejection, is_limit = isinstance(error, UnexpectedModelBehavior), isinstance(error, UsageLimitExceeded)
+        record = await self._steps.recover(error, is_rejection=is_rejection, is_limit=is_limit)
+        return self._state.rebuild_result(ctx, record, self._steps.warn)
 
     async def handle_deferred_tool_calls(
         self, ctx: RunContext[Any], *, requests: DeferredToolRequests

@@ -1,5 +1,6 @@
 //! What can happen to a call between its opening and its end.
 
+use agentcoord_core::Error;
 use agentcoord_core::approval::ApprovalStatus;
 
 use super::log::{FailedTry, Fault};
@@ -19,6 +20,8 @@ pub(in crate::workflow) enum Event<'a> {
     Decided { id: &'a str, status: ApprovalStatus },
     /// A wait has taken the message with this number, or has timed out.
     Answered(Option<u32>),
+    /// The handler has read the wait's message as a type, and has met this problem, if any.
+    Read(Option<&'a str>),
     /// The wait returns a subtask with this ID that hasn't completed, or has the ID of its own call and no message.
     Disappointed(&'a str),
     /// The handler has asked for `count` subtasks, with this digest.
@@ -52,6 +55,7 @@ impl Replay {
                 self.open_receive = None;
                 self.history.record_answer(name, number);
             }
+            Event::Read(problem) => return self.check_reading(name, problem),
             Event::Disappointed(id) => drop(self.bad_outcomes.insert(id.to_owned(), name.to_owned())),
             Event::Listed { count, digest } => return self.check_list(name, count, digest),
             Event::Reworded(id) => {
@@ -145,6 +149,27 @@ impl Replay {
         self.halt_with(Failure::put_back(format!(
             "the failure of step `{step}` can't be rebuilt ({reason}); release the task"
         )))
+    }
+
+    /// Keeps a deploy that changes a message's type from changing whether the handler has acted on the message.
+    fn check_reading(&mut self, name: &str, problem: Option<&str>) -> Result<(), WorkflowError> {
+        match (self.history.settle_reading(name, problem.is_none()), problem) {
+            (true, Some(problem)) => {
+                let reason = format!(
+                    "an earlier run has acted on its message, which no longer fits its type ({problem}); make the type \
+                     accept it, and retry the task"
+                );
+                Err(self.fail_task(name, reason))
+            }
+            (false, None) => {
+                let allowed = format!(
+                    "one that fitted its type at the time; to read it again, run {}",
+                    self.redo_command(name)
+                );
+                Err(Error::invalid("message", "one that an earlier run has refused", allowed).into())
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Records a new list of subtasks, or compares it with the one that the subtasks were created from.

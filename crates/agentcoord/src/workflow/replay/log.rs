@@ -29,6 +29,9 @@ pub(super) struct CallLog {
     pub(super) places: BTreeMap<usize, String>,
     /// How many steps had been saved when the first call inside each step began to act.
     pub(super) starts: BTreeMap<String, usize>,
+    /// Whether each message that the handler has read as a type has fitted it, by the name of its wait.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) readings: BTreeMap<String, bool>,
     /// The names of the calls that each section's function has made.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) sections: BTreeMap<String, BTreeSet<String>>,

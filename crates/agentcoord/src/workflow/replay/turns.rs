@@ -64,8 +64,8 @@ impl Replay {
         let scope = call.caller.enclosing.as_deref();
         if self.history.order.welcome_back(scope, &outcome) && self.has_waited_in_vain {
             self.warn(
-                "a replay has got concurrent results in another order, because it made a call later than the first run \
-                 did; move semaphores, limiters and slow work inside the steps",
+                "a replay may have got concurrent results in another order, because it made a call later than the \
+                 first run did; unless a deploy caused that, move semaphores, limiters and slow work inside the steps",
             );
         }
 
@@ -99,8 +99,9 @@ impl Replay {
     /// Stops expecting the outcomes that come before the first one of an open call.
     fn skip_missing(&mut self, name: &str) {
         self.tick();
-        // A step that has to run again may be taking up the missing call's place in a pool. That's no mistake.
-        self.has_waited_in_vain |= self.open.values().all(|call| !call.has_started);
+        // A step that has had to run again can hold up calls that used to come after it. That's no mistake.
+        let has_rerun = self.history.has_forgotten_failures() || self.open.values().any(|call| call.has_started);
+        self.has_waited_in_vain |= !has_rerun;
 
         let scope = self.open[name].caller.enclosing.as_deref();
         while self.history.order.next(scope).is_some_and(|next| !self.is_coming(next)) {

@@ -163,6 +163,11 @@ impl Call {
         self.record_fault(Fault::Exception(exception), causes);
     }
 
+    /// Records whether a wait's message has fitted its type. Fails if an earlier run has found otherwise, and gone on.
+    pub fn record_reading(&self, problem: Option<&str>) -> Result<(), WorkflowError> {
+        self.record(Event::Read(problem))
+    }
+
     /// Records that the handler has given up on a step.
     pub fn record_cancellation(&self) {
         let after_ms = self.run.first_call_at.get().map_or(0, |at| millis(at.elapsed()));

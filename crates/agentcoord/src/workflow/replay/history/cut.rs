@@ -54,6 +54,7 @@ impl History {
             Entry::Started { name, .. } => saved.contains(name),
         });
         log.subtask_lists.retain(|name, _| saved.contains(name));
+        log.readings.retain(|name, _| saved.contains(name));
         log.places.retain(|_, name| saved.contains(name));
         log.unpromised.retain(|name| saved.contains(name));
         log.sections.retain(|section, _| !calls.contains(section));

@@ -203,6 +203,10 @@ impl History {
         });
     }
 
+    pub(in crate::workflow::replay) fn has_forgotten_failures(&self) -> bool {
+        !self.log.forgotten.is_empty()
+    }
+
     /// Forgets the failures that haven't been settled, and returns the step of the last one.
     pub(in crate::workflow::replay) fn forget_unsettled(&mut self) -> Option<String> {
         self.forget(|history, index, _| !history.may_be_settled(index))

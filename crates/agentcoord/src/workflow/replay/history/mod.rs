@@ -269,6 +269,18 @@ impl History {
         self.read_messages.extend(message_number);
     }
 
+    /// Records whether a message has fitted its type, and returns that. Once the handler has gone on to save another
+    /// call, the earlier answer stands.
+    pub(super) fn settle_reading(&mut self, name: &str, has_fitted: bool) -> bool {
+        let earlier = self.log.readings.get(name).copied();
+        if let Some(earlier) = earlier.filter(|_| self.last_saved().is_some_and(|last| last != name)) {
+            return earlier;
+        }
+        self.log.readings.insert(name.to_owned(), has_fitted);
+        self.changes += u64::from(earlier != Some(has_fitted));
+        has_fitted
+    }
+
     pub(super) fn subtask_list(&self, name: &str) -> Option<&String> {
         self.log.subtask_lists.get(name)
     }

@@ -28,6 +28,9 @@ const ROWS: &[Row] = &[
     ("It's retried from a step", "+a a/b! a/c -a | from:a/c | +a a/b a/c", "A a/b! A/C"),
     ("It's retried from a step", "+a +b -b -a | from:a | +a +b -b", "A b"),
     ("`NoMessage` escapes", "silence:w error:w ended", "W Retry(down) ended=w"),
+    ("A deploy changes whether", "+receive:w fits:w -w a | +receive:w misfits:w", "W fatal(…has acted on its message…)"),
+    ("A deploy changes whether", "+receive:w misfits:w -w a | +receive:w fits:w -w a", "W fatal(…an earlier run has refused…) a"),
+    ("A deploy changes whether", "+receive:w misfits:w -w error | +receive:w fits:w -w a", "W A"),
     ("`--from-step` or `--from-start` forgets", "a receive:w | from:w | a receive:w", "a W"),
 
     ("A section's function returns", "begin:s s.a receive:s.w end:s | begin:s end:s b progress", "s B replaying=false"),
@@ -85,7 +88,7 @@ const ROWS: &[Row] = &[
     ("A replay doesn't make", "+a +b -a -b | b skip:b -b", "b? b"),
     ("A replay doesn't make", "+a +b -a -b | b skip:b -b +c | b", "b"),
     ("A replay doesn't make", "+a +b +c -b -a -c | c skip:c -c +a +b -a -b -a", "c? c a? b a"),
-    ("A replay doesn't make", "+a +b -a -b | b skip:b -b a done warnings", "b? b a a replay has got concurrent results in another order…"),
+    ("A replay doesn't make", "+a +b -a -b | b skip:b -b a done warnings", "b? b a a replay may have got concurrent results in another order…"),
     ("A replay doesn't make", "a b c | c b", "c b"),
     ("A timeout fires while", "+a +b -a -b | b -b~ c error", "b? fatal(…) PutBack(step `b` was cancelled while…)"),
     ("A timeout fires while", "+a +b -a -b | b -b~ error | b", "b"),

@@ -12,6 +12,7 @@
 //! | `^a` | Send its result, without hearing that it's been saved. |
 //! | `?a`, `skip:a` | Ask whether `a` may end, which shows as `a?` if it's held back. Give up waiting. |
 //! | `sleep:w`, `yes:w`, `no:w`, `receive:w`, `subtasks:w` | A wait that ends at once. `+` leaves it open. |
+//! | `fits:w`, `misfits:w` | Read the message of an open wait as a type. |
 //! | `begin:s`, `end:s`, `leave:s` | A section, whose function returns, or is left by an error. |
 //! | `error`, `error:a`, `snooze:a`, `done`, `shutdown` | The end of the handler, with the call that caused it. |
 //! | `quote:a` | An error that quotes a step's panic, as a `JoinError` does. |
@@ -105,6 +106,8 @@ impl Player {
             "skip" if self.replay.open.contains_key(name) => drop(self.replay.stop_waiting(name)),
             "skip" => self.transcript.push(format!("closed={name}")),
             "unusable" => self.replay.record(name, Event::Unusable("gone"))?,
+            "fits" => self.replay.record(name, Event::Read(None))?,
+            "misfits" => self.replay.record(name, Event::Read(Some("no `id`")))?,
             "from" => self.cut_at(name),
             "error" | "snooze" | "quote" | "done" => self.end(verb, name),
             "begin" => self.open(Method::Section, name)?,

@@ -23,6 +23,7 @@ type Outcome = Result<String, Failure>;
 
 pub(super) async fn handle(task: Arc<Task>, journal: Journal) -> Result<u64, Failure> {
     let program: Program = task.payload()?;
+    journal.record(&Event::Began);
     let lane = Lane {
         task,
         journal: journal.clone(),

@@ -14,6 +14,8 @@ pub(super) enum Event {
     Got { step: String, input: u64, echo: u64 },
     /// The worker could have been killed here.
     Opportunity,
+    /// A run of the handler began.
+    Began,
     /// An error or a panic ended the handler.
     GaveUp,
 }
@@ -48,6 +50,7 @@ impl Journal {
     pub(super) fn find_violation(&self) -> Option<String> {
         let mut finished = Vec::new();
         let mut inputs = HashMap::new();
+        let mut has_given_up = false;
 
         for event in self.read() {
             match event {
@@ -66,9 +69,10 @@ impl Journal {
                     return Some(format!("`{step}` returned the result for another input"));
                 }
                 Event::Got { step, .. } => finished.push(step),
-                // Failures may be forgotten now, so the steps that weren't saved may get other inputs.
-                Event::GaveUp => inputs.clear(),
-                Event::Opportunity => {}
+                Event::GaveUp => has_given_up = true,
+                // Failures may have been forgotten, so the steps that weren't saved may get other inputs.
+                Event::Began if std::mem::take(&mut has_given_up) => inputs.clear(),
+                Event::Began | Event::Opportunity => {}
             }
         }
         None

@@ -21,7 +21,7 @@ use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, size, wait};
 
-use self::journal::Journal;
+use self::journal::{Event, Journal};
 use crate::support::find_task;
 use crate::test_env::TestEnv;
 
@@ -115,7 +115,7 @@ impl Operator<'_> {
     async fn attend_to(&mut self, seed: u64, id: &str) -> Option<Result<(), String>> {
         let task = find_task(&self.agent, id).await;
         match task.status {
-            TaskStatus::Completed => return Some(self.judge(seed, &task).await),
+            TaskStatus::Completed => return Some(self.judge(&task).await),
             TaskStatus::Failed | TaskStatus::Dead => {
                 let error = task.error.clone().unwrap_or_default();
                 let retries = self.retries.entry(id.to_owned()).or_default();
@@ -157,15 +157,21 @@ impl Operator<'_> {
         println!("  {:?}", store.call_log_with_entries(&task.id).await.unwrap());
     }
 
-    async fn judge(&self, seed: u64, task: &TaskInfo) -> Result<(), String> {
+    async fn judge(&self, task: &TaskInfo) -> Result<(), String> {
         let log = self.agent.store().await.unwrap().call_log(&task.id).await.unwrap();
-        // Another lane may save steps while a failure is escaping. The steps of a `JoinSet` are dropped a moment after
-        // that failure, so they can then pass for timeouts that the handler has dealt with.
-        let has_join_set = format!("{:?}", program::generate(seed)).contains("JoinSet");
-        let is_expected = |text: &str| text.contains("escaped after") || (has_join_set && text.contains("runs again"));
-        let mut warnings = log.warnings.into_iter().filter(|text| !is_expected(text));
+        let journal = Journal::of(self.env.dir.path(), &task.key);
+        // Another lane may save steps while a failure is escaping. The steps that are dropped a moment after that
+        // failure can then pass for timeouts that the handler has dealt with.
+        let has_given_up = journal.read().contains(&Event::GaveUp);
+        let is_expected = |text: &str| has_given_up && (text.contains("escaped after") || text.contains("runs again"));
+        // A kill can leave an order that the handler never saw. If a change in the order matters, the journal shows it.
+        let is_harmless = |text: &str| text.contains("may have got concurrent results");
+        let mut warnings = log
+            .warnings
+            .into_iter()
+            .filter(|text| !is_expected(text) && !is_harmless(text));
 
-        let violation = Journal::of(self.env.dir.path(), &task.key).find_violation();
+        let violation = journal.find_violation();
         violation.or_else(|| warnings.next()).map_or(Ok(()), Err)
     }
 }
