@@ -68,6 +68,9 @@ async def hand_over(handler: object, step: Step) -> None:
     try:
         if earlier is not None and not earlier.done() and earlier.get_loop() is loop:
             await earlier
+        # Reporting progress is part of that reaction.
+        async with in_order(handler):
+            pass
     finally:
         _finish_after(_REACTION_ITERATIONS, reaction)
 
@@ -82,7 +85,7 @@ def _finish_after(iterations: int, future: asyncio.Future[None]) -> None:
 
 
 def in_order(handler: object) -> AbstractAsyncContextManager[object]:
-    """Makes a handler's calls take turns. On the native module's threads, they could overtake each other."""
+    """Surrounds a progress report, which no later report or outcome may overtake."""
     return _lines.setdefault(handler, {}).setdefault(asyncio.get_running_loop(), asyncio.Lock())
 
 

@@ -194,6 +194,12 @@ def test_a_deploy_can_migrate_a_field_or_reorder_a_union(coord, caplog):
         task.payload_as(Debit | make_dataclass("Credit", [("amount", int), ("reason", str)]))
 
 
+def test_a_renamed_class_is_not_converted_twice(coord, caplog):
+    task = new_task(coord, payload=create_model("Charge", cents=Cents)(cents=19))
+    assert task.payload_as(create_model("Payment", cents=Cents)).cents == 1900
+    assert "`Payment.cents` keeps the value that Charge stored" in caplog.text
+
+
 def test_a_value_at_the_size_limit_is_still_stored(coord, caplog):
     name = "x" * (2**20 - len('{"name": "", "cents": 0}'))
     assert new_task(coord, payload=Update(name=name)).payload_as(Update).name == name

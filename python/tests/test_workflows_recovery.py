@@ -242,12 +242,10 @@ def test_a_replay_gets_concurrent_outcomes_in_their_first_order(coord, seed):
         return number
 
     async def draft(task, number):
-        try:
+        with suppress(ConnectionError):
             await task.step(f"draft-{number}", write, number)
-        except ConnectionError:
-            pass
-        if seed % 2:
-            await task.progress(f"{number} is drafted")
+            if seed % 2:
+                await task.progress(f"{number} is drafted")
         return number
 
     async def handle(task):

@@ -57,9 +57,9 @@ def open_call(task: _native.Task, kind: str, name: str, is_side_branch: bool = F
 def open_step(task: _native.Task, name: str, is_main_branch: bool) -> Generator[_native.Step, None, None]:
     """Surrounds a step. `is_main_branch` says whether the caller is the handler's own thread or asyncio task."""
     is_side_branch = not is_main_branch and sys.exc_info()[1] is None
-    with open_call(task, "step", name, is_side_branch) as step, _step.enter(task, name):
-        with acting_for(task), record_cancellation(step):
-            yield step
+    opened = open_call(task, "step", name, is_side_branch)
+    with opened as step, _step.enter(task, name), acting_for(task), record_cancellation(step):
+        yield step
 
 
 @contextmanager

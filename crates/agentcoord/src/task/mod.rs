@@ -32,8 +32,6 @@ use agentcoord_core::task::{
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::ParkTask;
 use agentcoord_core::{Result, limits};
-use agentcoord_system::polling::keep_polling;
-use claim_check::require_claim;
 pub use complete_and_claim::CompleteAndClaimBuilder;
 pub(crate) use complete_and_claim::EndRequest;
 pub use failure::{Failure, FailureCause, IntoFailure};
@@ -84,8 +82,6 @@ pub struct Task {
     /// Set by the first step or wait.
     pub(crate) run: OnceLock<Arc<Run>>,
     pub(crate) refused_calls: RefusedCalls,
-    /// Held while progress is being reported.
-    reports: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl fmt::Debug for Task {
@@ -127,7 +123,6 @@ impl Task {
             worker_mode: OnceLock::new(),
             run: OnceLock::new(),
             refused_calls: RefusedCalls::default(),
-            reports: Arc::default(),
         })
     }
 
@@ -298,26 +293,13 @@ impl Task {
     /// # Errors
     /// `Stale` if the claim is over.
     pub async fn progress(&self, note: impl Into<String> + Send, percent: Option<u8>) -> Result<()> {
-        let is_replaying = self.is_replaying().await?;
-        self.record_progress();
         let request = ProgressTask {
             key: self.key(),
             token: self.token(),
             note: Some(note.into()),
             percent,
         };
-
-        // If reports overtook each other, so would the concurrent steps before them, and differently in a replay.
-        let (client, reports) = (self.client.clone(), Arc::clone(&self.reports));
-        keep_polling(async move {
-            let _turn = reports.lock().await;
-            if is_replaying {
-                require_claim(&client, &request.key, request.token).await
-            } else {
-                client.run(request).await.map(drop)
-            }
-        })
-        .await
+        self.report_progress(request).await
     }
 
     /// Records that the task's handler has made progress. The next heartbeat reports it.

@@ -20,6 +20,7 @@
 mod approval;
 mod ending;
 mod messages;
+mod progress;
 mod redo;
 pub(crate) mod replay;
 mod results;
@@ -178,12 +179,6 @@ impl Task {
         self.load(self.patient_client()).await?;
         let (_, saved) = self.run().replay().look_up(call.name())?;
         Ok(saved)
-    }
-
-    /// Returns whether an earlier run got further than this one has.
-    pub(crate) async fn is_replaying(&self) -> Result<bool> {
-        self.load(self.client().clone()).await?;
-        Ok(self.run().replay().is_replaying())
     }
 
     /// Lets a call act, once the failures and the order that have led the handler to it are safely stored.

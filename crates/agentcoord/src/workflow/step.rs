@@ -12,6 +12,7 @@ use agentcoord_util::duration::millis;
 use futures_util::FutureExt;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::task::LocalKey;
 use tracing::{Instrument, info_span};
 
 use crate::session::Mark;
@@ -242,11 +243,19 @@ impl Task {
         Ok(())
     }
 
-    pub(super) async fn open_in_rust(&self, method: Method, name: &str) -> Result<Call, WorkflowError> {
+    pub(super) fn enclosing_step(&self) -> Option<String> {
+        self.read_enclosing(&ENCLOSING_STEP)
+    }
+
+    fn read_enclosing(&self, key: &'static LocalKey<(Token, String)>) -> Option<String> {
         let read = |(token, name): &(Token, String)| (*token == self.token()).then(|| name.clone());
+        key.try_with(read).ok().flatten()
+    }
+
+    pub(super) async fn open_in_rust(&self, method: Method, name: &str) -> Result<Call, WorkflowError> {
         let caller = Caller {
-            enclosing: ENCLOSING_STEP.try_with(read).ok().flatten(),
-            section: ENCLOSING_SECTION.try_with(read).ok().flatten(),
+            enclosing: self.enclosing_step(),
+            section: self.read_enclosing(&ENCLOSING_SECTION),
             is_side_branch: false,
             poller: if self.is_in_handlers_task() {
                 Poller::Handler

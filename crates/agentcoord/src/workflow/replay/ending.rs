@@ -113,7 +113,8 @@ impl Replay {
         Some(format!(
             "the error of step `{step}` escaped after step `{undo}` had run. If that undid something, a retry doesn't \
              restore it, so raise a fatal error instead, and use `--from-step` with the step that was undone. If it \
-             didn't, let the error escape before the next step, or use a worker that isn't strict"
+             didn't, let the error escape before the next step, or use a worker that isn't strict. In a retry, its \
+             result comes last, so name later steps after their items, not their positions"
         ))
     }
 

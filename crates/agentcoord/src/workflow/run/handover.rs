@@ -3,6 +3,8 @@
 //! Two tasks in a `JoinSet` may get their results a microsecond apart, on two threads, and then finish the other way
 //! around. The handler would see another order than the one that's stored. So once a task has got an outcome, the
 //! others wait until it has yielded or finished.
+//!
+//! Reporting progress is part of reacting. Otherwise, the time that each report takes would decide the order.
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};
@@ -22,6 +24,8 @@ const PATIENCE: u32 = 10;
 pub(super) struct Handovers {
     /// The latest one, and the task that it went to.
     latest: Mutex<(Weak<Handover>, Option<task::Id>)>,
+    /// Shared by the progress reports that are in flight.
+    reports: Mutex<Weak<Handover>>,
     ended: Arc<Notify>,
 }
 
@@ -50,12 +54,33 @@ impl Handovers {
         }
     }
 
+    /// Keeps outcomes back until a report has been made, and its caller has yielded.
+    pub(super) async fn around_report<T>(&self, report: impl Future<Output = T>) -> T {
+        let _held = self.join_reports();
+        let outcome = report.await;
+        drop(self.try_begin(true));
+        outcome
+    }
+
+    fn join_reports(&self) -> Arc<Handover> {
+        let mut reports = self.reports.lock();
+        let held = reports
+            .upgrade()
+            .unwrap_or_else(|| Arc::new(Handover(Arc::clone(&self.ended))));
+        *reports = Arc::downgrade(&held);
+        held
+    }
+
     /// Returns the handover that's in the way, if any.
     fn try_begin(&self, is_forced: bool) -> Result<(), Weak<Handover>> {
         let mut latest = self.latest.lock();
         let (current, owner) = &*latest;
         if current.strong_count() > 0 && *owner != task::try_id() && !is_forced {
             return Err(current.clone());
+        }
+        let reports = self.reports.lock().clone();
+        if reports.strong_count() > 0 && !is_forced {
+            return Err(reports);
         }
 
         let handover = Arc::new(Handover(Arc::clone(&self.ended)));

@@ -68,6 +68,11 @@ impl Run {
         self.changed.notify_waiters();
     }
 
+    /// Runs a progress report, which no outcome may overtake.
+    pub(super) async fn report<T>(&self, report: impl Future<Output = T>) -> T {
+        self.handovers.around_report(report).await
+    }
+
     /// Waits until the replay meets a condition.
     pub(super) async fn wait_until(&self, is_met: impl Fn(&Replay) -> bool) {
         loop {

@@ -176,7 +176,11 @@ impl Lane {
 
     /// Like [`Lane::call`], but never catches a panic.
     async fn call_unguarded(&self, call: &Call) -> Outcome {
-        match self.step(&call.name, || self.act(call)).await {
+        let outcome = self.step(&call.name, || self.act(call)).await;
+        if call.reports && outcome.is_ok() {
+            self.task.progress(&call.name, None).await?;
+        }
+        match outcome {
             Err(WorkflowError::Failed { source, .. }) if call.is_caught => Ok(source.to_string()),
             outcome => Ok(outcome.map(|number| format!("{} worked on call {number}", call.name))?),
         }

@@ -72,7 +72,7 @@ async fn check_handlers(env: &TestEnv) {
         while !open.is_empty() {
             worker.replace_if_killed(env);
             for (seed, id) in open.clone() {
-                if let Some(verdict) = operator.attend_to(seed, &id).await {
+                if let Some(verdict) = operator.attend_to(&id).await {
                     if let Err(problem) = verdict {
                         operator.print_evidence(seed, &id).await;
                         wrong.push(format!("seed {seed}: {problem}"));
@@ -112,7 +112,7 @@ impl Operator<'_> {
     }
 
     /// Does whatever a task needs. Once it has ended, returns whether it went right.
-    async fn attend_to(&mut self, seed: u64, id: &str) -> Option<Result<(), String>> {
+    async fn attend_to(&mut self, id: &str) -> Option<Result<(), String>> {
         let task = find_task(&self.agent, id).await;
         match task.status {
             TaskStatus::Completed => return Some(self.judge(&task).await),

@@ -54,6 +54,8 @@ pub(super) struct Call {
     pub(super) fault: Fault,
     /// Whether the handler carries on after a failure.
     pub(super) is_caught: bool,
+    /// Whether it then reports progress, before anything uses its outcome.
+    pub(super) reports: bool,
 }
 
 impl Call {
@@ -64,6 +66,7 @@ impl Call {
             fails: 0,
             fault: Fault::Error,
             is_caught: false,
+            reports: false,
         }
     }
 }
@@ -123,6 +126,14 @@ impl Generator {
             fails: self.choose(&[0, 0, 0, 1, 1, 2]),
             fault: self.choose(&[Fault::Error, Fault::Error, Fault::Fatal, Fault::Snooze, Fault::Panic]),
             is_caught: self.catches_all || !self.random.one_in(4),
+            reports: false,
+        }
+    }
+
+    fn reporting_call(&mut self) -> Call {
+        Call {
+            reports: self.random.one_in(3),
+            ..self.call()
         }
     }
 
@@ -181,7 +192,7 @@ impl Generator {
                     Combinator::BufferUnordered,
                     Combinator::JoinSet,
                 ]),
-                calls: (0..self.choose(&[2, 4, 7])).map(|_| self.call()).collect(),
+                calls: (0..self.choose(&[2, 4, 7])).map(|_| self.reporting_call()).collect(),
                 body: (!self.random.one_in(3)).then(|| self.name("body")),
             },
             10 => Statement::Nested(self.name("outer"), self.block(depth + 1)),
