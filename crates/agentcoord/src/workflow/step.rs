@@ -100,6 +100,9 @@ impl Task {
                 return Ok(saved);
             }
 
+            // If this ended in its first poll, `select!` would never open a rival that an earlier run has let win.
+            tokio::task::yield_now().await;
+
             let span = info_span!("step", name = call.name(), task = self.id());
             let running = async { function().await }.instrument(span);
             let running = ENCLOSING_STEP.scope((self.token(), call.name().to_owned()), running);

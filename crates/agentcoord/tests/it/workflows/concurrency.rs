@@ -95,6 +95,25 @@ async fn a_replay_keeps_its_order_without_a_step_that_a_deploy_has_removed() {
     }
 }
 
+/// A kill can come between a step's win and the record of its rival's loss.
+#[tokio::test]
+async fn a_saved_step_wins_against_a_new_one_that_would_end_at_once() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+    agent.create_task("job").await.unwrap();
+    let task = agent.claim_task([]).await.unwrap().unwrap();
+    task.step("winner", ask_model).await.unwrap();
+    task.release().await.unwrap();
+
+    let task = agent.claim_task([]).await.unwrap().unwrap();
+    task.step("before", ask_model).await.unwrap();
+    tokio::select! {
+        biased;
+        lost = task.step("loser", async || Err::<(), _>("down")) => panic!("{lost:?}"),
+        won = task.step("winner", ask_model) => won.unwrap(),
+    };
+}
+
 #[tokio::test]
 async fn saved_steps_outlast_a_deadline_that_has_passed() {
     let env = TestEnv::sqlite();
