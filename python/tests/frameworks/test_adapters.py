@@ -149,6 +149,25 @@ async def test_a_failed_model_call_is_retried_without_the_tools(chat, llm, ticke
 
 
 @async_test
+async def test_a_run_whose_first_call_failed_can_be_tried_again_under_its_name(chat, llm, ticket):
+    llm.scripts["help"] = [call("refund")]
+    llm.refusal = (503, {"x-should-retry": "false"}, {"message": "overloaded"})
+    ask = answer_with(chat(gated=[refund]))
+
+    async def handle(task):
+        try:
+            return await ask(task)
+        except Exception:
+            llm.refusal = None
+            return await ask(task)
+
+    await work_once(handle)
+    ticket.vote()
+    assert await ticket.finish(handle) == "done"
+    assert effects() == ["refunded A"]
+
+
+@async_test
 async def test_a_chat_keeps_its_history_through_a_wait(chat, llm, ticket):
     llm.scripts["help"] = [call("look_up")]
     support = chat(look_up)

@@ -57,7 +57,7 @@ pub(in crate::workflow) struct Draft {
 pub struct EarlierCalls {
     /// In order, each with the IDs of its approval or subtasks.
     pub saved: Vec<(String, Vec<String>)>,
-    /// The steps with a failure to replay.
+    /// The steps with a failure that this run has yet to replay.
     pub failed: Vec<String>,
 }
 
@@ -116,7 +116,7 @@ impl History {
         let saved = self.saved.iter().filter(|name| name.starts_with(prefix));
         let saved = saved.filter_map(|name| Some((name.clone(), self.earlier(name)?.targets.clone())));
         let failed = self.failures().map(|(_, tried)| tried);
-        let failed = failed.filter(|tried| !tried.is_new && tried.step.starts_with(prefix));
+        let failed = failed.filter(|tried| tried.calls.len() < tried.count && tried.step.starts_with(prefix));
         EarlierCalls {
             saved: saved.collect(),
             failed: failed.map(|tried| tried.step.clone()).collect(),
