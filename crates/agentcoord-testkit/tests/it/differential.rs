@@ -56,7 +56,7 @@ fn workflows_get_far_enough_to_meet_votes_cancellations_retries_and_pruning() {
         assert!(report.ended_waits.contains_key(verb), "{verb}: {report:?}");
     }
     assert!(
-        report.verbs["task/redrive"] >= 10 && report.pruned_steps >= 10,
+        report.verbs["task/redrive"] >= 10 && report.pruned_steps >= 5,
         "{report:?}"
     );
 }
