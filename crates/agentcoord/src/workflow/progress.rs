@@ -1,5 +1,7 @@
 //! Reports progress, without repeating it in a replay or changing the order of concurrent results.
 
+use std::pin::pin;
+
 use agentcoord_core::task::ProgressTask;
 use agentcoord_core::{Result, boxed};
 
@@ -10,13 +12,7 @@ impl Task {
     /// Carries out [`Task::progress`].
     #[boxed]
     pub(crate) async fn report_progress(&self, request: ProgressTask) -> Result<()> {
-        let has_rivals = self.run().replay().has_had_rivals(self.enclosing_step().as_deref());
-        let report = self.report_unless_replaying(request);
-        if has_rivals {
-            self.run().report(report).await
-        } else {
-            report.await
-        }
+        self.run().report(pin!(self.report_unless_replaying(request))).await
     }
 
     async fn report_unless_replaying(&self, request: ProgressTask) -> Result<()> {

@@ -246,10 +246,6 @@ impl Task {
         Ok(())
     }
 
-    pub(super) fn enclosing_step(&self) -> Option<String> {
-        self.read_enclosing(&ENCLOSING_STEP)
-    }
-
     fn read_enclosing(&self, key: &'static LocalKey<(Token, String)>) -> Option<String> {
         let read = |(token, name): &(Token, String)| (*token == self.token()).then(|| name.clone());
         key.try_with(read).ok().flatten()
@@ -257,7 +253,7 @@ impl Task {
 
     pub(super) async fn open_in_rust(&self, method: Method, name: &str) -> Result<Call, WorkflowError> {
         let caller = Caller {
-            enclosing: self.enclosing_step(),
+            enclosing: self.read_enclosing(&ENCLOSING_STEP),
             section: self.read_enclosing(&ENCLOSING_SECTION),
             is_side_branch: false,
             poller: if self.is_in_handlers_task() {

@@ -40,11 +40,6 @@ impl Replay {
         self.open[name].has_rivals
     }
 
-    /// Returns whether calls have been open side by side inside a step, or else in the handler itself.
-    pub(in crate::workflow) fn has_had_rivals(&self, step: Option<&str>) -> bool {
-        self.concurrent_scopes.iter().any(|scope| scope.as_deref() == step)
-    }
-
     /// Returns whether the handler may have a call's outcome yet. A new outcome comes after those of earlier runs.
     pub(in crate::workflow) fn turn(&mut self, name: &str) -> Turn {
         let turn = self.find_turn(name);

@@ -68,9 +68,9 @@ impl Run {
         self.changed.notify_waiters();
     }
 
-    /// Runs a progress report, which no outcome may overtake.
-    pub(super) async fn report<T>(&self, report: impl Future<Output = T>) -> T {
-        self.handovers.around_report(report).await
+    /// Makes a progress report. If it follows an outcome, no other outcome overtakes it.
+    pub(super) async fn report<F: Future + Unpin>(&self, report: F) -> F::Output {
+        self.handovers.report(report).await
     }
 
     /// Waits until the replay meets a condition.

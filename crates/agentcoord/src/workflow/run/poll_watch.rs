@@ -27,7 +27,18 @@ struct State {
     noticed_at: Option<Instant>,
 }
 
+impl State {
+    fn is_unpolled(&self) -> bool {
+        self.is_woken && !self.is_polling
+    }
+}
+
 impl PollWatch {
+    /// Returns whether the work has been woken, and not polled since.
+    pub(super) fn is_unpolled(&self) -> bool {
+        self.0.lock().is_unpolled()
+    }
+
     pub(super) fn run<F: Future + Unpin>(self: Arc<Self>, mut work: F) -> impl Future<Output = F::Output> {
         let waker = Waker::from(Arc::clone(&self));
         poll_fn(move |context| {
@@ -70,6 +81,8 @@ impl PollWatches {
     pub(super) fn unpolled_for(&self, call: &str) -> Option<Duration> {
         let watches = self.0.lock();
         let mut state = watches.get(call)?.0.lock();
-        (state.is_woken && !state.is_polling).then(|| state.noticed_at.get_or_insert_with(Instant::now).elapsed())
+        state
+            .is_unpolled()
+            .then(|| state.noticed_at.get_or_insert_with(Instant::now).elapsed())
     }
 }
