@@ -35,7 +35,7 @@ ODD_VALUES = [
 ]
 TIMEOUTS = {"wait", "timeout", "grace"}
 DURATIONS = TIMEOUTS | {"seconds", "ttl", "lease", "backoff", "delay", "expires_in", "threshold", "duration"}
-WORKFLOW_METHODS = {"step", "step_as", "approval", "subtasks", "sleep", "receive", "receive_as"}
+WORKFLOW_METHODS = {"step", "step_as", "section", "approval", "subtasks", "sleep", "receive", "receive_as"}
 # What PyO3's own errors say, or leave in their notes.
 PYO3 = re.compile("extract|while processing|argument '|not an instance of|cannot be (cast|converted|interpreted)")
 
