@@ -72,7 +72,7 @@ def test_a_fresh_process_logs_the_same_about_caught_errors(coord, url, closed_po
 
     task = coord.create_task("job")
     original = run_worker()
-    coord.send_to_task(task, "go on")
+    coord.send_to_task(task, "continue")
 
     assert (len(original), len(original["generated"])) == (8, 2)
     assert run_worker() == original

@@ -148,7 +148,7 @@ class AgentSteps:
             raise Diverged("the agent has changed")
 
         if may_act and (missed := trail.find_missed() if is_reply(name) else trail.find_missed_by_tool()):
-            self._stop(f"would go on to `{name}` as if `{missed}` hadn't happened", missed)
+            self._stop(f"would continue with `{name}` as if `{missed}` hadn't happened", missed)
         return trail
 
     async def _pass_approval(self, name: str, approval: str) -> None:
