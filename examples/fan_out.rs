@@ -16,8 +16,11 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use agentcoord::approval::Decision;
-use agentcoord::flow::Semaphore;
-use agentcoord::{CoordinationClient, Error, Failure, NewTask, Result, Task};
+use agentcoord::prelude::*;
+use agentcoord::{Error, Result};
+
+const SUMMARIZE: Definition<String, String> = Definition::new("summarize").timeout(Duration::from_secs(60));
+const COMBINE: Definition<(), String> = Definition::new("combine");
 
 const REPORT: [&str; 6] = [
     "Revenue grew by a tenth. Most of the growth came from renewals.",
@@ -43,14 +46,14 @@ pub(crate) async fn run(role: &str) -> Result<()> {
 }
 
 async fn plan(coord: CoordinationClient) -> Result<()> {
-    let sections = REPORT.map(|text| NewTask::titled("Summarize a section").tag("summarize").payload(text));
-    let sections = coord.create_tasks(sections.into_iter().collect::<Result<_>>()?).await?;
-    let join = NewTask::titled("Combine the summaries").tag("combine");
+    let sections = REPORT.iter().map(|text| SUMMARIZE.task(text.to_string()));
+    let sections = coord.create_task_specs(sections.collect::<Result<_>>()?).await?;
+    let join = COMBINE.task(())?.title("Combine the summaries");
     let join = coord.create_task(join.depends_on_all(&sections)).await?;
     println!("Waiting for the workers");
 
     // If a section runs out of attempts, this ends with an error that names it.
-    let summary: String = coord.wait_task(&join).await?.result()?;
+    let summary = COMBINE.result(&coord.wait_task(&join).await?)?;
 
     let request = coord.request_approval("publish", "Publish the summary of the report");
     let approval = request.payload(&summary).await?;
@@ -64,32 +67,24 @@ async fn plan(coord: CoordinationClient) -> Result<()> {
 }
 
 async fn work(coord: CoordinationClient) -> Result<()> {
-    // However many workers there are, at most two calls to the model run at once.
-    let model = coord.semaphore("model", 2);
-
-    let summarizer = coord.worker("summarize").concurrency(4);
-    tokio::try_join!(
-        summarizer.run(move |task| summarize(task, model.clone())),
-        coord.worker("combine").run(combine),
-    )?;
+    let routes = Routes::new().route(SUMMARIZE, summarize).route(COMBINE, combine);
+    coord.worker([]).concurrency(4).run_routes(routes).await?;
     coord.close().await
 }
 
-async fn summarize(task: Arc<Task>, model: Semaphore) -> Result<String, Failure> {
-    // Another attempt wouldn't fix a bad payload.
-    let section: String = task.payload().map_err(Failure::fatal)?;
-
-    let _permit = model.acquire().await?;
+async fn summarize(task: Arc<Task>, section: String) -> Result<String, Failure> {
+    // However many workers there are, at most two calls to the model run at once.
+    let _permit = task.client().semaphore("model", 2).acquire().await?;
     call_model(&section)
         .await
         // This uses no attempt. The handler will start again, so any earlier paid call would have to be a `task.step`.
         .map_err(|limit| Failure::snooze(limit.retry_after, "the model returned 429"))
 }
 
-async fn combine(task: Arc<Task>) -> Result<String, Failure> {
-    let mut summaries: Vec<String> = Vec::new();
+async fn combine(task: Arc<Task>, (): ()) -> Result<String, Failure> {
+    let mut summaries = Vec::new();
     for section in task.dependency_results().await? {
-        summaries.push(section.result()?);
+        summaries.push(SUMMARIZE.result(&section)?);
     }
     Ok(summaries.join(" "))
 }

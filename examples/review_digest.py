@@ -12,9 +12,8 @@ import random
 import subprocess
 import sys
 from collections import Counter
-from typing import Any
 
-from agentcoord import Denied, NewTask, Snooze, TaskFailed, aio
+from agentcoord import Denied, Snooze, TaskFailed, aio, define
 
 WORKERS = 3
 MODEL_CAPACITY = 4
@@ -37,22 +36,24 @@ async def ask_model(review: str) -> str:
     return "positive" if "love" in review or "great" in review else "negative"
 
 
-async def rate(coord: aio.CoordinationClient, task: aio.Task) -> dict[str, str]:
+@define(timeout=60)
+async def rate(task: aio.Task, review: dict[str, str]) -> dict[str, str]:
     """Rates one review."""
     try:
         # The limit applies to all the workers together.
-        async with coord.semaphore("model", MODEL_CAPACITY):
-            rating = await ask_model(task.payload["text"])
+        async with task.client.semaphore("model", MODEL_CAPACITY):
+            rating = await ask_model(review["text"])
     except RateLimited as limited:
         # This uses no attempt. The handler will start again, so any earlier paid call would have to be a `task.step`.
         raise Snooze(limited.retry_after, "the model responded with 429") from limited
 
-    return {"product": task.payload["product"], "rating": rating}
+    return {"product": review["product"], "rating": rating}
 
 
+@define()
 async def combine(task: aio.Task) -> dict[str, str]:
     """Sums up the ratings. This task can't be claimed until all of them are in."""
-    ratings = [outcome.result() for outcome in await task.dependency_results()]
+    ratings = [rate.result(outcome) for outcome in await task.dependency_results()]
     total = Counter(rating["product"] for rating in ratings)
     positive = Counter(rating["product"] for rating in ratings if rating["rating"] == "positive")
 
@@ -62,22 +63,16 @@ async def combine(task: aio.Task) -> dict[str, str]:
 async def run_worker(name: str) -> None:
     """Works on ratings and digests until the process is stopped."""
     async with aio.CoordinationClient.session(name, role="worker", use_settings=True) as coord:
-
-        async def handle(task: aio.Task) -> dict[str, str]:
-            return await combine(task) if "digest" in task.tags else await rate(coord, task)
-
-        await coord.work(handle, ["rating", "digest"], concurrency=2)
+        await coord.work([rate, combine], concurrency=2)
 
 
-async def make_digest(coord: aio.CoordinationClient) -> Any:
+async def make_digest(coord: aio.CoordinationClient) -> dict[str, str]:
     """Fans the reviews out to the workers, and waits for the combined result."""
     ratings = await coord.create_tasks(
-        NewTask(f"Rate a review of the {review['product']}", tags="rating", payload=review) for review in REVIEWS
+        rate.new(review, title=f"Rate a review of the {review['product']}") for review in REVIEWS
     )
-    digest = await coord.create_task("Write the digest", tags="digest", depends_on=ratings)
-
-    outcome = await coord.wait_task(digest, timeout=600)
-    return outcome.result()
+    digest = await coord.create_task(combine.new(title="Write the digest", depends_on=ratings))
+    return combine.result(await coord.wait_task(digest, timeout=600))
 
 
 async def run_planner() -> None:

@@ -16,6 +16,7 @@ from .blocking import (
     AuditLog,
     Board,
     CoordinationClient,
+    Definition,
     EventStream,
     FileLock,
     Limiter,
@@ -28,6 +29,7 @@ from .blocking import (
     Task,
     TaskQueue,
     TempWorkspace,
+    define,
 )
 from .errors import (
     AgentCoordError,
@@ -90,6 +92,7 @@ __all__ = [
     "Change",
     "CoordinationClient",
     "Deadlock",
+    "Definition",
     "Denied",
     "Event",
     "EventGap",
@@ -133,4 +136,5 @@ __all__ = [
     "Vote",
     "Wait",
     "Worked",
+    "define",
 ]

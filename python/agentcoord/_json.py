@@ -7,6 +7,7 @@ import reprlib
 from decimal import Decimal
 from typing import Any
 
+from ._typed.plain import SCALARS
 from .errors import InvalidInput
 
 
@@ -32,8 +33,6 @@ def _parse_float(digits: str) -> float:
     number = float(digits)
     return number if repr(number) == digits else ExactFloat(digits)
 
-
-SCALARS = {str, int, float, bool, type(None)}
 
 _LABEL_KEY = "$agentcoord.type"
 

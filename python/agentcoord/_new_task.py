@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime
 
 from . import _json
@@ -12,7 +12,7 @@ from ._bridge.parse import Duration, Paths, Priority, Words
 
 @dataclass(frozen=True)
 class NewTask:
-    """A task to pass to `create_tasks`. `create_task` takes the same fields as arguments."""
+    """A task to pass to `create_task` or `create_tasks`. `create_task` also takes its fields as arguments."""
 
     title: str
     """A one-line summary."""
@@ -47,9 +47,16 @@ class NewTask:
     """A name such as `"chat/42"`. A group's tasks run one at a time and in order, even through retries and waits."""
     group_limit: int | None = None
     """How many of the group's tasks may run at once instead, up to 256. Groups take turns, whatever their backlogs."""
+    replace: bool = False
+    """Cancels the group's unfinished tasks, up to 64, unless the `key` finds an existing task."""
+    rerun: bool = False
+    """Creates the task again if the one with this `key` has finished."""
+    cleanup: str | None = None
+    """A tag such as `"review.cleanup"`, for a task to create each time that this one fails for good or is cancelled."""
+    _definition: str | None = field(default=None, repr=False)
 
 
-def encode(task: object) -> dict[str, object]:
+def encode(task: object, trace_context: str | None = None) -> dict[str, object]:
     """Converts a task, or just a title, to the form that the native module takes."""
     if isinstance(task, str):
         task = NewTask(task)
@@ -75,4 +82,9 @@ def encode(task: object) -> dict[str, object]:
         "not_before": None if task.not_before is None else task.not_before.timestamp(),
         "group": parse.optional(parse.text, "group", task.group),
         "group_limit": parse.optional(parse.integer, "group_limit", task.group_limit),
+        "replace": parse.flag("replace", task.replace),
+        "rerun": parse.flag("rerun", task.rerun),
+        "cleanup": parse.optional(parse.text, "cleanup", task.cleanup),
+        "definition": task._definition,
+        "trace_context": trace_context,
     }

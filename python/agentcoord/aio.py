@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, cast
 from . import _json, _native
 from ._async.events import EventStream
 from ._async.limiter import Limiter, Reservation
+from ._async.routing import Definitions, build_routes
 from ._async.semaphore import Permit, Semaphore
 from ._async.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, TaskQueue
 from ._async.workflow import WorkflowMethods
@@ -21,6 +22,7 @@ from ._awaiting import in_order, lane, lock_around, pending, run
 from ._bridge import parse
 from ._bridge.calls import call_site
 from ._bridge.parse import Duration, Path, Paths, Priority, Timeout, Words
+from ._definition import Definition, define
 from ._locks.unused import WarnsIfUnused
 from ._native import Ending, Message
 from ._new_task import NewTask, encode
@@ -29,6 +31,7 @@ from ._worker import sigterm as _sigterm
 from ._worker.asyncio_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, check_arguments, wait_forever
 from ._worker.endings import after_block, after_fail, after_snooze
 from ._worker.exits import fail_exiting_handlers
+from ._workflow.telemetry import is_collecting_spans, report_creation
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed
 from .records import LockInfo, Schedule, TaskInfo, TaskOutcome, Worked
 
@@ -42,6 +45,7 @@ __all__ = [
     "AuditLog",
     "Board",
     "CoordinationClient",
+    "Definition",
     "Denied",
     "EventStream",
     "Fatal",
@@ -60,6 +64,7 @@ __all__ = [
     "TaskOutcome",
     "TaskQueue",
     "TempWorkspace",
+    "define",
 ]
 
 P = ParamSpec("P")
@@ -302,7 +307,7 @@ class CoordinationClient:
 
     async def create_task(
         self,
-        title: str,
+        title: str | NewTask,
         *,
         description: str | None = None,
         tags: Words = (),
@@ -319,6 +324,9 @@ class CoordinationClient:
         not_before: datetime | None = None,
         group: str | None = None,
         group_limit: int | None = None,
+        replace: bool = False,
+        rerun: bool = False,
+        cleanup: str | None = None,
     ) -> str:
         """Creates a task and returns its ID. Tasks with priority 5 are claimed first, and tasks with priority 1 last.
 
@@ -331,9 +339,11 @@ class CoordinationClient:
         can be claimed. Repeating a call with the same `key` doesn't create a second task. `touches` lists the paths
         that you expect the task to change. AgentCoord tries not to have two agents working on the same paths at once.
         The tasks in a `group` run in order, or `group_limit` at a time. `NewTask` describes the other options.
+
+        Instead of a title and options, you can pass a `NewTask`, such as one that a definition has built.
         """
         task = NewTask(
-            title,
+            "" if isinstance(title, NewTask) else title,
             description=description,
             tags=tags,
             priority=priority,
@@ -349,7 +359,14 @@ class CoordinationClient:
             not_before=not_before,
             group=group,
             group_limit=group_limit,
+            replace=replace,
+            rerun=rerun,
+            cleanup=cleanup,
         )
+        if isinstance(title, NewTask):
+            if task != NewTask(""):
+                raise TypeError("give the options to the NewTask, or to the definition's `new`, instead of create_task")
+            task = title
         [task_id] = await self.create_tasks([task])
         return task_id
 
@@ -359,7 +376,8 @@ class CoordinationClient:
         Large batches are written in chunks of up to 100 tasks, so a call can fail partway through. If you give each
         task a `key`, you can repeat the call without creating duplicates.
         """
-        return await run(self._session.create_tasks([encode(task) for task in parse.several(tasks)]))
+        with report_creation() as trace_context:
+            return await run(self._session.create_tasks([encode(task, trace_context) for task in parse.several(tasks)]))
 
     async def edit_task(
         self,
@@ -487,7 +505,7 @@ class CoordinationClient:
 
     async def work(
         self,
-        handler: Handler[Task],
+        handler: Handler[Task] | Definitions,
         tags: Words = (),
         *,
         concurrency: int = 1,
@@ -508,6 +526,8 @@ class CoordinationClient:
         await coord.work(draft, "draft", concurrency=4, until_empty=True)
         ```
 
+        Instead of a handler and tags, you can pass a list of definitions. The worker then runs their tasks and cleanups.
+
         `concurrency` is how many handlers can run at once (1 to 1,000). The handler's return value is the task's
         result. If the handler raises `Fatal`, the task fails without a retry. If it raises `Snooze`, the task is
         postponed. Any other exception counts as a failed attempt, and so does `sys.exit`.
@@ -525,11 +545,14 @@ class CoordinationClient:
         On SIGTERM, the tasks are released at once, or after `grace` if it's finite, and then the process dies. That only
         applies on the main thread, in a program that doesn't handle the signal itself.
         """
-        check_arguments(handler, until)
+        routes = build_routes(handler, parse.words("tags", tags))
+        check_arguments(routes.handler, until)
         self._has_worked = True
         is_stopped = until is not None and until.is_set()
         options = {
-            "tags": parse.words("tags", tags),
+            "tags": routes.tags,
+            "timeouts": routes.timeouts,
+            "is_tracing": is_collecting_spans(),
             "concurrency": parse.integer("concurrency", concurrency),
             "until_empty": parse.flag("until_empty", until_empty),
             "until_done": parse.flag("until_done", until_done),
@@ -540,7 +563,7 @@ class CoordinationClient:
         }
         try:
             with _sigterm.protect(lambda: _native.Worker(self._session, options)) as worker:
-                return await Pool(worker, handler, functools.partial(Task, self._session), until).run()
+                return await Pool(worker, routes.handler, functools.partial(Task, self), until).run()
         finally:
             if _sigterm.is_terminating():
                 await wait_forever()
@@ -564,14 +587,14 @@ class CoordinationClient:
             lease=parse.optional(parse.seconds, "lease", lease),
         )
         task = await run(call)
-        return None if task is None else Task(self._session, task)
+        return None if task is None else Task(self, task)
 
     async def claim_task_by_id(self, task_id: str) -> Task:
         """Claims a particular task.
 
         Raises `Refused` if the task isn't pending, or if it requires a capability that this session doesn't have.
         """
-        return Task(self._session, await run(self._session.claim_task_by_id(parse.text("task_id", task_id))))
+        return Task(self, await run(self._session.claim_task_by_id(parse.text("task_id", task_id))))
 
     async def post_thread(
         self,
@@ -774,10 +797,12 @@ class Task(WorkflowMethods):
     an error fails the attempt, and an interruption (such as Ctrl-C) releases the task.
     """
 
-    def __init__(self, session: _native.Session, task: _native.Task) -> None:
-        self._session = session
+    def __init__(self, client: CoordinationClient, task: _native.Task) -> None:
+        self._session = client._session
         self._task = task
         self._main_lane = lane()
+        self.client: CoordinationClient = client
+        """The client that claimed the task, for creating other tasks or getting a limiter."""
         self.id: str = task.id
         self.parent_id: str | None = task.parent_id
         """The ID of the task that this is a subtask of, or `None`."""

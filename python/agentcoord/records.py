@@ -155,6 +155,8 @@ class TaskInfo:
     """The task that this is a subtask of."""
     group: str | None = field(default=None, kw_only=True)
     """Its group. A task that's waiting for its turn, or is paused, is `blocked`, and its `note` says which."""
+    cleanup_of: str | None = field(default=None, kw_only=True)
+    """The task that this one cleans up after."""
 
 
 @dataclass(frozen=True)

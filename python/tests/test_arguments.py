@@ -56,8 +56,8 @@ class Api:
             for name, method in inspect.getmembers(cls, inspect.isroutine):
                 if not name.startswith("_") and getattr(method, "__module__", None):
                     for parameter in inspect.signature(method).parameters.values():
-                        # A step passes `args` and `kwargs` on to its function.
-                        if parameter.name not in {"self", "args", "kwargs"}:
+                        # A step passes `args` and `kwargs` on to its function, and a definition `options` to `NewTask`.
+                        if parameter.name not in {"self", "args", "kwargs", "options"}:
                             yield cls.__name__, name, parameter.name
 
     def call(self, cls, name, parameter, value):
@@ -108,6 +108,8 @@ class Api:
             held.append(coord.lock_file("outer"))
         elif cls == "Task":
             held.append(coord.claim_task_by_id(coord.create_task("claimed")))
+        elif cls == "Definition":
+            return agentcoord.define(name="any")(lambda task, payload: None)
         elif cls == "TaskOutcome":
             return coord.wait_task(self.task_id)
         elif cls in {"Limiter", "Reservation"}:
@@ -182,7 +184,7 @@ def test_every_argument_either_works_or_is_refused_clearly(api):
 
 
 def test_a_new_task_has_no_field_that_the_sweep_misses():
-    assert {field.name for field in dataclasses.fields(NewTask)} < set(
+    assert {field.name for field in dataclasses.fields(NewTask) if field.repr} < set(
         inspect.signature(CoordinationClient.create_task).parameters
     )
 

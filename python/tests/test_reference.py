@@ -32,12 +32,14 @@ In the examples, `coord` is an open session, and `ask_model` stands for your own
 | `Path`, `Paths` | a string or a path object; for `Paths`, also an iterable of them |
 | `Priority` | 1 to 5, `"low"`, `"normal"` or `"high"` |
 | `Handler[Task]` | a function that takes a `Task` |
+| `Definitions` | a `Definition`, or an iterable of them |
 | `StopEvent` | a `threading.Event`, or an `asyncio.Event` in `agentcoord.aio` |
 
 This page is generated from the package by `python/tests/test_reference.py`.
 """
 SECTIONS = {
     "Sessions, locks and tasks": ["blocking.py", "_new_task.py", "_sync/semaphore.py", "_sync/events.py"],
+    "Definitions": ["_definition.py"],
     "Rate limits": ["_sync/limiter.py"],
     "Views": ["_sync/views.py"],
     "Records": ["records.py", "_votes.py", "_native.pyi"],
@@ -108,7 +110,7 @@ def members(body):
         decorators = list(map(ast.unparse, function.decorator_list))
         if function.name == "__init__" and not declares_attributes:
             found += attributes(function.body)
-        elif function.name.startswith("_") or f"{function.name}.setter" in decorators:
+        elif function.name.startswith("_") or {f"{function.name}.setter", "overload"} & set(decorators):
             continue
         elif "property" in decorators:
             found.append((f"{function.name}: {ast.unparse(function.returns)}", ast.get_docstring(function)))
@@ -151,6 +153,8 @@ def test_the_reference_describes_every_public_class():
             if isinstance(node, ast.ClassDef) and node.name in missing:
                 missing.remove(node.name)
                 parts.append(describe(node))
+            elif isinstance(node, ast.FunctionDef) and node.name in agentcoord.__all__ and not node.decorator_list:
+                parts.append(f"### {node.name}\n\n{ast.get_docstring(node)}")
     assert not missing, "add their modules to SECTIONS"
 
     page = INTRODUCTION + "\n" + "\n\n".join(parts) + "\n"

@@ -125,3 +125,27 @@ async def test_the_programs_own_spans_nest_in_concurrent_steps(workspace, spans)
     names = {span.context.span_id: span.name for span in spans()}
     parents = {span.name: names[span.parent.span_id] for span in spans() if span.parent}
     assert parents == {"a": "step a", "b": "step b", "step a": "run task", "step b": "run task"}
+
+
+def test_one_trace_follows_a_request_into_its_task_later_runs_and_subtasks(coord, spans):
+    def handle(task):
+        if not task.parent_id:
+            task.subtasks("parts", ["one", "two"])
+
+    with tracer.start_as_current_span("POST /orders") as request:
+        task_id = coord.create_task("Order", key="order")
+    with tracer.start_as_current_span("POST /orders"):
+        assert coord.create_task("Order", key="order") == task_id
+    coord.work(handle, limit=4)
+
+    created, *_ = [span for span in spans() if span.kind == trace.SpanKind.PRODUCER]
+    first, one, two, last = [span for span in spans() if span.kind == trace.SpanKind.CONSUMER]
+    assert created.parent == request.get_span_context()
+    assert [span.parent.span_id for span in (first, last)] == [created.context.span_id] * 2
+    assert [span.parent.span_id for span in (one, two)] == [first.context.span_id] * 2
+    assert [link.context.span_id for link in last.links] == [created.context.span_id]
+    assert last.attributes["messaging.message.id"] == task_id
+
+    untraced_id = coord.create_task("Unrelated")
+    coord.work(handle, limit=1)
+    assert (spans()[-1].attributes["messaging.message.id"], spans()[-1].parent) == (untraced_id, None)

@@ -56,6 +56,10 @@ function deletion.delete_task(key, pass)
     if record.key then
         task.release_key(key, record)
     end
+    cleanups.delete_options(record)
+    if cleanups.cleanup_of(record) then
+        pass.has_freed = true
+    end
 
     if record.has_description then
         delete_blob('task', record.id, record.text or 'description')
@@ -107,7 +111,8 @@ function deletion.visit_task(key, pass)
     end
 
     local dependents = scan_under(limits.DEPENDENCIES + 1, 'dep', key)
-    if deletion.is_needed(dependents) or deletion.may_run_again(workflow.origin_task(record)) then
+    if deletion.is_needed(dependents) or deletion.may_run_again(workflow.origin_task(record))
+        or cleanups.is_needed_by_cleanup(key, record) then
         return 'kept', #dependents
     end
     return deletion.delete_task(key, pass), #dependents

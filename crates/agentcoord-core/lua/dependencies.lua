@@ -23,16 +23,19 @@ local function count_dependency(record, dependency_state, delta)
     end
 end
 
+-- Adds a dependency that a task doesn't have yet. Changes its record, but doesn't put it.
+function task.add_dependency(key, record, dependency, dependency_state)
+    insert('dependency', dependency .. '/' .. key, {dependency = dependency, dependent = key, state = dependency_state})
+    count_dependency(record, dependency_state, 1)
+end
+
 -- Links a new task to its dependencies. Changes its record, but doesn't put it.
 function task.link_dependencies(key, record, ids)
     for _, id in ipairs(ids) do
         local dependency, found = resolve('task', id)
-        local edge = dependency .. '/' .. key
-        local dependency_state = task.dependency_state(found.status)
         -- The list may name the same task twice, using ID prefixes of different lengths.
-        if not find_cached('dependency', edge) then
-            insert('dependency', edge, {dependency = dependency, dependent = key, state = dependency_state})
-            count_dependency(record, dependency_state, 1)
+        if not find_cached('dependency', dependency .. '/' .. key) then
+            task.add_dependency(key, record, dependency, task.dependency_state(found.status))
         end
     end
 end
@@ -93,7 +96,9 @@ function task.update_dependents(key)
         return
     end
 
-    local to = task.dependency_state(record.status)
+    -- A cleanup frees what's waiting however it ends, and then stops being a dependency.
+    local is_finished_cleanup = FINAL_STATUSES[record.status] and cleanups.cleanup_of(record)
+    local to = is_finished_cleanup and 'done' or task.dependency_state(record.status)
     local due
     -- A completed task is never retried, so no dependency ever leaves `done`.
     for _, from in ipairs({'open', 'lost'}) do
@@ -103,6 +108,9 @@ function task.update_dependents(key)
                 break
             end
             change_dependency(entry[#entry], to)
+            if is_finished_cleanup then
+                delete('dependency', entry[#entry])
+            end
         end
     end
 

@@ -113,10 +113,12 @@ end
 
 -- Gives the free places to the first tasks in line, and stores the group.
 function groups.admit(name, group)
+    group.has_cleanups = group.has_cleanups and groups.has_unfinished_cleanup(name)
+
     local line = lines.new('group', name)
     local is_first = true
 
-    while #group.admitted < group.limit do
+    while not group.has_cleanups and #group.admitted < group.limit do
         local position = lines.front(line, 1)[1]
         if not position then
             break
@@ -138,8 +140,107 @@ function groups.admit(name, group)
         end
     end
 
-    if #group.admitted == 0 then
+    if #group.admitted == 0 and not group.has_cleanups then
         return delete('key', key_kinds.Group.prefix .. name)
     end
     key_table.put(key_kinds.Group, name, group, limits.NEVER)
+end
+
+-- A roster lists a group's tasks that are 'outside' its line, or the 'cleanups' that it's waiting for.
+
+function groups.roster_folder(roster, name)
+    return roster .. '/' .. format_int(#name) .. ':' .. name
+end
+
+function groups.add_to_roster(roster, name, key)
+    local marker = key_kinds.Roster.prefix .. groups.roster_folder(roster, name) .. '/' .. key
+    put('key', marker, {key = '', digest = '', expires = limits.NEVER})
+end
+
+-- Returns whether the task was listed.
+function groups.remove_from_roster(roster, name, key)
+    return key_table.delete_if_stored(key_kinds.Roster.prefix .. groups.roster_folder(roster, name) .. '/' .. key)
+end
+
+-- Returns the keys of the tasks that these markers or positions stand for.
+function groups.parse_tasks(markers)
+    for i, marker in ipairs(markers) do
+        markers[i] = string.match(marker, '^.*/(.*)$')
+    end
+    return markers
+end
+
+function groups.list_roster(roster, name, limit)
+    return groups.parse_tasks(key_table.list(key_kinds.Roster, groups.roster_folder(roster, name), limit))
+end
+
+-- Returns whether a task can be unfinished without having a place or being in line.
+function groups.may_wait_outside(record, member)
+    return member.limit > 1 or record.not_before or record.has_dependencies
+end
+
+-- Keeps a group from admitting any task until a cleanup has finished.
+function groups.wait_for_cleanup(name, cleanup)
+    local group = key_table.get(key_kinds.Group, name) or {}
+    group.has_cleanups = true
+    groups.add_to_roster('cleanups', name, cleanup)
+    key_table.put(key_kinds.Group, name, group, limits.NEVER)
+end
+
+function groups.stop_waiting_for_cleanup(name, cleanup)
+    local group = groups.remove_from_roster('cleanups', name, cleanup) and key_table.get(key_kinds.Group, name)
+    if group then
+        groups.admit(name, group)
+    end
+end
+
+function groups.has_unfinished_cleanup(name)
+    while true do
+        local cleanup = groups.list_roster('cleanups', name, 1)[1]
+        if not cleanup or not groups.has_finished(cleanup) then
+            return cleanup ~= nil
+        end
+        groups.remove_from_roster('cleanups', name, cleanup)
+    end
+end
+
+-- Lists a group's unfinished tasks, or at least more than can be replaced. Those in line come first.
+function groups.list_unfinished(name)
+    local limit = limits.REPLACED_TASKS + 1
+    local group = key_table.get(key_kinds.Group, name)
+    local lists = {
+        groups.parse_tasks(lines.front(lines.new('group', name), limit)),
+        groups.list_roster('outside', name, limit),
+        group and group.admitted or {},
+    }
+
+    local keys = {}
+    for _, list in ipairs(lists) do
+        for _, key in ipairs(list) do
+            if groups.has_finished(key) then
+                groups.remove_from_roster('outside', name, key)
+            elseif not contains(keys, key) then
+                keys[#keys + 1] = key
+            end
+        end
+    end
+    return keys
+end
+
+-- Cancels a group's unfinished tasks in favor of a new one. Mirrors src/machine/task/replacing.rs.
+function groups.replace_tasks(name, new_key, by)
+    local keys = groups.list_unfinished(name)
+    if #keys > limits.REPLACED_TASKS then
+        refuse({wrong_state = {noun = 'task', id = new_key, actual = 'replacing too many', expected = name}})
+    end
+
+    local reason = task.describe_cancellation(by, 'replaced by task ' .. new_key)
+    for _, key in ipairs(keys) do
+        task.cancel_task(key, edit('task', key), reason)
+
+        -- With a limit above 1, a group doesn't usually wait for cleanups.
+        for _, cleanup in ipairs(cleanups.list_own_unfinished(key, get('task', key))) do
+            groups.wait_for_cleanup(name, cleanup)
+        end
+    end
 end

@@ -2,6 +2,8 @@
 
 task.DEFAULT_BACKOFF = {first = limits.BACKOFF_FIRST, most = limits.BACKOFF_MOST, jitter = limits.BACKOFF_JITTER}
 
+task.TIMED_OUT = 'timed out: its lease ended while it was still running'
+
 -- Returns the backoff after a failed attempt. `chance`, from 0 to 1,000, selects the jitter.
 function task.pause(backoff, attempt, chance)
     local doubled = backoff.first * 2 ^ math.min(math.max(0, attempt - 1), 40)
@@ -38,7 +40,7 @@ function task.handle_crash(key, reason, evicted)
         return task.make_ready(key, record)
     end
 
-    record.error = 'lost ' .. format_int(record.crashes) .. ' workers'
+    record.error = reason == task.TIMED_OUT and reason or 'lost ' .. format_int(record.crashes) .. ' workers'
     task.finish_task(key, record, 'dead')
 end
 
@@ -49,6 +51,8 @@ end
 
 -- Returns an unclaimed task to the queue with a fresh set of attempts, and returns its status.
 function task.requeue(key, record)
+    cleanups.prepare_retry(key, record)
+
     task.end_claim(key, record)
     record.attempt = 0
     record.crashes = 0

@@ -1,12 +1,16 @@
 -- tasks: the task lifecycle. Mirrors src/machine/task/mod.rs.
 
 local task = {}
--- Filled in by groups.lua and pauses.lua.
-local groups, pauses = {}, {}
+-- Filled in by the files with the same names.
+local groups, pauses, cleanups = {}, {}, {}
 
 -- Stores a new task, whether or not its idempotency key has been used before. Returns its short ID.
 function task.insert(new, created_by, options)
     local key = allocate_key('task', new.id)
+    if options and options.replace then
+        groups.replace_tasks(options.group, key, created_by)
+    end
+
     local record = copy('task', new)
     record.status = 'pending'
     record.attempt = 0
@@ -20,6 +24,7 @@ function task.insert(new, created_by, options)
 
     if options then
         groups.enroll(record, options)
+        cleanups.keep_options(record.id, options)
     end
 
     task.link_dependencies(key, record, new.depends_on)
@@ -45,6 +50,10 @@ end
 
 -- Moves a task to a terminal state. It keeps its last holder's name, but the claim is released and nothing more is due.
 function task.finish_task(key, record, status)
+    -- Cancelling a failed task only gives up on it.
+    local needs_cleanup = status ~= 'completed' and not FINAL_STATUSES[record.status]
+    local stopping = status == 'cancelled' and record.token or nil
+
     local name = record.name
     local agent = record.agent
     task.end_claim(key, record)
@@ -64,8 +73,19 @@ function task.finish_task(key, record, status)
     end
 
     put('task', key, record)
+    if needs_cleanup then
+        cleanups.follow_ending(key, record, member, stopping)
+    end
+
     task.update_dependents(key)
+    if cleanups.cleanup_of(record) then
+        cleanups.release_group(key, record)
+    end
+
     if member then
+        if groups.may_wait_outside(record, member) then
+            groups.remove_from_roster('outside', member.group, key)
+        end
         groups.free_place(key, member)
     end
 end
@@ -108,6 +128,9 @@ function task.enqueue(key, record)
 
     local status = record.status
     put('task', key, record)
+    if member and groups.may_wait_outside(record, member) then
+        groups.add_to_roster('outside', member.group, key)
+    end
     if member and member.limit > 1 then
         groups.free_place(key, member)
     end
@@ -195,11 +218,15 @@ function task.handle_due(key)
         return put('task', key, record)
     end
 
+    -- A worker sends a heartbeat just before a lease ends, to show that it hasn't died.
+    local has_timed_out = record.session and record.deadline
+        and last_heartbeat(record.session) + limits.TIMEOUT_WINDOW >= record.deadline
+
     if record.offer and record.ticket then
         task.suspend_waiter(record.ticket)
     elseif record.ticket then
         -- The holder is notified under its claim's ticket.
         wake(record.ticket)
     end
-    task.handle_crash(key, 'its lease ended')
+    task.handle_crash(key, has_timed_out and task.TIMED_OUT or 'its lease ended')
 end

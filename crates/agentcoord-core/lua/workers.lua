@@ -33,7 +33,7 @@ function workers.enlist(key, session, tags)
 
     local worker = key_table.get(key_kinds.Worker, key) or {tags = {}}
     for _, tag in ipairs(tags) do
-        if #worker.tags < limits.WORK_PER_STEP and not contains(worker.tags, tag) then
+        if #worker.tags < limits.CLAIM_TAGS and not contains(worker.tags, tag) then
             worker.tags[#worker.tags + 1] = tag
         end
     end

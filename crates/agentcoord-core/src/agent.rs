@@ -94,7 +94,7 @@ impl Verb for Register {
         check::name("role", &self.role)?;
         check::text("key", &self.key, limits::KEY_BYTES)?;
         check::text_opt("working_on", self.working_on.as_deref(), limits::NOTE_BYTES)?;
-        check::names("capabilities", &self.capabilities, limits::CLAIM_TAGS)?;
+        check::names("capabilities", &self.capabilities, limits::CAPABILITIES)?;
         check::text("host", &self.host, limits::TITLE_BYTES)?;
         check::duration("ttl", Some(self.ttl))?;
         check::text_opt("metadata", self.metadata.as_deref(), limits::NOTE_BYTES)

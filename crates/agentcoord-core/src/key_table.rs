@@ -88,6 +88,8 @@ key_kinds! {
     Position = "line/",
     /// `sweep/TAG` is due at once, and says that more tasks with this tag have to join or leave a line.
     Sweep = "sweep/",
+    /// `roster/ROSTER/GROUP/TASK` lists a task in one of a group's rosters. See `task/group.rs`.
+    Roster = "roster/",
 
     // Typed records. New kinds go here.
 
@@ -109,6 +111,10 @@ key_kinds! {
     Group = "group/" as crate::task::Group,
     /// `member/TASK_ID` is the group that a task was created in.
     Membership = "member/" as crate::task::Membership,
+    /// `options/TASK_ID` has a task's trace context, the tag of its cleanups, and the latest of those.
+    Options = "options/" as crate::task::KeptOptions,
+    /// `ending/TASK_ID` is the ending that a cleanup task was created for.
+    Ending = "ending/" as crate::task::TaskEnding,
     /// `pause/tag/TAG` says who has paused the tasks with a tag.
     Pause = "pause/" as crate::task::Pause,
     /// `worker/SESSION` has the tags that a live session claims tasks by. Every process has one.

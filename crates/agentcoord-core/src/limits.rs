@@ -48,8 +48,16 @@ pub const GROUP_LIMIT: u32 = 256;
 pub const GROUP_NAME_BYTES: usize = 112; // bytes
 /// Maximum paths that a task can list in `touches`.
 pub const TOUCHES: usize = 16;
-/// Maximum tags to filter by when claiming a task. The same limit applies to an agent's capabilities.
-pub const CLAIM_TAGS: usize = 32;
+/// Maximum tags to filter by when claiming a task. A definition counts as one, or as two if it has a cleanup.
+pub const CLAIM_TAGS: usize = 256;
+/// Maximum capabilities per agent.
+pub const CAPABILITIES: usize = 32;
+/// Maximum unfinished tasks that a new one can replace.
+pub const REPLACED_TASKS: usize = 64;
+/// Maximum time that a cleanup task waits for a cancelled run to stop.
+pub const CLEANUP_DELAY: u64 = 10_000; // ms
+/// An expired lease counts as a timeout if its holder sent a heartbeat within this time before it.
+pub const TIMEOUT_WINDOW: u64 = 2_000; // ms
 /// Maximum tasks created per request.
 pub const CREATE_CHUNK: usize = 100;
 /// Maximum tasks that a worker can finish in one batch. It can claim up to the same number in that batch.

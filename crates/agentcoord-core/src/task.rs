@@ -4,6 +4,7 @@ mod assign;
 mod backoff;
 mod cancel_many;
 mod claim;
+mod cleanup;
 mod create;
 mod dependency;
 mod edit;
@@ -32,11 +33,15 @@ pub(crate) use backoff::DelayRecord;
 #[doc(hidden)]
 pub use cancel_many::{CancelTasks, Cancelling};
 pub use claim::{Claim, ClaimRef, ClaimTask, ClaimedTask, ConfirmTask, WithdrawTask, Withdrawn};
+pub(crate) use cleanup::KeptOptions;
+#[doc(hidden)]
+pub use cleanup::TaskEnding;
 pub use create::{CreateTasks, Created, CreatedTask, NewTask};
 pub use dependency::{Blocker, Dependency, DependencyRecord, DependencyState, Dependent};
 pub use edit::EditTask;
 #[doc(inline)]
 pub use facts::{Hold, StepWait, TaskFacts, WaitCause};
+pub(crate) use group::Roster;
 pub use group::{Group, Membership};
 pub use issue::Issue;
 pub use pause::{Pause, PauseTasks, ResumeTasks, SweepTasks, Swept, TaskScope};

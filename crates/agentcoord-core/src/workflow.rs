@@ -276,6 +276,10 @@ impl Verb for SpawnBatch {
     type Reply = Created;
 
     fn validate(&self) -> Result<()> {
+        if self.options.iter().any(|options| options.replace) {
+            let allowed = "false for a subtask; to replace other tasks, call `create_task` in a step";
+            return Err(Error::invalid("replace", "true", allowed));
+        }
         TaskOptions::validate_batch(&self.options, &self.spawn.tasks)?;
         self.spawn.validate()
     }

@@ -37,6 +37,11 @@ pub(crate) struct TaskOptions {
     not_before: Option<f64>,
     group: Option<String>,
     group_limit: Option<i64>,
+    replace: bool,
+    rerun: bool,
+    cleanup: Option<String>,
+    definition: Option<String>,
+    trace_context: Option<String>,
 }
 
 impl TaskOptions {
@@ -58,6 +63,11 @@ impl TaskOptions {
             requires: self.requires,
             ..NewTask::titled(self.title)
         });
+        spec.options.replace = self.replace;
+        spec.options.rerun = self.rerun;
+        spec.options.cleanup = self.cleanup;
+        spec.options.definition = self.definition;
+        spec.options.trace_context = self.trace_context;
         spec.options.group = self.group;
         if let Some(limit) = self.group_limit {
             spec.options.group_limit = Some(in_range("group_limit", limit, 1..=limits::GROUP_LIMIT)?);

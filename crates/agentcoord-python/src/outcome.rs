@@ -9,7 +9,7 @@ pub(crate) fn to_records(py: Python<'_>, outcomes: Vec<TaskOutcome>) -> PyResult
     list_of(py, outcomes, to_record)
 }
 
-fn to_record(py: Python<'_>, outcome: TaskOutcome) -> PyResult<Object> {
+pub(crate) fn to_record(py: Python<'_>, outcome: TaskOutcome) -> PyResult<Object> {
     let (json, reason) = match &outcome.kind {
         OutcomeKind::Completed { result } => match outcome.require_whole() {
             Ok(()) => (result.clone(), None),

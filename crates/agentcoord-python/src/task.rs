@@ -212,6 +212,9 @@ pub(crate) struct Task {
     attempt: u32,
     #[pyo3(get)]
     token: u64,
+    /// JSON text. Only a worker that collects spans reads it.
+    #[pyo3(get)]
+    trace_context: Option<String>,
 }
 
 impl Task {
@@ -233,8 +236,11 @@ impl Task {
     }
 
     /// Wraps a task that a worker claimed.
-    pub(crate) fn in_worker(claim: Arc<Claim>) -> Self {
-        Self::new(claim, JoinSet::new(), None)
+    pub(crate) fn in_worker(claim: Arc<Claim>, trace_context: Option<String>) -> Self {
+        Self {
+            trace_context,
+            ..Self::new(claim, JoinSet::new(), None)
+        }
     }
 
     fn new(claim: Arc<Claim>, watcher: JoinSet<()>, delivery: Option<Delivery>) -> Self {
@@ -251,6 +257,7 @@ impl Task {
             priority: detail.task.priority,
             attempt: task.attempt(),
             token: claim.token(),
+            trace_context: None,
             claim: Owned::new(claim),
             _watcher: Owned::new(watcher),
             delivery: Owned::new(delivery),
@@ -370,6 +377,15 @@ impl Task {
         Ok(Call::new(
             async move { Ok(task.extend(seconds("lease", lease)?).await?) },
         ))
+    }
+
+    fn ended_task(&self, py: Python<'_>) -> PyResult<Call> {
+        let task = self.claimed(py)?;
+        let work = async move { Ok(task.ended_task().await?) };
+        Ok(Call::with_conversion(work, |py, ended| match ended {
+            Some(ended) => outcome::to_record(py, ended),
+            None => Ok(py.None()),
+        }))
     }
 
     fn dependency_results(&self, py: Python<'_>) -> PyResult<Call> {

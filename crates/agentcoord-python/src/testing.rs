@@ -7,7 +7,7 @@ use tokio::sync::Mutex;
 
 use crate::call::Call;
 use crate::convert::seconds;
-use crate::interpreter::to_object;
+use crate::interpreter::{from_list, to_object};
 use crate::runtime::Owned;
 use crate::session::Session;
 
@@ -17,8 +17,12 @@ pub(crate) struct TestDriver(Owned<Arc<Mutex<agentcoord::TestDriver>>>);
 #[pymethods]
 impl TestDriver {
     #[new]
-    fn new(py: Python<'_>, session: &Session) -> PyResult<Py<Self>> {
-        let driver = agentcoord::TestDriver::new(session.client(py)?);
+    fn new(
+        py: Python<'_>,
+        session: &Session,
+        #[pyo3(from_py_with = from_list)] tags: Vec<String>,
+    ) -> PyResult<Py<Self>> {
+        let driver = agentcoord::TestDriver::for_tags(session.client(py)?, tags);
         to_object(py, Self(Owned::new(Arc::new(Mutex::new(driver)))))
     }
 

@@ -47,6 +47,7 @@ struct Handlers {
     abandoned: Arc<AtomicU64>,
     open: Arc<OpenSession>,
     phase: watch::Receiver<Phase>,
+    is_tracing: bool,
 }
 
 /// One run of the handler. If Python drops it unfinished, its task is released.
@@ -56,12 +57,14 @@ pub(crate) struct Job {
     reply: Owned<std::sync::Mutex<Option<oneshot::Sender<Ending>>>>,
     is_abandoned: Arc<AtomicBool>,
     phase: Owned<watch::Receiver<Phase>>,
+    trace_context: Option<String>,
 }
 
 #[pymethods]
 impl Job {
     fn task(&self, py: Python<'_>) -> PyResult<Py<Task>> {
-        to_object(py, Task::in_worker(Arc::clone(self.claim.get(py)?)))
+        let claim = Arc::clone(self.claim.get(py)?);
+        to_object(py, Task::in_worker(claim, self.trace_context.clone()))
     }
 
     /// Whether the handler took so long to stop that its slot has moved on.
@@ -115,7 +118,16 @@ impl Drop for CancelOnDrop<'_> {
 }
 
 /// Hands a task to Python, and waits for its handler to return.
-async fn handle(task: Arc<agentcoord::Task>, claim_over: ClaimLost, handlers: Handlers) -> HandlerResult {
+async fn handle(task: Arc<agentcoord::Task>, mut claim_over: ClaimLost, handlers: Handlers) -> HandlerResult {
+    let mut trace_context = None;
+    if handlers.is_tracing {
+        tokio::select! {
+            // Without it, the run only starts a trace of its own.
+            read = read_trace_context(&task) => trace_context = read.unwrap_or_default(),
+            _ = &mut claim_over => return Err(Failure::put_back("the claim is over")),
+        }
+    }
+
     let claim = Claim::new(Arc::clone(&task), &handlers.open);
     let (reply, mut returned) = oneshot::channel();
     let is_abandoned = Arc::new(AtomicBool::new(false));
@@ -124,6 +136,7 @@ async fn handle(task: Arc<agentcoord::Task>, claim_over: ClaimLost, handlers: Ha
         reply: Owned::new(Some(reply).into()),
         is_abandoned: Arc::clone(&is_abandoned),
         phase: Owned::new(handlers.phase),
+        trace_context,
     };
     // If this fails, the job is dropped and so its task is released.
     drop(handlers.orders.send(Order::Start(job)));
@@ -142,15 +155,27 @@ async fn handle(task: Arc<agentcoord::Task>, claim_over: ClaimLost, handlers: Ha
         _ = claim_over => drop(cancel),
     }
 
-    if tokio::time::timeout(TIME_TO_STOP, returned).await.is_err() {
+    if tokio::time::timeout(TIME_TO_STOP, &mut returned).await.is_err() {
         tracing::warn!(
-            "the handler of task {} is still running after losing its task; continuing without it",
+            "the handler of task {} is still running after losing its task or timing out; continuing without it",
             task.id()
         );
         is_abandoned.store(true, Ordering::Relaxed);
         handlers.abandoned.fetch_add(1, Ordering::Relaxed);
+
+        // The task's cleanup is still waiting for it.
+        let is_running = task.mark_running();
+        tokio::spawn(async move {
+            let _is_running = is_running;
+            drop(returned.await);
+        });
     }
     Err(Failure::put_back("the claim is over"))
+}
+
+async fn read_trace_context(task: &agentcoord::Task) -> agentcoord::Result<Option<String>> {
+    let store = task.client().store().await?;
+    store.trace_context(&task.detail().task.id).await
 }
 
 /// How far Python has asked the worker to wind down.
@@ -182,6 +207,10 @@ struct Running {
 struct Options {
     #[pyo3(from_py_with = from_list)]
     tags: Vec<String>,
+    /// The definitions' timeouts, in seconds.
+    #[pyo3(from_py_with = from_list)]
+    timeouts: Vec<(String, f64)>,
+    is_tracing: bool,
     concurrency: i64,
     grace: f64,
     lease: Option<f64>,
@@ -200,8 +229,14 @@ impl Options {
         let grace = time_limit("grace", self.grace)?;
         let releasing = reach(phase.subscribe(), Phase::Releasing);
 
+        let mut timeouts = Vec::new();
+        for (tag, timeout) in self.timeouts {
+            timeouts.push((tag, time_limit("timeout", timeout)?));
+        }
+
         let mut worker = client
             .worker(self.tags)
+            .timeouts(timeouts)
             .concurrency(in_range("concurrency", self.concurrency, 1..=MAX_CONCURRENCY)?)
             .until(reach(phase.subscribe(), Phase::Stopping))
             // The tasks are released either way: when the grace period is over, or when Python asks.
@@ -272,6 +307,7 @@ impl NativeWorker {
     fn start(py: Python<'_>, session: &Session, options: Options) -> PyResult<Py<Self>> {
         let writer = session.writer(py)?;
         let concurrency = options.concurrency;
+        let is_tracing = options.is_tracing;
         // SIGKILL follows sooner or later, so waiting without a limit would only turn a deploy into a crash.
         let termination_grace = if options.grace.is_finite() { options.grace } else { 0.0 };
         let phase = watch::Sender::new(Phase::Working);
@@ -288,6 +324,7 @@ impl NativeWorker {
             abandoned: Arc::clone(&abandoned),
             open: writer.open,
             phase: phase.subscribe(),
+            is_tracing,
         };
         let work = worker.run_raw(Arc::new(move |task, claim_over| {
             Box::pin(handle(task, claim_over, handlers.clone()))

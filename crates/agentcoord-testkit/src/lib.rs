@@ -13,6 +13,7 @@ pub const TEST_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(300
 pub mod actor;
 pub mod authority;
 pub mod cases;
+pub mod cleanup_ledger;
 pub mod clock;
 pub mod describe;
 pub mod differential;

@@ -149,6 +149,11 @@ pub use self::{
 #[doc = include_str!("../../../docs/guides/rust.md")]
 struct Guide;
 
+/// Compiles the code in the guide to definitions.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/guides/definitions.md")]
+struct DefinitionGuide;
+
 /// Compiles the code in the guide to workflows.
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/guides/workflows.md")]

@@ -11,6 +11,7 @@
 pub use crate::{
     approval::Decision,
     session::CoordinationClient,
-    task::{Failure, NewTask, Task, TaskFilter, TaskOutcome, TaskStatus},
+    task::{Definition, Failure, NewTask, Task, TaskFilter, TaskOutcome, TaskStatus},
+    worker::Routes,
     workflow::WorkflowError,
 };

@@ -85,6 +85,13 @@ class TaskQueue:
         )
         return await run(call)
 
+    async def find(self, key: str) -> str:
+        """Returns the ID of the newest task with an idempotency key, for at least as long as the key lasts.
+
+        Raises `NotFound` if there's none.
+        """
+        return await run(self._tasks.find(parse.text("key", key)))
+
     async def get(self, task_id: str) -> TaskDetail:
         """Returns a task with its payload, result and failed attempts, or raises `NotFound`."""
         task = await run(self._tasks.get(parse.text("task_id", task_id)))

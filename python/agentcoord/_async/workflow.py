@@ -22,7 +22,7 @@ from .._workflow.steps import (
     replay_failure,
     waiting,
 )
-from .._workflow.telemetry import report_step
+from .._workflow.telemetry import get_trace_context, report_step
 from ..errors import Denied, InvalidInput, NoMessage
 from ..records import ApprovalOutcome, TaskOutcome
 
@@ -223,7 +223,9 @@ class WorkflowMethods:
         """
         tasks = list(parse.several(new_tasks))
         with open_wait(self._task, "subtasks", name) as step:
-            call = step.subtasks(self._session, [encode(task) for task in tasks], parse.timeout("timeout", timeout))
+            trace_context = get_trace_context()
+            encoded = [encode(task, trace_context) for task in tasks]
+            call = step.subtasks(self._session, encoded, parse.timeout("timeout", timeout))
             return await run(call)
 
     async def receive(self, name: str, timeout: Timeout = None) -> Any:

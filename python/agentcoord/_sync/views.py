@@ -86,6 +86,13 @@ class TaskQueue:
         )
         return run(call)
 
+    def find(self, key: str) -> str:
+        """Returns the ID of the newest task with an idempotency key, for at least as long as the key lasts.
+
+        Raises `NotFound` if there's none.
+        """
+        return run(self._tasks.find(parse.text("key", key)))
+
     def get(self, task_id: str) -> TaskDetail:
         """Returns a task with its payload, result and failed attempts, or raises `NotFound`."""
         task = run(self._tasks.get(parse.text("task_id", task_id)))

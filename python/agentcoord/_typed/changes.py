@@ -10,7 +10,8 @@ from enum import Enum
 from itertools import chain
 from typing import Any
 
-from .classes import SCALARS, SEQUENCES, get_class, has_fields, list_fields
+from .classes import SEQUENCES, get_class, has_fields, list_fields
+from .plain import SCALARS
 
 FIELD_ADVICE = "declare the field's exact type, and make sure that it's serialized in full"
 

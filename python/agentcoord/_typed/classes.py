@@ -10,7 +10,6 @@ from contextlib import suppress
 from types import SimpleNamespace, UnionType
 from typing import Annotated, Any, TypeVar, Union, get_args, get_origin, get_type_hints
 
-SCALARS = {str, int, float, bool, type(None)}
 SEQUENCES = (list, tuple, deque)
 
 Members = tuple[Any, ...]

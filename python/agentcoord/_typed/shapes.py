@@ -16,7 +16,6 @@ from zoneinfo import ZoneInfo
 from ..errors import InvalidInput
 from .changes import is_pure_json, list_changes
 from .classes import (
-    SCALARS,
     Members,
     get_label,
     get_stored_fields,
@@ -27,6 +26,7 @@ from .classes import (
     pair_items,
 )
 from .encoding import to_plain
+from .plain import SCALARS
 from .restoring import Shape, list_item_shapes, read_with_shape
 
 

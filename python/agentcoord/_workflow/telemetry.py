@@ -1,11 +1,15 @@
 """Reports a task's runs and steps to the program's log and to OpenTelemetry.
 
+A task carries the context of the span that created it, so one trace covers a request, its task's runs and their
+subtasks. The spans follow OpenTelemetry's conventions for messaging.
+
 Spans usually leave the machine, so they don't include titles, payloads, results or the text of errors.
 """
 
 from __future__ import annotations
 
 import functools
+import json
 import sys
 import time
 from collections.abc import Callable, Generator
@@ -18,7 +22,7 @@ from .failures.causes import is_cancellation
 from .failures.severity import is_interruption, unwrap
 
 if TYPE_CHECKING:
-    from opentelemetry.trace import Tracer
+    from opentelemetry.trace import Span, Tracer
 
     from .._native import Task
 
@@ -37,7 +41,7 @@ def report_run(task: Task) -> Generator[None, None, None]:
     def log_end(outcome: str) -> None:
         logger.info("task %s ended its run after %.2fs: %s", task.id, time.monotonic() - started, outcome)
 
-    with _span("run task", _describe_task(task), classify):
+    with _span(_start_run_span(task), classify) if _is_tracing() else nullcontext():
         logger.info("task %s started: %r (attempt %d)", task.id, task.title, task.attempt)
         try:
             yield
@@ -51,7 +55,44 @@ def report_step(task: Task, name: str) -> AbstractContextManager[None]:
     """Surrounds a step that isn't being replayed."""
     if not _is_tracing():
         return nullcontext()
-    return _span(f"step {name}", {**_describe_task(task), "agentcoord.step.name": name}, _classify)
+    attributes = {**_describe_task(task), "agentcoord.step.name": name}
+    return _span(_get_tracer().start_span(f"step {name}", attributes=attributes), _classify)
+
+
+@contextmanager
+def report_creation() -> Generator[str | None, None, None]:
+    """Surrounds a call that creates tasks, and yields the trace context to store with them, if there is one."""
+    if get_trace_context() is None:
+        yield None
+        return
+
+    from opentelemetry.trace import SpanKind
+
+    span = _get_tracer().start_span("create task", kind=SpanKind.PRODUCER, attributes=_describe_operation("send"))
+    with _span(span, _classify):
+        yield get_trace_context()
+
+
+def get_trace_context() -> str | None:
+    """Returns the current span's W3C headers as JSON, or `None` outside a trace. Baggage is left out."""
+    if not _is_tracing():
+        return None
+
+    from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
+
+    carrier: dict[str, str] = {}
+    TraceContextTextMapPropagator().inject(carrier)
+    return json.dumps(carrier) if carrier else None
+
+
+def is_collecting_spans() -> bool:
+    """Returns whether it's worth reading each task's trace context. Many libraries import the API without using it."""
+    if not _is_tracing():
+        return False
+
+    from opentelemetry import trace
+
+    return not isinstance(trace.get_tracer_provider(), trace.ProxyTracerProvider | trace.NoOpTracerProvider)
 
 
 def report_wait(task: Task, kind: str, name: str) -> None:
@@ -75,17 +116,33 @@ def _is_tracing() -> bool:
     return "opentelemetry.trace" in sys.modules
 
 
-@contextmanager
-def _span(
-    name: str, attributes: _Attributes, classify: Callable[[BaseException | None], str]
-) -> Generator[None, None, None]:
-    if not _is_tracing():
-        yield
-        return
+def _start_run_span(task: Task) -> Span:
+    from opentelemetry import trace
+    from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
+    parent = None
+    links = []
+    if task.trace_context is not None:
+        parent = TraceContextTextMapPropagator().extract(json.loads(task.trace_context))
+        # The second is any span that the worker itself runs in, which would otherwise have been the parent.
+        related = [trace.get_current_span(parent).get_span_context(), trace.get_current_span().get_span_context()]
+        links = [trace.Link(context) for context in related if context.is_valid]
+
+    attributes = {**_describe_task(task), **_describe_operation("process"), "messaging.message.id": task.id}
+    if len(task.tags) == 1:
+        attributes["messaging.destination.name"] = task.tags[0]
+    return _get_tracer().start_span("run task", parent, trace.SpanKind.CONSUMER, attributes, links)
+
+
+def _describe_operation(kind: str) -> _Attributes:
+    return {"messaging.system": "agentcoord", "messaging.operation.name": kind, "messaging.operation.type": kind}
+
+
+@contextmanager
+def _span(span: Span, classify: Callable[[BaseException | None], str]) -> Generator[None, None, None]:
+    """Makes a span current, and ends it with the block's outcome."""
     from opentelemetry import context, trace
 
-    span = _get_tracer().start_span(name, attributes=attributes)
     token = context.attach(trace.set_span_in_context(span))
     try:
         yield

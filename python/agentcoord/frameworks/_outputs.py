@@ -9,6 +9,7 @@ from typing import Any
 
 from .. import _json
 from .._typed.classes import get_label, has_fields, list_members
+from .._typed.plain import SCALARS
 
 
 def describe_output(output: object) -> dict[str, Any]:
@@ -53,7 +54,7 @@ def _is_plain(value: object) -> bool:
         return all(type(key) is str and _is_plain(item) for key, item in value.items())
     if isinstance(value, list) and type(value) is list:
         return all(map(_is_plain, value))
-    return type(value) in _json.SCALARS
+    return type(value) in SCALARS
 
 
 class _Fields(dict[str, Any]):

@@ -3,9 +3,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any, Literal
 
 from .. import _native
+from .._sync.routing import Definitions, build_routes
 from .._waiting import run
 from .._bridge import parse
 from .._bridge.parse import Duration, Words
@@ -19,7 +21,7 @@ class WorkflowTest:
     """A context manager that runs `handler` on a task and its subtasks, in a temporary workspace.
 
     Each method that acts returns once they're all waiting or finished. They run in a real, strict worker, which retries
-    a failed attempt at once.
+    a failed attempt at once. Instead of a handler, you can pass definitions, whose cleanups then run too.
     """
 
     coord: CoordinationClient
@@ -27,14 +29,15 @@ class WorkflowTest:
     task_id: str
     """The ID of the task that was started last."""
 
-    def __init__(self, handler: Handler[Task], *, capabilities: Words = ()) -> None:
-        self._handler = handler
+    def __init__(self, handler: Handler[Task] | Definitions, *, capabilities: Words = ()) -> None:
+        self._handler = list(handler) if isinstance(handler, Iterator) else handler
+        self._tags = build_routes(self._handler, []).tags
         self._capabilities = capabilities
 
     def __enter__(self) -> WorkflowTest:
         self._workspace = TempWorkspace()
         self.coord = self._workspace.session("test", capabilities=self._capabilities)
-        self._driver = _native.TestDriver(self.coord._session)
+        self._driver = _native.TestDriver(self.coord._session, self._tags)
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -47,6 +50,8 @@ class WorkflowTest:
             task = NewTask(task, payload=payload)
         elif payload is not None:
             raise TypeError("give the payload to the NewTask, or pass a title instead")
+        if self._tags and not set(self._tags) & set(parse.words("tags", task.tags)):
+            raise TypeError(f"start a task from one of the test's definitions, as in {self._tags[0]}.new(...)")
         [self.task_id] = self.coord.create_tasks([task])
         self.run()
 

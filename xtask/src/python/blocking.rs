@@ -9,11 +9,12 @@ use crate::command;
 const PACKAGE: &str = "python/agentcoord";
 
 /// Each asyncio module and its blocking counterpart.
-const MODULES: [(&str, &str); 8] = [
+const MODULES: [(&str, &str); 9] = [
     ("aio.py", "blocking.py"),
     ("_async/__init__.py", "_sync/__init__.py"),
     ("_async/events.py", "_sync/events.py"),
     ("_async/limiter.py", "_sync/limiter.py"),
+    ("_async/routing.py", "_sync/routing.py"),
     ("_async/semaphore.py", "_sync/semaphore.py"),
     ("_async/views.py", "_sync/views.py"),
     ("_async/workflow.py", "_sync/workflow.py"),

@@ -27,7 +27,7 @@ end
 
 -- Claims the best matching task, or else waits for one.
 local function claim_next(request, actor)
-    local capabilities = actor.session.capabilities or {}
+    local capabilities = cleanups.capabilities_for(actor, request.tags)
     local keys, is_partial = task.choose_tasks(actor, request.tags, capabilities, 1)
     local key = (keys or refuse_policy('too_complex'))[1]
     if key then

@@ -3,6 +3,10 @@
 -- returns {items = {{key, duplicate} ..}}
 
 local function create_task(new, created_by, options, guards_old_keys)
+    if options and options.rerun then
+        task.prepare_rerun(new)
+    end
+
     local idempotency_key = new.key and key_kinds.TaskKey.prefix .. new.key
     local existing = new.key and task.find_by_key(new, guards_old_keys)
     if existing then

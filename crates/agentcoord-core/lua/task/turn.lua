@@ -31,7 +31,7 @@ end
 -- Claims the best tasks that match a filter {tags, lease, most}. A search that's too complex just claims nothing,
 -- because a refusal would undo the outcomes that this turn has recorded.
 local function claim_best(actor, filter)
-    local keys = task.choose_tasks(actor, filter.tags, actor.session.capabilities or {}, filter.most)
+    local keys = task.choose_tasks(actor, filter.tags, cleanups.capabilities_for(actor, filter.tags), filter.most)
 
     local claims = {}
     for i, key in ipairs(keys or {}) do

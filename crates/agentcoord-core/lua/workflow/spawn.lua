@@ -27,11 +27,15 @@ return run_transaction(function(request)
         end
     end
 
+    local kept = key_table.get(key_kinds.Options, record.id) or {}
     local items = {}
     local targets = {step.targets}
     for i, new in ipairs(request.tasks) do
         new.key = origin
-        items[i] = {key = task.insert(new, created_by, request.options and request.options[i]), duplicate = false}
+        local options = request.options and request.options[i] or {}
+        options.trace_context = options.trace_context or kept.trace_context
+
+        items[i] = {key = task.insert(new, created_by, options), duplicate = false}
         targets[i + 1] = items[i].key .. ','
     end
 

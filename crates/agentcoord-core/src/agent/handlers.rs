@@ -77,7 +77,7 @@ impl Verb for SendHeartbeat {
         for tag in self.tags.iter().filter(|tag| *tag != ANY_TAG) {
             check::name("tag", tag)?;
         }
-        check::range("tags", self.tags.len() as u64, 0, limits::WORK_PER_STEP as u64)?;
+        check::range("tags", self.tags.len() as u64, 0, limits::CLAIM_TAGS as u64)?;
         check::range("handlers", self.handlers.len() as u64, 0, limits::WORK_PER_STEP as u64)
     }
 }

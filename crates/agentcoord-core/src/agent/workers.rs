@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::ids::Id;
 use crate::record::TaskRecord;
 pub use crate::table::index::ANY_TAG;
+use crate::task::facts::cleanup::CLEANUP_CAPABILITY;
 use crate::time::WallMs;
 
 /// The tags that a live session has claimed tasks by.
@@ -31,6 +32,9 @@ impl LiveWorker {
     /// Returns whether it would claim a task with these tags and requirements.
     #[must_use]
     pub fn takes(&self, tags: &[String], requires: &[String]) -> bool {
+        if requires == [CLEANUP_CAPABILITY] {
+            return self.tags.iter().any(|tag| tags.contains(tag));
+        }
         self.tags.iter().any(|tag| tag == ANY_TAG || tags.contains(tag))
             && requires.iter().all(|name| self.capabilities.contains(name))
     }
@@ -61,6 +65,9 @@ impl Vacancy {
     pub(crate) const FOLDER: &str = "open";
 
     pub(crate) fn has_capabilities_for(&self, task: &TaskRecord) -> bool {
+        if task.facts().cleanup_of().is_some() {
+            return task.tags.contains(&self.tag);
+        }
         task.requires.iter().all(|name| self.capabilities.contains(name))
     }
 }

@@ -57,6 +57,14 @@ pub(super) fn describe_state(noun: Noun, actual: &str, expected: &str) -> String
         (Noun::Task, "blocked", "pending") => "is still waiting for its dependencies".to_owned(),
         (Noun::Task, "paused", _) => "is paused".to_owned(),
         (Noun::Task, "waiting for its turn", _) => "is waiting for its turn in its group".to_owned(),
+        (Noun::Task, "outdated", _) => {
+            "is the cleanup of a task that has been retried or deleted since, so it can't run; cancel it instead"
+                .to_owned()
+        }
+        (Noun::Task, "replacing too many", group) => format!(
+            "can't replace more than {} tasks; cancel those in the group `{group}` first",
+            crate::limits::REPLACED_TASKS
+        ),
         (Noun::Task, "scheduled", "pending") => "is scheduled for later".to_owned(),
         (Noun::Task, "completed" | "cancelled", _) if expected.ends_with("failed or dead") => {
             format!("is already {actual}")

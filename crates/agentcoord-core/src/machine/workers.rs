@@ -30,7 +30,7 @@ pub(super) fn enlist(
 
     let mut worker = txn.get_typed::<WorkerRecord>(key)?.unwrap_or_default();
     for tag in tags {
-        if worker.tags.len() < limits::WORK_PER_STEP && !worker.tags.contains(tag) {
+        if worker.tags.len() < limits::CLAIM_TAGS && !worker.tags.contains(tag) {
             worker.tags.push(tag.clone());
         }
     }

@@ -13,7 +13,7 @@ use crate::workflow::Origin;
 use crate::{Error, Result, boxed};
 
 impl Store {
-    /// Returns the requests that delete these tasks, their subtasks at any depth, and all their approvals.
+    /// Returns the requests that delete these tasks, their subtasks and cleanups at any depth, and all their approvals.
     ///
     /// # Errors
     /// `NotFound` for an unknown task, or `Refused` if any of that is unfinished, or is needed by another task.
@@ -47,7 +47,7 @@ impl Store {
         Ok(requests)
     }
 
-    /// Lists all subtasks by their parents. A task's own steps don't name those from before it was restarted.
+    /// Lists all subtasks and cleanups by the tasks that they belong to. A task's own records only name the latest ones.
     async fn group_subtasks(&self) -> Result<HashMap<String, Vec<String>>> {
         let mut entries = self.scan_all(Range::under(&["ready", ""])).await?;
         entries.extend(self.scan_all(Range::under(&["status"])).await?);
@@ -55,8 +55,9 @@ impl Store {
         let mut subtasks: HashMap<String, Vec<String>> = HashMap::new();
         for page in entries.chunks(FETCH_PAGE_SIZE) {
             for Keyed { key, record } in self.get_keyed::<TaskRecord>(record_keys(page)).await? {
-                if let Some(origin) = record.facts().origin() {
-                    subtasks.entry(origin.task.to_owned()).or_default().push(key);
+                let parent = record.facts().origin().map(|origin| origin.task);
+                if let Some(owner) = parent.or(record.facts().cleanup_of()) {
+                    subtasks.entry(owner.to_owned()).or_default().push(key);
                 }
             }
         }

@@ -12,7 +12,7 @@ use crate::key_table::KeyKind;
 use crate::op::Blob;
 use crate::record::{ApprovalRecord, TaskRecord};
 use crate::request::KeyRecord;
-use crate::task::NewTask;
+use crate::task::{NewTask, TaskOptions};
 use crate::{boxed, json};
 
 /// What an idempotency key was used for.
@@ -23,16 +23,18 @@ struct KeyUse {
 
 impl Store {
     /// Rewrites each sealed task that repeats a stored task, or an earlier one in the list, apart from the order in its
-    /// payload. Returns whether there were any.
+    /// payload. Returns whether there were any. `options` are as in their request.
     #[doc(hidden)]
     #[boxed]
-    pub async fn align_repeated_tasks(&self, tasks: &mut [NewTask]) -> Result<bool> {
+    pub async fn align_repeated_tasks(&self, tasks: &mut [NewTask], options: &[TaskOptions]) -> Result<bool> {
         let mut uses = self.read_conflicting_uses(tasks).await?;
         let mut has_changed = false;
 
-        for task in tasks {
+        let no_options = TaskOptions::default();
+        for (index, task) in tasks.iter_mut().enumerate() {
+            let options = options.get(index).unwrap_or(&no_options);
             let Some(name) = task.key.clone() else { continue };
-            if let Some(aligned) = uses.get(&name).and_then(|earlier| align_task(task, earlier)) {
+            if let Some(aligned) = uses.get(&name).and_then(|earlier| align_task(task, options, earlier)) {
                 *task = aligned;
                 has_changed = true;
             }
@@ -107,13 +109,13 @@ impl Store {
 }
 
 /// Returns the task with the earlier payload, if the order in that is the only difference between them.
-fn align_task(task: &NewTask, earlier: &KeyUse) -> Option<NewTask> {
+fn align_task(task: &NewTask, options: &TaskOptions, earlier: &KeyUse) -> Option<NewTask> {
     if task.digest == earlier.digest || !json::is_same(task.payload.as_ref()?, &earlier.payload) {
         return None;
     }
 
     let mut aligned = task.clone();
     aligned.payload = Some(earlier.payload.clone());
-    let aligned = aligned.seal();
+    let aligned = options.seal(aligned);
     (aligned.digest == earlier.digest).then_some(aligned)
 }

@@ -5,20 +5,19 @@ use std::collections::HashMap;
 use async_trait::async_trait;
 use futures_util::future::{try_join, try_join3};
 
-use super::pending::{PendingTasks, Position, parse_position};
-use super::{FETCH_PAGE_SIZE, MAX_CANDIDATES, SCAN_PAGE_SIZE, Store, record_keys};
+use super::{MAX_CANDIDATES, SCAN_PAGE_SIZE, Store, record_keys};
+use crate::boxed;
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix, SHORT_ID, candidate_keys};
 use crate::key_table::KeyKind;
 use crate::op::Blob;
-use crate::page::{Page, decode_cursor, encode_cursor, invalid_cursor};
+use crate::page::Page;
 use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
 use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::{ClaimRef, ClaimedTask, Dependency, Issue, Task, TaskDetail, TaskFilter, TaskQueue, TaskStatus};
 use crate::time::{LeaseClock, NEVER};
-use crate::{boxed, limits};
 
-fn build_task(key: String, record: TaskRecord, clock: &LeaseClock) -> Task {
+pub(super) fn build_task(key: String, record: TaskRecord, clock: &LeaseClock) -> Task {
     let deadline_at = record.deadline.map(|at| clock.wall_at(at));
     let next_attempt_at = record.retry_at.map(|at| clock.wall_at(at));
     Task {
@@ -65,53 +64,13 @@ impl Store {
     }
 }
 
-/// Tasks of one state, in claim order.
-enum TaskCursor {
-    /// Pending tasks, which are spread over the ready queues.
-    Queues(PendingTasks),
-    /// The unread part of any other state's list, or `None` once all of it has been read.
-    List(Option<Range>),
-}
-
-impl TaskCursor {
-    async fn open(store: &Store, status: TaskStatus, tags: &[String], after: Option<Position>) -> Result<Self> {
-        if status == TaskStatus::Pending {
-            return Ok(Self::Queues(PendingTasks::open(store, tags, after.as_ref()).await?));
-        }
-
-        let all = Range::under(&["status", status.word()]);
-        let range = match after {
-            Some((order, key)) => all.after(&index::status(status.word(), &order, &key)),
-            None => all,
-        };
-        Ok(Self::List(Some(range)))
-    }
-
-    /// Reads the next page, which is empty once there's nothing left.
-    #[boxed]
-    async fn next_page(&mut self, store: &Store) -> Result<Vec<Position>> {
-        let unread = match self {
-            Self::Queues(queues) => return queues.next_page(store).await,
-            Self::List(unread) => unread,
-        };
-        let Some(range) = unread.take() else {
-            return Ok(Vec::new());
-        };
-
-        let entries = store.engine.scan(&range, FETCH_PAGE_SIZE).await?;
-        if entries.len() == FETCH_PAGE_SIZE
-            && let Some(last) = entries.last()
-        {
-            *unread = Some(range.after(last));
-        }
-        Ok(entries.iter().filter_map(parse_position).collect())
-    }
-}
-
 impl Store {
     /// Marks the pending tasks that no live session can take.
-    async fn mark_stranded(&self, tasks: &mut [Task]) -> Result<()> {
-        let has_requirements = |task: &&mut Task| task.status == TaskStatus::Pending && !task.requires.is_empty();
+    pub(super) async fn mark_stranded(&self, tasks: &mut [Task]) -> Result<()> {
+        let has_requirements = |task: &&mut Task| {
+            // What a cleanup requires comes with a claim, rather than with a session.
+            task.status == TaskStatus::Pending && !task.requires.is_empty() && task.facts().cleanup_of().is_none()
+        };
         let mut candidates = tasks.iter_mut().filter(has_requirements).peekable();
         if candidates.peek().is_none() {
             return Ok(());
@@ -126,139 +85,7 @@ impl Store {
     }
 }
 
-impl TaskFilter {
-    /// Returns whether any task in this state could match.
-    fn may_match_status(&self, status: TaskStatus) -> bool {
-        let is_wanted = self.statuses.is_empty() || self.statuses.contains(&status);
-        let is_waiting = matches!(
-            status,
-            TaskStatus::Blocked | TaskStatus::Scheduled | TaskStatus::Pending
-        );
-        // A waiting task has no claimer.
-        is_wanted && !(is_waiting && self.claimed_by.is_some())
-    }
-
-    fn matches(&self, record: &TaskRecord) -> bool {
-        let matches_tags = self.tags.is_empty() || self.tags.iter().any(|tag| record.tags.contains(tag));
-        let matches_claimer = self
-            .claimed_by
-            .as_ref()
-            .is_none_or(|by| record.name.as_ref() == Some(by));
-        let matches_text = self
-            .text
-            .as_ref()
-            .is_none_or(|text| record.title.to_lowercase().contains(&text.to_lowercase()));
-
-        matches_tags && matches_claimer && matches_text
-    }
-}
-
-/// A page of tasks that's being filled, one state at a time.
-struct Listing<'a> {
-    filter: &'a TaskFilter,
-    is_wanted: &'a (dyn Fn(&Task) -> bool + Sync),
-    clock: LeaseClock,
-    items: Vec<Task>,
-    /// How many more tasks may be examined for this page.
-    budget: usize,
-}
-
-impl Listing<'_> {
-    /// Adds the matching tasks in one state, starting just past `after`. If the page fills up or the budget runs out,
-    /// returns the cursor for the next page.
-    async fn add_tasks(
-        &mut self,
-        store: &Store,
-        status: TaskStatus,
-        after: Option<Position>,
-    ) -> Result<Option<String>> {
-        let mut tasks = TaskCursor::open(store, status, &self.filter.tags, after).await?;
-        loop {
-            let positions = tasks.next_page(store).await?;
-            let Some(last) = positions.last() else {
-                return Ok(None);
-            };
-
-            let keys: Vec<String> = positions.iter().map(|(_, key)| key.clone()).collect();
-            let records = store.get_all::<TaskRecord>(&keys).await?;
-            self.budget = self.budget.saturating_sub(positions.len());
-
-            for ((order, key), record) in positions.iter().zip(records) {
-                let Some(record) = record.filter(|record| self.filter.matches(record)) else {
-                    continue;
-                };
-                self.items
-                    .extend(Some(build_task(key.clone(), record, &self.clock)).filter(self.is_wanted));
-                if self.items.len() == self.filter.limit {
-                    return Ok(Some(encode_task_cursor(status, order, key)));
-                }
-            }
-
-            // A page may end on a task that doesn't match. The next one then resumes after the last task examined.
-            if self.budget == 0 {
-                let (order, key) = last;
-                return Ok(Some(encode_task_cursor(status, order, key)));
-            }
-        }
-    }
-}
-
-/// Encodes a task's position as an entry in its state's list. Pending tasks have no such list, but use the same format.
-fn encode_task_cursor(status: TaskStatus, order: &str, key: &str) -> String {
-    encode_cursor(&index::status(status.word(), order, key))
-}
-
-/// The inverse of [`encode_task_cursor`]. The state is returned as an index into `statuses`.
-fn decode_task_cursor(cursor: &str, statuses: &[TaskStatus]) -> Result<(usize, Position)> {
-    let entry = decode_cursor(cursor)?;
-    let status_name = entry.parts().get(1).copied().unwrap_or_default();
-    let start = statuses.iter().position(|status| status.word() == status_name);
-
-    start.zip(parse_position(&entry)).ok_or_else(|| invalid_cursor(cursor))
-}
-
 impl Store {
-    /// Like [`TaskQueue::list`], with another condition.
-    #[doc(hidden)]
-    pub async fn list_tasks_where(
-        &self,
-        filter: &TaskFilter,
-        is_wanted: &(dyn Fn(&Task) -> bool + Sync),
-    ) -> Result<Page<Task>> {
-        let (_, clock) = self.now().await?;
-        let mut statuses: Vec<TaskStatus> = TaskStatus::ALL
-            .into_iter()
-            .filter(|status| filter.may_match_status(*status))
-            .collect();
-
-        let mut after = None;
-        if let Some(cursor) = &filter.cursor {
-            let (start, position) = decode_task_cursor(cursor, &statuses)?;
-            statuses.drain(..start);
-            after = Some(position);
-        }
-
-        let mut listing = Listing {
-            filter,
-            is_wanted,
-            clock,
-            items: Vec::new(),
-            budget: limits::TASKS_PER_LOOK,
-        };
-        let mut cursor = None;
-        for status in statuses {
-            // Only the first state resumes partway through.
-            cursor = listing.add_tasks(self, status, after.take()).await?;
-            if cursor.is_some() {
-                break;
-            }
-        }
-
-        let mut items = listing.items;
-        self.mark_stranded(&mut items).await?;
-        Ok(Page { items, cursor })
-    }
-
     /// Reads why a task's attempts failed, oldest first.
     async fn read_failed_attempts(&self, key: &str, number: u32) -> Result<Vec<FailedAttemptRecord>> {
         let keys: Vec<String> = (1..=number).map(|n| FailedAttemptRecord::key(key, n)).collect();
@@ -304,6 +131,24 @@ impl Store {
             }));
         }
         Ok(held)
+    }
+
+    /// Finds the newest task that was created with an idempotency key, for at least as long as the key lasts.
+    ///
+    /// # Errors
+    /// `NotFound` if there's none.
+    #[boxed]
+    pub async fn find_task_by_key(&self, name: &str) -> Result<Task> {
+        let record_keys = [KeyKind::TaskKey.key(name), KeyKind::KeptTaskKey.key(name)];
+        let (uses, (_, clock)) = try_join(self.get_all::<KeyRecord>(&record_keys), self.now()).await?;
+
+        let keys = Vec::from_iter(uses.into_iter().flatten().map(|used| used.key));
+        let mut tasks = self.get_keyed::<TaskRecord>(keys).await?.into_iter();
+        // Another task may have been given a pruned one's short ID.
+        match tasks.find(|task| task.record.key.as_deref() == Some(name)) {
+            Some(Keyed { key, record }) => Ok(build_task(key, record, &clock)),
+            None => Err(Error::not_found(Noun::Task, name)),
+        }
     }
 
     /// Looks up the task for each issue, in the order given. An issue without a task yields `None`.
@@ -391,8 +236,14 @@ impl Store {
                 Ok(Vec::new())
             }
         };
-        let ([description, payload, result], failed_attempts, depends_on) =
+        let ([mut description, mut payload, result], failed_attempts, depends_on) =
             try_join3(texts, failed_attempts, depends_on).await?;
+
+        if let Some(task) = record.facts().cleanup_of() {
+            let [ending, inherited] = self.read_cleanup_texts(&record, task).await?;
+            description = description.or(ending);
+            payload = inherited;
+        }
 
         let mut task = build_task(key, record, clock);
         self.mark_stranded(std::slice::from_mut(&mut task)).await?;

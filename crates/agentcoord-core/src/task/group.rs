@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
+use crate::key_table::KeyKind;
+use crate::table::{Entry, Range};
 use crate::{check, limits};
 
 /// A group with tasks that are under way. It's deleted when the last of them leaves.
@@ -15,11 +17,43 @@ pub struct Group {
     pub admitted: Vec<String>,
     /// The sequence number of the task that set the limit.
     pub(crate) limit_seq: u64,
+    /// Whether it may be waiting for cleanups, which saves other groups from looking for them.
+    pub(crate) has_cleanups: bool,
 }
 
 impl Group {
     pub(crate) fn has_room(&self) -> bool {
-        self.admitted.len() < self.limit as usize
+        !self.has_cleanups && self.admitted.len() < self.limit as usize
+    }
+}
+
+/// A set of tasks that matter to a group, and that can be too large for its record.
+#[derive(Clone, Copy)]
+pub(crate) enum Roster {
+    /// Its unfinished tasks that have had to wait for something else, such as a start time. They may have neither a
+    /// place nor a position in line, so `replace` couldn't find them otherwise.
+    Outside,
+    /// The cleanups that have to finish before it admits another task.
+    Cleanups,
+}
+
+impl Roster {
+    pub(crate) fn folder(self, group: &str) -> String {
+        let kind = match self {
+            Self::Outside => "outside",
+            Self::Cleanups => "cleanups",
+        };
+        // Without the length, the folder for `chat` would contain the one for `chat/42`.
+        format!("{kind}/{}:{group}", group.len())
+    }
+
+    pub(crate) fn entries(self, group: &str) -> Range {
+        KeyKind::Roster.entries_under(self.folder(group))
+    }
+
+    /// Returns the short ID of the task that one of those entries, or a position in a line, stands for.
+    pub(crate) fn parse_task(entry: &Entry) -> String {
+        entry.key().rsplit('/').next().unwrap_or_default().to_owned()
     }
 }
 

@@ -1,13 +1,17 @@
 //! New tasks with the options that [`NewTask`] has no field for.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
+use super::facts::cleanup::CLEANUP_SUFFIX;
 use super::facts::flow::set_group_tag;
 use super::group::check_group_name;
 use super::{CreateTasks, Created, NewTask};
+use crate::content_digest::content_digest;
 use crate::error::{Error, Result};
-use crate::limits;
 use crate::op::{Blob, Verb};
+use crate::{check, json, limits};
 
 /// A [`NewTask`] with further options, as [`NewTask::group`] returns it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +31,23 @@ pub struct TaskOptions {
     pub group: Option<String>,
     /// See [`TaskSpec::group_limit`].
     pub group_limit: Option<u32>,
+    /// See [`TaskSpec::replace`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replace: bool,
+    /// See [`TaskSpec::rerun`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rerun: bool,
+    /// See [`TaskSpec::cleanup`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cleanup: Option<String>,
+    /// See [`TaskSpec::trace_context`]. This is a JSON object.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trace_context: Option<String>,
+    /// The name of the definition that built the task. A deploy may change its defaults, so an idempotency key then
+    /// only covers this name and the payload.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub definition: Option<String>,
 }
 
 impl<T: Into<NewTask>> From<T> for TaskSpec {
@@ -50,6 +71,24 @@ impl NewTask {
     pub fn group(self, name: impl Into<String>) -> TaskSpec {
         TaskSpec::from(self).group(name)
     }
+
+    /// See [`TaskSpec::rerun`].
+    #[must_use]
+    pub fn rerun(self) -> TaskSpec {
+        TaskSpec::from(self).rerun()
+    }
+
+    /// See [`TaskSpec::cleanup`].
+    #[must_use]
+    pub fn cleanup(self, tag: impl Into<String>) -> TaskSpec {
+        TaskSpec::from(self).cleanup(tag)
+    }
+
+    /// See [`TaskSpec::trace_context`].
+    #[must_use]
+    pub fn trace_context(self, carrier: impl IntoIterator<Item = (String, String)>) -> TaskSpec {
+        TaskSpec::from(self).trace_context(carrier)
+    }
 }
 
 impl TaskSpec {
@@ -68,6 +107,48 @@ impl TaskSpec {
         self
     }
 
+    /// Cancels the group's unfinished tasks, up to 64, so that the newest task wins. The new one waits for their
+    /// cleanups. If its idempotency key finds an existing task, nothing is cancelled.
+    #[must_use]
+    pub fn replace(mut self) -> Self {
+        self.options.replace = true;
+        self
+    }
+
+    /// Creates the task again if the one with its idempotency key has finished. It waits for that task's cleanup.
+    #[must_use]
+    pub fn rerun(mut self) -> Self {
+        self.options.rerun = true;
+        self
+    }
+
+    /// Asks for a cleanup task each time that this one fails for good or is cancelled. Its tag has to end in `.cleanup`,
+    /// and only a worker that names the tag can claim it. It has this task's payload.
+    ///
+    /// A retry, a rerun and the next task in a one-at-a-time group all wait until the cleanup has finished.
+    #[must_use]
+    pub fn cleanup(mut self, tag: impl Into<String>) -> Self {
+        self.options.cleanup = Some(tag.into());
+        self
+    }
+
+    /// Stores the headers that an OpenTelemetry propagator has injected, such as `traceparent`, for the task's handler.
+    /// Its subtasks and cleanups inherit them. Without any headers, nothing is stored.
+    #[must_use]
+    pub fn trace_context(mut self, carrier: impl IntoIterator<Item = (String, String)>) -> Self {
+        let carrier = BTreeMap::from_iter(carrier);
+        // A map of strings is always valid JSON.
+        self.options.trace_context = serde_json::to_string(&carrier).ok().filter(|_| !carrier.is_empty());
+        self
+    }
+
+    /// Sets the title.
+    #[must_use]
+    pub fn title(mut self, title: impl Into<String>) -> Self {
+        self.task.title = title.into();
+        self
+    }
+
     /// Returns a copy with its own ID. See [`NewTask::with_new_id`].
     #[must_use]
     pub fn with_new_id(&self) -> Self {
@@ -79,6 +160,19 @@ impl TaskSpec {
 }
 
 impl TaskOptions {
+    /// Computes the derived fields of a task with these options.
+    pub(crate) fn seal(&self, mut task: NewTask) -> NewTask {
+        if let Some(name) = &self.group {
+            set_group_tag(&mut task.tags, name);
+        }
+
+        let mut task = task.seal();
+        if let Some(name) = &self.definition {
+            task.digest = content_digest(&[name, &task.payload.as_deref().map(json::strip_shape)]);
+        }
+        task
+    }
+
     /// Checks the options of a request's sealed tasks.
     pub(crate) fn validate_batch(options: &[Self], tasks: &[NewTask]) -> Result<()> {
         let mut pairs = options.iter().zip(tasks);
@@ -86,6 +180,21 @@ impl TaskOptions {
     }
 
     fn validate(&self, task: &NewTask) -> Result<()> {
+        if self.rerun && task.key.is_none() {
+            return Err(Error::invalid("rerun", "true", "a key for it to apply to"));
+        }
+        if self.replace && self.group.is_none() {
+            return Err(Error::invalid("replace", "true", "a group for it to apply to"));
+        }
+        if let Some(tag) = &self.cleanup {
+            check::name("cleanup", tag)?;
+            if !tag.ends_with(CLEANUP_SUFFIX) {
+                let allowed = format!("a tag that ends in `{CLEANUP_SUFFIX}`, such as `{tag}{CLEANUP_SUFFIX}`");
+                return Err(Error::invalid("cleanup", tag, allowed));
+            }
+        }
+        check::nonblank_text_opt("trace_context", self.trace_context.as_deref(), limits::NOTE_BYTES)?;
+
         if let Some(limit) = self.group_limit {
             let refuse = |allowed: &str| Err(Error::invalid("group_limit", limit.to_string(), allowed));
             if self.group.is_none() {
@@ -119,6 +228,16 @@ impl TaskOptions {
 /// - `an_edit_keeps_a_task_in_its_group`.
 /// - `an_idempotency_key_covers_the_group_but_not_its_limit`.
 /// - `a_guarded_old_key_refuses_different_content`.
+/// - `a_definitions_key_only_covers_its_name_and_payload`.
+/// - `a_rerun_frees_the_key_of_a_finished_task`.
+/// - `a_replacement_cancels_every_unfinished_task_of_its_group`, or `too_many_tasks_are_not_replaced`.
+/// - `each_ending_without_completion_creates_one_cleanup`.
+/// - `only_a_claim_that_names_its_tag_gets_a_cleanup`.
+/// - `a_cleanup_gives_a_cancelled_run_time_to_stop`.
+/// - `whatever_comes_next_waits_for_a_cleanup`, however that ends; `a_task_waits_for_every_earlier_cleanup`.
+/// - `an_outdated_cleanup_is_not_retried`.
+/// - `a_task_is_kept_for_its_cleanup`.
+/// - `subtasks_and_cleanups_inherit_a_trace_context`, which a key doesn't cover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct CreateTaskBatch {
@@ -137,14 +256,18 @@ impl CreateTaskBatch {
     /// Creates a request for the given tasks, and computes their derived fields.
     #[must_use]
     pub fn new(specs: Vec<TaskSpec>) -> Self {
-        let seal = |TaskSpec { mut task, options }| {
-            if let Some(name) = &options.group {
-                set_group_tag(&mut task.tags, name);
-            }
-            (task.seal(), options)
+        let seal = |TaskSpec { task, options }| TaskSpec {
+            task: options.seal(task),
+            options,
         };
-        let (tasks, mut options): (Vec<_>, Vec<_>) = specs.into_iter().map(seal).unzip();
+        Self::from_sealed(specs.into_iter().map(seal))
+    }
 
+    /// Creates a request for tasks from other requests, and keeps their digests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn from_sealed(specs: impl Iterator<Item = TaskSpec>) -> Self {
+        let (tasks, mut options): (Vec<_>, Vec<_>) = specs.map(|spec| (spec.task, spec.options)).unzip();
         if options.iter().all(|options| *options == TaskOptions::default()) {
             options.clear();
         }

@@ -29,6 +29,8 @@ fn derived_rows_match_the_records() {
             "most operations should do something: {report:?}"
         );
 
+        assert!(report.cleanups > 10 && report.waits_for_cleanups > 0, "{report:?}");
+
         for (verb, done) in report.verbs {
             *successes.entry(verb).or_default() += done;
         }

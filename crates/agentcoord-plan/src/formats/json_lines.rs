@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use agentcoord::core::json::JsonText;
+use agentcoord::core::limits;
 use agentcoord::core::op::{Verb, sha256};
 use agentcoord::core::task::facts::import::KEY_PREFIX;
-use agentcoord::core::task::{Backoff, CreateTasks, NewTask};
+use agentcoord::core::task::{Backoff, CreateTaskBatch, NewTask, TaskOptions, TaskSpec};
 use agentcoord_util::duration::{self, DurationError};
 use agentcoord_util::priority::{self, PriorityError};
 use agentcoord_util::timestamp::{self, TimestampError};
@@ -20,6 +21,7 @@ use crate::source::text::{is_blank, normalize_json_whitespace};
 pub(crate) struct ParsedLine {
     /// The sealed task, with placeholders for its dependencies.
     pub(crate) task: NewTask,
+    pub(crate) options: TaskOptions,
     /// The keys and ids that it depends on. They can only be resolved once every line has been read.
     pub(crate) references: Vec<String>,
     /// Whether the task's key comes from the line, rather than being generated.
@@ -88,6 +90,11 @@ struct TaskFields {
     depends_on: Vec<String>,
     payload: Option<JsonText>,
     key: Option<String>,
+    rerun: Option<bool>,
+    group: Option<String>,
+    group_limit: Option<Number>,
+    replace: Option<bool>,
+    cleanup: Option<String>,
 }
 
 /// Parses and validates the task on a line, or returns `None` if the line is blank. Paths are relative to `root`.
@@ -107,17 +114,23 @@ pub(crate) fn parse_line(root: &Path, line: Line<'_>) -> Result<Option<ParsedLin
         deserialize_fields(&normalize_json_whitespace(text))?
     };
 
+    let options = build_options(&fields)?;
     let mut task = build_task(root, fields)?;
     let has_own_key = task.key.is_some();
+    if options.rerun && !has_own_key {
+        let error = agentcoord::Error::invalid("rerun", "true", "a key for it to apply to");
+        return Err(LineError::InvalidTask(error));
+    }
     task.key.get_or_insert_with(|| generate_key(text, line.number));
 
     task.depends_on.sort();
     task.depends_on.dedup();
     let references = task.depends_on.clone();
 
-    let task = seal_with_placeholders(task).map_err(LineError::InvalidTask)?;
+    let task = seal_with_placeholders(task, &options).map_err(LineError::InvalidTask)?;
     Ok(Some(ParsedLine {
         task,
+        options,
         references,
         has_own_key,
     }))
@@ -152,6 +165,20 @@ fn explain_json_error(error: &serde_path_to_error::Error<serde_json::Error>) -> 
     } else {
         LineError::Shape(format!("{field}: {message}"))
     }
+}
+
+fn build_options(fields: &TaskFields) -> Result<TaskOptions, LineError> {
+    let mut options = TaskOptions::default();
+    options.rerun = fields.rerun.unwrap_or(false);
+    options.replace = fields.replace.unwrap_or(false);
+    options.group.clone_from(&fields.group);
+    options.cleanup.clone_from(&fields.cleanup);
+
+    if let Some(limit) = &fields.group_limit {
+        let allowed = format!("1 to {}", limits::GROUP_LIMIT);
+        options.group_limit = Some(parse_integer("group_limit", limit, &allowed)?);
+    }
+    Ok(options)
 }
 
 fn build_task(root: &Path, fields: TaskFields) -> Result<NewTask, LineError> {
@@ -189,10 +216,12 @@ fn build_task(root: &Path, fields: TaskFields) -> Result<NewTask, LineError> {
 
 /// Seals the task with its references as written, because the ids that they resolve to differ between imports and
 /// mustn't affect the digest. Placeholders then stand in for them, so only their number is validated.
-fn seal_with_placeholders(task: NewTask) -> agentcoord::Result<NewTask> {
+fn seal_with_placeholders(task: NewTask, options: &TaskOptions) -> agentcoord::Result<NewTask> {
     let placeholder = task.id.as_str().to_owned();
 
-    let mut request = CreateTasks::new(vec![task]);
+    let mut spec = TaskSpec::from(task);
+    spec.options = options.clone();
+    let mut request = CreateTaskBatch::new(vec![spec]);
     request.tasks[0].depends_on.fill(placeholder);
     request.validate()?;
     Ok(request.tasks.remove(0))

@@ -1,15 +1,15 @@
 //! Checks and resolves the `depends_on` field of JSON lines. Each reference in it is either the key of an earlier line
 //! or the id of an existing task.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord::core::boxed;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::record::KeyRecord;
-use agentcoord::core::task::NewTask;
+use agentcoord::core::task::TaskSpec;
 use agentcoord::{Error, Store};
 
-use super::keys::{KeyIndex, LOOKUP_BATCH_KEYS};
+use super::keys::{KeyIndex, LOOKUP_BATCH_KEYS, free_finished_keys};
 use crate::error::PlanError;
 use crate::formats::json_lines::ParsedLine;
 use crate::invalid_entries::{InvalidEntries, MAX_LISTED_PROBLEMS};
@@ -120,7 +120,7 @@ async fn report_missing_tasks(
 /// A task whose references have been replaced with task ids.
 #[derive(Debug)]
 pub(super) struct ResolvedTask {
-    pub(super) task: NewTask,
+    pub(super) spec: TaskSpec,
     pub(super) depends_on_earlier_line: bool,
 }
 
@@ -131,29 +131,42 @@ pub(super) struct DependencyResolver {
     task_ids: BTreeMap<String, Option<String>>,
     /// What those keys have been used for before.
     used_keys: BTreeMap<String, KeyRecord>,
+    /// Those whose tasks are unfinished, so that a rerun doesn't free them.
+    busy_keys: BTreeSet<String>,
 }
 
 impl DependencyResolver {
     async fn load(keys: &[String], store: &Store) -> agentcoord::Result<Self> {
         let mut task_ids = BTreeMap::new();
         let mut used_keys = BTreeMap::new();
+        let mut busy_keys = BTreeSet::new();
 
         for batch in keys.chunks(LOOKUP_BATCH_KEYS) {
             let batch: Vec<&str> = batch.iter().map(String::as_str).collect();
             let records = store.held_task_keys(&batch).await?;
+            let mut unfinished = records.clone();
+            free_finished_keys(store, &mut unfinished, |_| true).await?;
 
-            for (key, record) in batch.into_iter().zip(records) {
+            for ((key, record), unfinished) in batch.into_iter().zip(records).zip(unfinished) {
+                busy_keys.extend(unfinished.map(|_| key.to_owned()));
                 task_ids.insert(key.to_owned(), None);
                 used_keys.extend(record.map(|record| (key.to_owned(), record)));
             }
         }
-        Ok(Self { task_ids, used_keys })
+        Ok(Self {
+            task_ids,
+            used_keys,
+            busy_keys,
+        })
     }
 
     /// Resolves a line's references, and remembers its task for later lines. Lines must be passed in order.
     pub(super) fn resolve(&mut self, line: ParsedLine) -> Result<ResolvedTask, ReferenceError> {
         let ParsedLine {
-            mut task, references, ..
+            mut task,
+            options,
+            references,
+            ..
         } = line;
 
         let depends_on_earlier_line = references.iter().any(|reference| self.task_ids.contains_key(reference));
@@ -165,14 +178,17 @@ impl DependencyResolver {
         if let Some(key) = &task.key
             && let Some(task_id) = self.task_ids.get_mut(key)
         {
+            let is_freed = options.rerun && !self.busy_keys.contains(key);
             *task_id = Some(match self.used_keys.remove(key) {
-                Some(used) if used.digest == task.digest => used.key,
+                Some(used) if used.digest == task.digest && !is_freed => used.key,
                 _ => task.id.as_str().to_owned(),
             });
         }
 
+        let mut spec = TaskSpec::from(task);
+        spec.options = options;
         Ok(ResolvedTask {
-            task,
+            spec,
             depends_on_earlier_line,
         })
     }

@@ -8,6 +8,7 @@ use std::mem;
 
 use agentcoord::Store;
 use agentcoord::core::op::sha256;
+use agentcoord::core::record::KeyRecord;
 use agentcoord::core::task::NewTask;
 use agentcoord::core::{boxed, limits};
 
@@ -38,6 +39,7 @@ struct UncheckedKey {
     key: String,
     line: usize,
     task_digest: String,
+    is_rerun: bool,
 }
 
 /// The lines that repeat a stored task, apart from the order in their payload.
@@ -85,6 +87,7 @@ impl KeyCollector {
             key: key.clone(),
             line: line.number,
             task_digest: parsed.task.digest.clone(),
+            is_rerun: parsed.options.rerun,
         });
         self.unchecked_tasks.push(NewTask {
             depends_on: parsed.references.clone(),
@@ -112,11 +115,12 @@ impl KeyCollector {
         let mut tasks = mem::take(&mut self.unchecked_tasks);
         self.unchecked_bytes = 0;
         if tasks.iter().any(NewTask::has_keyed_payload) {
-            store.align_repeated_tasks(&mut tasks).await?;
+            store.align_repeated_tasks(&mut tasks, &[]).await?;
         }
 
         let keys: Vec<&str> = unchecked.iter().map(|entry| entry.key.as_str()).collect();
-        let records = store.task_keys(&keys).await?;
+        let mut records = store.task_keys(&keys).await?;
+        free_finished_keys(store, &mut records, |index| unchecked[index].is_rerun).await?;
 
         for ((entry, task), record) in unchecked.into_iter().zip(tasks).zip(records) {
             if record.is_some_and(|record| record.digest != task.digest) {
@@ -134,6 +138,31 @@ impl KeyCollector {
         self.uses.sort_unstable();
         (KeyIndex { sorted: self.uses }, self.reordered)
     }
+}
+
+/// Drops the uses of the keys that a rerun would free, because their tasks have finished.
+pub(super) async fn free_finished_keys(
+    store: &Store,
+    uses: &mut [Option<KeyRecord>],
+    is_rerun: impl Fn(usize) -> bool,
+) -> agentcoord::Result<()> {
+    let mut positions = Vec::new();
+    let mut task_ids = Vec::new();
+    for (position, used) in uses.iter().enumerate() {
+        if let Some(used) = used
+            && is_rerun(position)
+        {
+            positions.push(position);
+            task_ids.push(used.key.clone());
+        }
+    }
+
+    for (position, task) in positions.into_iter().zip(store.task_records(&task_ids).await?) {
+        if task.is_none_or(|task| task.status.is_final()) {
+            uses[position] = None;
+        }
+    }
+    Ok(())
 }
 
 /// The keys of a whole file.

@@ -8,7 +8,7 @@ use agentcoord::core::op::Actor;
 use agentcoord::{Connection, Store};
 
 use super::dependencies::DependencyResolver;
-use super::keys::{LOOKUP_BATCH_KEYS, ReorderedLines};
+use super::keys::{LOOKUP_BATCH_KEYS, ReorderedLines, free_finished_keys};
 use super::writer::{BatchWriter, TaskIds};
 use crate::error::PlanError;
 use crate::formats::json_lines::{ParsedLine, parse_line};
@@ -90,7 +90,8 @@ async fn drain_into_preview(
     preview: &mut Preview,
 ) -> agentcoord::Result<()> {
     let keys: Vec<&str> = batch.iter().filter_map(|line| line.task.key.as_deref()).collect();
-    let existing_tasks = store.held_task_keys(&keys).await?;
+    let mut existing_tasks = store.held_task_keys(&keys).await?;
+    free_finished_keys(store, &mut existing_tasks, |index| batch[index].options.rerun).await?;
 
     for (line, existing) in batch.drain(..).zip(existing_tasks) {
         match existing.filter(|record| record.digest == line.task.digest) {

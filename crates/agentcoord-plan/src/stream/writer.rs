@@ -5,7 +5,7 @@ use std::mem;
 
 use agentcoord::Connection;
 use agentcoord::core::op::Actor;
-use agentcoord::core::task::{CreateTasks, Created, NewTask};
+use agentcoord::core::task::{CreateTaskBatch, CreateTasks, Created, TaskSpec};
 use agentcoord::core::{boxed, limits};
 use tokio::task::JoinHandle;
 
@@ -32,11 +32,12 @@ pub enum TaskIds {
 /// The tasks of consecutive lines.
 #[derive(Debug, Default)]
 struct Batch {
-    tasks: Vec<NewTask>,
+    tasks: Vec<TaskSpec>,
     first_line: usize,
     last_line: usize,
     bytes: usize,
-    depends_on_earlier_line: bool,
+    /// Whether it has to arrive after the batches before it.
+    is_ordered: bool,
 }
 
 /// A request that has been sent, and the lines of the batch that it belongs to.
@@ -85,8 +86,9 @@ impl<'a> BatchWriter<'a> {
 
         batch.last_line = line.number;
         batch.bytes += line.bytes.len();
-        batch.depends_on_earlier_line |= resolved.depends_on_earlier_line;
-        batch.tasks.push(resolved.task);
+        // A task can only be created once its dependencies exist, and a group runs in the order of creation.
+        batch.is_ordered |= resolved.depends_on_earlier_line || resolved.spec.options.group.is_some();
+        batch.tasks.push(resolved.spec);
     }
 
     pub(super) fn has_full_batch(&self) -> bool {
@@ -98,21 +100,14 @@ impl<'a> BatchWriter<'a> {
     pub(super) async fn send_batch(&mut self) -> Result<(), PlanError> {
         let mut batch = mem::take(&mut self.batch);
 
-        // A task can only be created once its dependencies exist.
-        let max_pending = if batch.depends_on_earlier_line {
-            0
-        } else {
-            MAX_PENDING_REQUESTS - 1
-        };
+        let max_pending = if batch.is_ordered { 0 } else { MAX_PENDING_REQUESTS - 1 };
 
         while !batch.tasks.is_empty() {
             self.wait_for_responses(max_pending).await?;
 
             // Keep the tasks' digests as they are. They cover the references, rather than the resolved ids.
-            let count = CreateTasks::chunk(batch.tasks.iter());
-            let request = CreateTasks {
-                tasks: batch.tasks.drain(..count).collect(),
-            };
+            let count = CreateTasks::chunk(batch.tasks.iter().map(|spec| &spec.task));
+            let request = CreateTaskBatch::from_sealed(batch.tasks.drain(..count));
 
             let connection = self.connection.clone();
             let actor = self.actor.clone();

@@ -75,6 +75,11 @@ impl Tasks {
         Ok(Call::with_conversion(work, |py, tasks| list_of(py, tasks, task_record)))
     }
 
+    fn find(&self, py: Python<'_>, key: String) -> PyResult<Call> {
+        let client = self.session.get().client(py)?;
+        Ok(Call::new(async move { Ok(client.find_task(&key).await?) }))
+    }
+
     fn get(&self, py: Python<'_>, id: String) -> PyResult<Call> {
         let client = self.session.get().client(py)?;
         let work = async move {
@@ -156,6 +161,7 @@ fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
     };
     let (key, parent_id) = match stored.facts().origin() {
         Some(origin) => (None, Some(origin.task)),
+        None if stored.facts().cleanup_of().is_some() => (None, None),
         None => (stored.key.as_deref(), None),
     };
 
@@ -176,6 +182,7 @@ fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
             .collect::<Vec<_>>(),
         key = key,
         parent_id = parent_id,
+        cleanup_of = stored.facts().cleanup_of(),
         waiting_for = wait.map(|wait| wait_record(py, wait)).transpose()?,
         attempt = stored.attempt,
         max_attempts = stored.max_attempts,

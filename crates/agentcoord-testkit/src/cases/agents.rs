@@ -279,7 +279,7 @@ pub async fn bad_registrations_write_nothing(scene: Scene) {
         (
             "capabilities",
             Register {
-                capabilities: vec!["x".to_owned(); limits::CLAIM_TAGS + 1],
+                capabilities: vec!["x".to_owned(); limits::CAPABILITIES + 1],
                 ..good.clone()
             },
         ),

@@ -1,9 +1,11 @@
 //! Failed attempts, start times, and cancelling and retrying tasks.
 
+use std::time::Duration;
+
 use agentcoord_core::Error;
 use agentcoord_core::ids::Ticket;
 use agentcoord_core::limits;
-use agentcoord_core::task::{Backoff, Claim, ClaimTask, FailTask, NewTask, TaskStatus};
+use agentcoord_core::task::{Backoff, Claim, ClaimTask, FailTask, FailedAttemptRecord, NewTask, TaskStatus};
 use agentcoord_core::time::Clock;
 
 use crate::actor::{Scene, expect_claimed, expect_waiting};
@@ -482,4 +484,27 @@ pub async fn redrive_resets_the_crash_count(scene: Scene) {
         boss.redrive(&key).await.expect("dead");
         assert_eq!(scene.task(&key).await.crashes, 0);
     }
+}
+
+/// Checks that only a heartbeat near the end of a lease tells a timeout from a crash, and that both count the same.
+pub async fn a_lease_that_ends_under_a_live_worker_has_timed_out(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let lease = 2 * limits::TIMEOUT_WINDOW;
+    let key = ada
+        .create(NewTask::titled("hangs").lease(Duration::from_millis(lease)))
+        .await;
+
+    for silence in [limits::TIMEOUT_WINDOW + 1, limits::TIMEOUT_WINDOW, 1] {
+        ada.claim().await;
+        scene.advance(lease - silence).await;
+        ada.heartbeat().await;
+        scene.advance(silence).await;
+        scene.settle().await;
+    }
+
+    let detail = scene.detail(&key).await;
+    let timed_out = Vec::from_iter(detail.failed_attempts.iter().map(FailedAttemptRecord::has_timed_out));
+    assert_eq!(timed_out, [false, true, true]);
+    assert_eq!((detail.task.status, detail.task.crashes), (TaskStatus::Dead, 3));
+    assert_eq!(detail.task.error.as_ref(), Some(&detail.failed_attempts[2].reason));
 }

@@ -1,14 +1,28 @@
-//! Random groups and pauses.
+//! Random groups, pauses and other options of tasks.
 
-use agentcoord_core::task::{CreateTaskBatch, NewTask, PauseTasks, ResumeTasks, SweepTasks, TaskScope};
+use agentcoord_core::task::{CreateTaskBatch, NewTask, PauseTasks, ResumeTasks, SweepTasks, TaskScope, TaskSpec};
 
 use super::operations::{Generator, Request, TAGS};
 
 const GROUPS: [&str; 3] = ["chat", "chat/1", "\"ü\" & co"];
 
+pub(super) const CLEANUP_TAG: &str = "job.cleanup";
+
+/// Chooses by the task's random ID, which leaves the rest of the sequence as it is. A subtask can't replace others.
+fn add_options(mut spec: TaskSpec, is_subtask: bool) -> TaskSpec {
+    let digits = spec.task.id.as_str().as_bytes().to_owned();
+    let one_in = |position: usize, times: u8| digits[position].is_multiple_of(times);
+
+    spec.options.rerun = spec.task.key.is_some() && one_in(31, 2);
+    spec.options.replace = spec.options.group.is_some() && !is_subtask && one_in(30, 7);
+    spec.options.cleanup = one_in(29, 3).then(|| CLEANUP_TAG.to_owned());
+    spec.options.trace_context = one_in(28, 7).then(|| r#"{"traceparent":"ü"}"#.to_owned());
+    spec
+}
+
 impl Generator {
     /// Puts about one in `times` of the tasks in a group.
-    pub(super) fn add_groups(&mut self, tasks: Vec<NewTask>, times: usize) -> CreateTaskBatch {
+    pub(super) fn add_groups(&mut self, tasks: Vec<NewTask>, times: usize, is_subtask: bool) -> CreateTaskBatch {
         let specs = tasks.into_iter().map(|task| {
             if !self.random.one_in(times) {
                 return task.into();
@@ -20,7 +34,7 @@ impl Generator {
                 _ => spec.group_limit(40),
             }
         });
-        let mut batch = CreateTaskBatch::new(specs.collect());
+        let mut batch = CreateTaskBatch::new(specs.map(|spec| add_options(spec, is_subtask)).collect());
         batch.guards_old_keys = batch.tasks.len().is_multiple_of(2);
         batch
     }

@@ -18,6 +18,7 @@ use agentcoord_core::task::{
 use agentcoord_core::workflow::{AskApproval, Sent, StepSaved};
 
 use super::known_workflows::Workflows;
+use crate::cleanup_ledger::CleanupLedger;
 use crate::random::Random;
 
 /// How many of the newest records are remembered. Older ones are mostly gone.
@@ -104,6 +105,7 @@ pub(super) struct Known {
     pub(super) task_ids: Recent<Id>,
     pub(super) claims: Recent<Claimed>,
     pub(super) workflows: Workflows,
+    pub(super) cleanups: CleanupLedger,
     pub(super) pauses: Vec<TaskScope>,
     pub(super) threads: Recent<String>,
     pub(super) approvals: Recent<(String, Actor)>,
@@ -117,6 +119,10 @@ impl Known {
     /// Learns what a response doesn't say from the records that its transaction has changed.
     pub(super) fn observe(&mut self, event: &Event) {
         self.workflows.observe(event);
+        for key in self.cleanups.apply(event) {
+            self.task_ids.push(self.cleanups.tasks[&key].id.clone());
+            self.tasks.push(key);
+        }
 
         if let Some((scope, pause)) = Pause::find_change(event) {
             self.pauses.retain(|other| *other != scope);

@@ -89,6 +89,10 @@ pub struct Report {
     pub ended_waits: BTreeMap<String, usize>,
     /// How many saved steps were pruned.
     pub pruned_steps: usize,
+    /// How many cleanup tasks were created.
+    pub cleanups: usize,
+    /// How many retries had to wait for one.
+    pub waits_for_cleanups: usize,
     /// The last commit sequence number.
     pub csn: u64,
     /// The number of records at the end.
@@ -199,6 +203,8 @@ where
         verbs,
         ended_waits: generator.known.workflows.ended_waits,
         pruned_steps: generator.known.workflows.pruned_steps,
+        cleanups: generator.known.cleanups.created,
+        waits_for_cleanups: generator.known.cleanups.waited,
         csn,
         records,
     })

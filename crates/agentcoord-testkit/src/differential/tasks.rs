@@ -9,6 +9,7 @@ use agentcoord_core::task::{
     SettleTask, SnoozeTask, StartTask, TurnTasks, UpdateTask, WakeTask, WithdrawTask,
 };
 
+use super::flow::CLEANUP_TAG;
 use super::known::PendingRequest;
 use super::operations::{CAPABILITIES, Generator, PATHS, Request, TAGS};
 
@@ -108,6 +109,14 @@ impl Generator {
         self.typed_id(known)
     }
 
+    fn pick_claim_tags(&mut self) -> Vec<String> {
+        let mut tags = self.pick_strings(&TAGS, 3);
+        if tags.len() > 1 {
+            tags.push(CLEANUP_TAG.to_owned());
+        }
+        tags
+    }
+
     fn pick_claim(&mut self) -> (String, Token, Actor) {
         let unknown = self.random.number() % 90;
         match self.known.claims.pick(&mut self.random) {
@@ -190,7 +199,7 @@ impl Generator {
         let lease = 1 + self.random.number() % 5_000;
         let claim = NextTasks {
             lease: self.maybe(3, lease),
-            ..NextTasks::new(self.pick_strings(&TAGS, 3), limit)
+            ..NextTasks::new(self.pick_claim_tags(), limit)
         };
         let claim = if self.random.one_in(4) { None } else { Some(claim) };
 
@@ -255,12 +264,12 @@ impl Generator {
                 };
                 let mut tasks: Vec<NewTask> = (0..count).map(|_| self.new_task()).collect();
                 self.add_dependencies(&mut tasks);
-                let batch = self.add_groups(tasks, 3);
+                let batch = self.add_groups(tasks, 3, false);
                 self.encode(actor, batch)
             }
             8..17 => {
                 let actor = self.pick_actor();
-                let mut body = ClaimTask::new(self.pick_strings(&TAGS, 3));
+                let mut body = ClaimTask::new(self.pick_claim_tags());
                 let typed = self.pick_task();
                 body.id = self.maybe(6, typed);
 

@@ -308,7 +308,7 @@ impl Generator {
             retry: retry.into_iter().collect(),
         };
         let tasks = self.new_workflows(count);
-        let batch = self.add_groups(tasks, 6);
+        let batch = self.add_groups(tasks, 6, true);
         self.encode(handler.actor, SpawnBatch::new(body, batch))
     }
 }

@@ -197,6 +197,17 @@ impl RunningHandler {
         self.0.update(|activity| activity.lease_clock = Some(clock));
     }
 
+    /// Returns for how long its waits have stopped that clock.
+    pub(crate) fn time_in_limiters(&self) -> Duration {
+        self.0
+            .with_lease_clock(|clock| clock.time_stopped())
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn running_step(&self) -> Option<String> {
+        self.0.all.running.lock().get(&self.0.token)?.oldest_step()
+    }
+
     /// Credits the handler with the calls that `future` makes through any clone of the client.
     pub(crate) fn scope<F: Future>(&self, future: F) -> impl Future<Output = F::Output> + use<F> {
         CURRENT.scope(self.0.clone(), future)

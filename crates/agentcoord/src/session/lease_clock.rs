@@ -10,6 +10,7 @@ use agentcoord_core::ids::Token;
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::ProlongTask;
 use agentcoord_core::time::millis;
+use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout};
 
@@ -20,13 +21,30 @@ use crate::backend::connection::Connection;
 const SHORTEST_WAIT: Duration = Duration::from_millis(100);
 
 /// Stops a lease's clock until it's dropped. Concurrent waits share one, so that their time only counts once.
-pub(crate) type StoppedLease = Arc<oneshot::Sender<()>>;
+pub(crate) type StoppedLease = Arc<Stop>;
+
+/// One period in which a clock stands still.
+#[derive(Debug)]
+pub(crate) struct Stop {
+    since: Instant,
+    total: Arc<Mutex<Duration>>,
+    /// Dropping this ends the background task.
+    _resume: oneshot::Sender<()>,
+}
+
+impl Drop for Stop {
+    fn drop(&mut self) {
+        *self.total.lock() += self.since.elapsed();
+    }
+}
 
 /// The clock of one claim's lease.
 pub(super) struct LeaseClock {
     task: String,
     token: Token,
-    stopped: Weak<oneshot::Sender<()>>,
+    stopped: Weak<Stop>,
+    /// The length of all the stops that are over.
+    total: Arc<Mutex<Duration>>,
 }
 
 impl LeaseClock {
@@ -35,7 +53,14 @@ impl LeaseClock {
             task,
             token,
             stopped: Weak::new(),
+            total: Arc::default(),
         }
+    }
+
+    pub(super) fn time_stopped(&self) -> Duration {
+        let current = self.stopped.upgrade();
+        let total = *self.total.lock();
+        total + current.as_ref().map_or(Duration::ZERO, |stop| stop.since.elapsed())
     }
 
     pub(super) fn stop(
@@ -48,7 +73,7 @@ impl LeaseClock {
             return stopped;
         }
 
-        let (stopped, resumed) = oneshot::channel();
+        let (resume, resumed) = oneshot::channel();
         let actor = actor.clone();
         let request = ProlongTask::new(&self.task, self.token, 0);
         // This can't fail while the session's heartbeats keep the thread running.
@@ -61,7 +86,11 @@ impl LeaseClock {
             })
         }));
 
-        let stopped = Arc::new(stopped);
+        let stopped = Arc::new(Stop {
+            since: Instant::now(),
+            total: Arc::clone(&self.total),
+            _resume: resume,
+        });
         self.stopped = Arc::downgrade(&stopped);
         stopped
     }

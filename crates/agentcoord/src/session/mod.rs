@@ -9,7 +9,7 @@ mod close_signal;
 mod closing;
 #[doc(hidden)]
 pub mod expired;
-mod handlers;
+pub(crate) mod handlers;
 mod heartbeat;
 mod held_locks;
 pub(crate) mod leader;
@@ -428,9 +428,7 @@ impl CoordinationClient {
         {
             let enlisted = self.session.enlisted_tags.lock();
             request.tags.retain(|tag| !enlisted.contains(tag));
-            request
-                .tags
-                .truncate(limits::WORK_PER_STEP.saturating_sub(enlisted.len()));
+            request.tags.truncate(limits::CLAIM_TAGS.saturating_sub(enlisted.len()));
         }
 
         if !request.tags.is_empty() {

@@ -28,7 +28,8 @@ impl Connection {
             };
 
             // This may be needed more than once, if another client is creating the same tasks.
-            let has_changed = self.store().await?.align_repeated_tasks(&mut batch.tasks).await?;
+            let store = self.store().await?;
+            let has_changed = store.align_repeated_tasks(&mut batch.tasks, &batch.options).await?;
             if !has_changed && !batch.guards_old_keys {
                 return Err(refusal);
             }

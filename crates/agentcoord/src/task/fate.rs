@@ -5,8 +5,9 @@
 //! released the task or a person took it away. The event that ended the claim has both facts.
 
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use agentcoord_core::agent::SendHeartbeat;
 use agentcoord_core::ids::{Csn, IdPrefix};
 use agentcoord_core::op::{Verb, decode};
 use agentcoord_core::record::{Event, TaskRecord};
@@ -26,6 +27,9 @@ const HOLDER_VERBS: [&str; 5] = [
     ReleaseTask::NAME,
     SnoozeTask::NAME,
 ];
+
+/// A heartbeat this close to the end of a lease tells the backend that the task has timed out, rather than lost its worker.
+const TIMEOUT_WINDOW: Duration = Duration::from_millis(limits::TIMEOUT_WINDOW);
 
 /// How many events are read at once while looking for the end of a claim.
 const EVENT_PAGE_SIZE: u64 = 100;
@@ -85,6 +89,14 @@ struct ClaimEnd {
     record: TaskRecord,
 }
 
+/// Returns when to check on a claim whose lease has this much time left: early in the [`TIMEOUT_WINDOW`], or at its end.
+fn time_to_next_check(left: Duration) -> Duration {
+    if left <= TIMEOUT_WINDOW {
+        return left;
+    }
+    left.saturating_sub(TIMEOUT_WINDOW * 3 / 4).min(RECHECK_INTERVAL)
+}
+
 impl Task {
     /// Waits until the claim is lost. That happens when the task is cancelled, its lease expires, another agent takes
     /// it over, or the session ends.
@@ -120,13 +132,23 @@ impl Task {
         let ended = async {
             let mut news = TicketWatcher::new(self.detail.task.ticket.as_ref(), self.client.connection());
             if let Some(left) = time_left {
-                news.wait(left.min(RECHECK_INTERVAL)).await;
+                news.wait(time_to_next_check(left)).await;
             }
 
             loop {
                 let pause = match self.check_claim().await {
                     Ok((ClaimStatus::Over, record)) => return record,
-                    Ok((ClaimStatus::Held(left), _)) => left.min(RECHECK_INTERVAL),
+                    Ok((ClaimStatus::Held(left), _)) if left <= TIMEOUT_WINDOW => {
+                        // Without it, the attempt only counts as a crash.
+                        let heartbeat = self
+                            .client
+                            .connection()
+                            .run(self.client.actor(), SendHeartbeat::default());
+                        let started = Instant::now();
+                        drop(heartbeat.await);
+                        left.saturating_sub(started.elapsed())
+                    }
+                    Ok((ClaimStatus::Held(left), _)) => time_to_next_check(left),
                     // A failed check says nothing about the claim. If the session ends, we hear about that separately.
                     Ok((ClaimStatus::Delegated, _)) | Err(_) => RECHECK_INTERVAL,
                 };
@@ -196,7 +218,7 @@ impl Task {
     pub(crate) async fn read_fate(&self, current: TaskRecord) -> Fate {
         let claimed = &self.detail.task;
         let expired = |is_dead| Fate::Lost {
-            reason: "its lease expired".to_owned(),
+            reason: "timed out: its lease expired".to_owned(),
             is_dead,
         };
 

@@ -1,14 +1,16 @@
 //! The task queue: create tasks, claim them, and collect their results.
 //!
-//! Describe a task with [`NewTask`], and pass it to [`CoordinationClient::create_task`]. Whoever claims it gets a
-//! [`Task`], and completes it with a result or a [`Failure`]. That's usually a [worker](crate::worker), but you can
-//! also call [`CoordinationClient::claim_task`] yourself.
+//! Build a task from a [`Definition`] or a [`NewTask`], and pass it to [`CoordinationClient::create_task`]. Whoever claims
+//! it gets a [`Task`], and completes it with a result or a [`Failure`]. That's usually a [worker](crate::worker), but you
+//! can also call [`CoordinationClient::claim_task`] yourself.
 //!
 //! [`CoordinationClient::wait_tasks`] returns each task's [`TaskOutcome`]. To list tasks, use the [`TaskQueue`].
 
 pub(crate) mod claim_check;
+mod cleanup;
 mod complete_and_claim;
 mod creation;
+mod definition;
 pub(crate) mod failure;
 mod fate;
 mod idle;
@@ -18,6 +20,7 @@ mod tags;
 mod wait;
 mod watch;
 
+use std::collections::HashMap;
 use std::fmt::{self, Display};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -31,9 +34,10 @@ use agentcoord_core::task::{
 };
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::ParkTask;
-use agentcoord_core::{Result, limits};
+use agentcoord_core::{Error, Result, limits};
 pub use complete_and_claim::CompleteAndClaimBuilder;
 pub(crate) use complete_and_claim::EndRequest;
+pub use definition::Definition;
 pub use failure::{Failure, FailureCause, IntoFailure};
 pub(crate) use failure::{Outcome, RetryPolicy, encode_result};
 pub(crate) use fate::ClaimStatus;
@@ -76,6 +80,8 @@ pub struct Task {
     last_valid_csn: AtomicU64,
     is_completed: AtomicBool,
     releases_on_drop: bool,
+    /// It has a receiver for as long as a worker's handler is running.
+    running: tokio::sync::watch::Sender<()>,
     pub(crate) claimed_in: Option<tokio::task::Id>,
     /// Set if a worker is running its handler.
     pub(crate) worker_mode: OnceLock<WorkerMode>,
@@ -119,6 +125,7 @@ impl Task {
             last_valid_csn: AtomicU64::new(0),
             is_completed: AtomicBool::new(false),
             releases_on_drop: false,
+            running: tokio::sync::watch::Sender::new(()),
             claimed_in: tokio::task::try_id(),
             worker_mode: OnceLock::new(),
             run: OnceLock::new(),
@@ -144,8 +151,7 @@ impl Task {
         self.detail().task.facts().group()
     }
 
-    /// Returns the session that claimed the task.
-    #[doc(hidden)]
+    /// Returns the session that claimed the task, so that a handler can create tasks or use a limiter.
     #[must_use]
     pub fn client(&self) -> &CoordinationClient {
         &self.client
@@ -248,6 +254,18 @@ impl Task {
     /// `Unavailable` if the backend is unreachable.
     pub async fn dependency_results(&self) -> Result<Vec<TaskOutcome>> {
         self.client.connection().dependency_results(&self.detail).await
+    }
+
+    /// Returns the headers of the [trace](TaskSpec::trace_context) that the task belongs to, for an OpenTelemetry
+    /// propagator to extract. The map is empty if it has none.
+    ///
+    /// # Errors
+    /// `Unavailable` if the backend is unreachable.
+    pub async fn trace_context(&self) -> Result<HashMap<String, String>> {
+        let Some(json) = self.client.store().await?.trace_context(&self.detail.task.id).await? else {
+            return Ok(HashMap::new());
+        };
+        serde_json::from_str(&json).map_err(|error| Error::corrupt("a trace context", error))
     }
 
     /// Releases the task in the background, for use in `Drop`.

@@ -218,7 +218,7 @@ pub(crate) async fn read_outcomes(store: &Store, states: Vec<(String, TaskState)
     Ok(states.into_iter().map(to_outcome).collect())
 }
 
-fn kind_without_result(status: TaskStatus, reason: String) -> OutcomeKind {
+pub(super) fn kind_without_result(status: TaskStatus, reason: String) -> OutcomeKind {
     match status {
         TaskStatus::Completed => OutcomeKind::Completed { result: None },
         TaskStatus::Cancelled => OutcomeKind::Cancelled { reason },

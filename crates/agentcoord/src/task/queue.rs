@@ -128,6 +128,26 @@ impl CoordinationClient {
         self.store().await?.tasks().show(&id).await
     }
 
+    /// Returns the ID of the newest task that was created with an idempotency [key](NewTask::key()). That works for at
+    /// least as long as the key lasts.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// coord.create_task(agentcoord::NewTask::titled("Answer a ticket").key("ticket/7")).await?;
+    ///
+    /// let id = coord.find_task("ticket/7").await?;
+    /// coord.send_to_task(&id, "Any news?").await?;
+    /// # Ok(coord.close().await?) }
+    /// ```
+    ///
+    /// # Errors
+    /// `NotFound` if no task has that key.
+    pub async fn find_task(&self, key: &str) -> Result<String> {
+        Ok(self.store().await?.find_task_by_key(key).await?.key)
+    }
+
     /// Changes some fields of a task in one transaction, and leaves the others as they are.
     ///
     /// ```

@@ -16,6 +16,8 @@ use crate::session::CoordinationClient;
 #[derive(Debug)]
 pub struct TestDriver {
     client: CoordinationClient,
+    /// The tags that the worker claims by.
+    tags: Vec<String>,
     /// How many more milliseconds may pass.
     allowance: u64,
     /// How many failed attempts each task had when it was last ready to run.
@@ -26,8 +28,15 @@ impl TestDriver {
     /// Creates a driver that lets no time pass.
     #[must_use]
     pub fn new(client: CoordinationClient) -> Self {
+        Self::for_tags(client, Vec::new())
+    }
+
+    /// Like [`Self::new`], for a worker that claims by these tags.
+    #[must_use]
+    pub fn for_tags(client: CoordinationClient, tags: Vec<String>) -> Self {
         Self {
             client,
+            tags,
             allowance: 0,
             failures: HashMap::new(),
         }
@@ -55,7 +64,7 @@ impl TestDriver {
             self.end_backoffs(&scheduled).await?;
 
             // A backoff may have ended by itself, and the task's next snooze mustn't be mistaken for it.
-            let pending = self.list(TaskStatus::Pending).await?;
+            let pending = self.list_served().await?;
             for task in &pending {
                 self.failures
                     .insert(task.key.clone(), task.failed_attempts.unwrap_or(0));
@@ -87,6 +96,28 @@ impl TestDriver {
             // Otherwise, the next jump would expire the session.
             self.client.run(SendHeartbeat::default()).await?;
         }
+    }
+
+    /// Lists the ready tasks that the worker asks for. Any others are left for the test to look at, unless they're subtasks.
+    async fn list_served(&self) -> Result<Vec<Task>> {
+        let mut served = Vec::new();
+        for task in self.list(TaskStatus::Pending).await? {
+            let is_served = if self.tags.is_empty() {
+                task.facts().cleanup_of().is_none()
+            } else {
+                self.tags.iter().any(|tag| task.tags.contains(tag))
+            };
+
+            if is_served {
+                served.push(task);
+            } else if task.facts().origin().is_some() {
+                let title = &task.title;
+                return Err(refuse(&format!(
+                    "give the test the definition of the subtask `{title}`"
+                )));
+            }
+        }
+        Ok(served)
     }
 
     async fn end_backoffs(&mut self, scheduled: &[Task]) -> Result<()> {

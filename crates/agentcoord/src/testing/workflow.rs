@@ -4,10 +4,10 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord_core::Result;
 use agentcoord_core::approval::ApprovalDetail;
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::task::{TaskDetail, TaskSpec};
+use agentcoord_core::{Result, boxed};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -17,7 +17,7 @@ use crate::backend::connection::Ballot;
 use crate::session::{CoordinationClient, SessionBuilder};
 use crate::task::{IntoFailure, Task};
 use crate::testing::temporary::TempWorkspace;
-use crate::worker::{Worker, WorkerSummary};
+use crate::worker::{Routes, Worker, WorkerSummary};
 
 type Serve = Box<dyn Fn(Worker) -> BoxFuture<'static, Result<WorkerSummary>> + Send + Sync>;
 
@@ -75,7 +75,20 @@ impl TempWorkspace {
         T: Serialize + 'static,
         E: IntoFailure + 'static,
     {
-        let spec = task.into();
+        let serve: Serve = Box::new(move |worker| Box::pin(worker.serve(handler.clone())));
+        self.start_test(task.into(), Vec::new(), serve).await
+    }
+
+    /// Like [`TempWorkspace::test`], with the handlers of some [definitions](crate::task::Definition). Cleanups run too.
+    pub async fn run_routes<S>(self, task: impl Into<TaskSpec>, routes: Routes<S>) -> Result<WorkflowTest> {
+        let table = routes.into_table();
+        let tags = table.tags();
+        let serve: Serve = Box::new(move |worker| Box::pin(worker.run_table(table.clone())));
+        self.start_test(task.into(), tags, serve).await
+    }
+
+    #[boxed]
+    async fn start_test(self, spec: TaskSpec, tags: Vec<String>, serve: Serve) -> Result<WorkflowTest> {
         let client = spec
             .task
             .requires
@@ -84,8 +97,8 @@ impl TempWorkspace {
             .await?;
         let mut test = WorkflowTest {
             id: client.create_task(spec).await?.key,
-            driver: TestDriver::new(client.clone()),
-            serve: Box::new(move |worker| Box::pin(worker.serve(handler.clone()))),
+            driver: TestDriver::for_tags(client.clone(), tags),
+            serve,
             client,
         };
         test.run().await?;

@@ -40,6 +40,8 @@ impl PauseLimits {
 /// A worker's latest run of failed attempts.
 pub(super) struct Backoff {
     limits: PauseLimits,
+    /// The tag that it's for, unless it's for all the worker's tasks.
+    tag: Option<String>,
     /// The tasks that have failed, up to [`MIN_FAILED_TASKS`] of them.
     failed: BTreeSet<String>,
     /// The names of the last few steps that failed.
@@ -47,17 +49,21 @@ pub(super) struct Backoff {
     /// The sum of all pauses.
     total_paused: Duration,
     pause: Duration,
+    /// When the latest pause began.
+    paused_at: Option<Instant>,
     resume_at: Option<Instant>,
 }
 
 impl Backoff {
-    pub(super) fn new(limits: PauseLimits) -> Self {
+    pub(super) fn new(limits: PauseLimits, tag: Option<String>) -> Self {
         Self {
             limits,
+            tag,
             failed: BTreeSet::new(),
             failed_steps: VecDeque::new(),
             total_paused: Duration::ZERO,
             pause: Duration::ZERO,
+            paused_at: None,
             resume_at: None,
         }
     }
@@ -65,6 +71,24 @@ impl Backoff {
     /// Returns when the next task may start, or `None` if the worker isn't backing off.
     pub(super) fn resume_at(&self) -> Option<Instant> {
         self.resume_at
+    }
+
+    /// Returns whether enough different tasks have failed in a row.
+    pub(super) fn suspects_outage(&self) -> bool {
+        self.failed.len() >= MIN_FAILED_TASKS
+    }
+
+    /// Returns whether it has paused for long enough to blame the tasks instead.
+    pub(super) fn has_given_up(&self) -> bool {
+        self.suspects_outage() && self.resume_at.is_none()
+    }
+
+    /// Returns what the log's messages end with.
+    fn scope(&self) -> String {
+        match &self.tag {
+            Some(tag) => format!(" (only for the tag `{tag}`)"),
+            None => String::new(),
+        }
     }
 
     /// Records that a task has started. The next one may follow after a pause, in case this one is slow.
@@ -77,14 +101,21 @@ impl Backoff {
     /// Records any outcome that's no sign of an outage.
     pub(super) fn reset(&mut self) {
         if self.resume_at.is_some() {
-            tracing::info!("the failures have stopped, so the worker is back to full speed");
+            tracing::info!(
+                "the failures have stopped, so the worker is back to full speed{}",
+                self.scope()
+            );
         }
-        *self = Self::new(self.limits);
+        self.forget();
+    }
+
+    pub(super) fn forget(&mut self) {
+        *self = Self::new(self.limits, self.tag.take());
     }
 
     /// Counts a newly saved step as a success, unless the run then failed at the same step as others. During an outage,
     /// every task still gets through the steps before the one that needs the provider.
-    pub(super) fn record_headway(&mut self, headway: Headway) {
+    pub(super) fn record_headway(&mut self, headway: &Headway) {
         let mut failed_steps = std::mem::take(&mut self.failed_steps);
         let is_repeated = headway
             .failed_step
@@ -94,32 +125,35 @@ impl Backoff {
             self.reset();
         }
 
-        if let Some(step) = headway.failed_step {
-            failed_steps.push_front(step);
+        if let Some(step) = &headway.failed_step {
+            failed_steps.push_front(step.clone());
             failed_steps.truncate(MIN_FAILED_TASKS);
         }
         self.failed_steps = failed_steps;
     }
 
-    /// Records a failed attempt, and returns whether it starts a pause. `is_recent` is false for a task that was
-    /// claimed before the last pause, and so says nothing about whether the pause helped.
-    pub(super) fn record_failure(&mut self, task: &str, is_recent: bool, now: Instant) -> bool {
-        if self.failed.len() < MIN_FAILED_TASKS {
+    /// Records a failed attempt, and returns whether it starts a pause. A task that was claimed before the last
+    /// pause, or at an unknown time, says nothing about whether that pause helped.
+    pub(super) fn record_failure(&mut self, task: &str, claimed_at: Option<Instant>, now: Instant) -> bool {
+        if !self.suspects_outage() {
             self.failed.insert(task.to_owned());
         }
-        if self.failed.len() < MIN_FAILED_TASKS {
+        if !self.suspects_outage() {
             return false;
         }
 
         let is_backing_off = self.resume_at.is_some();
-        if is_backing_off && !is_recent {
+        if is_backing_off && claimed_at < self.paused_at {
             return false;
         }
 
         if self.total_paused >= self.limits.total {
             if is_backing_off {
                 self.resume_at = None;
-                tracing::warn!("backing off hasn't helped, so the worker is returning to full speed");
+                tracing::warn!(
+                    "backing off hasn't helped, so the worker is returning to full speed{}",
+                    self.scope()
+                );
             }
             return false;
         }
@@ -127,10 +161,12 @@ impl Backoff {
         // Each pause is a second longer than all the earlier ones together, so they double: 1, 2, 4, 8 and so on.
         self.pause = (self.total_paused + FIRST_PAUSE).min(self.limits.max_pause);
         self.total_paused += self.pause;
+        self.paused_at = Some(now);
         self.resume_at = Some(now + self.pause);
         tracing::warn!(
-            "at least {MIN_FAILED_TASKS} different tasks have failed in a row; backing off for {} in case it's an outage",
-            format_short(millis(self.pause))
+            "at least {MIN_FAILED_TASKS} different tasks have failed in a row; backing off for {} in case it's an outage{}",
+            format_short(millis(self.pause)),
+            self.scope()
         );
         true
     }
@@ -144,7 +180,7 @@ mod tests {
     fn collect_pauses(backoff: &mut Backoff, tasks: impl IntoIterator<Item = u32>) -> Vec<u64> {
         let now = Instant::now();
         let fail = |task: u32| {
-            backoff.record_failure(&task.to_string(), true, now);
+            backoff.record_failure(&task.to_string(), Some(now), now);
             Some((backoff.resume_at()? - now).as_secs())
         };
         tasks.into_iter().filter_map(fail).collect()
@@ -152,7 +188,7 @@ mod tests {
 
     #[test]
     fn pauses_grow_and_then_stop_so_that_a_queue_of_bad_tasks_drains() {
-        let mut backoff = Backoff::new(PauseLimits::BATCH);
+        let mut backoff = Backoff::new(PauseLimits::BATCH, None);
         assert_eq!(collect_pauses(&mut backoff, 0..1_000), [1, 2, 4, 8, 15, 15, 15, 15]);
 
         backoff.reset();
@@ -162,9 +198,9 @@ mod tests {
     #[test]
     fn a_saved_step_is_a_success_unless_tasks_keep_failing_at_the_next_one() {
         for (steps, backs_off) in [(20, false), (2, true)] {
-            let mut backoff = Backoff::new(PauseLimits::BATCH);
+            let mut backoff = Backoff::new(PauseLimits::BATCH, None);
             for task in 0..8 {
-                backoff.record_headway(Headway {
+                backoff.record_headway(&Headway {
                     has_saved_step: true,
                     failed_step: Some((task % steps).to_string()),
                 });
@@ -176,16 +212,16 @@ mod tests {
 
     #[test]
     fn repeated_failures_of_a_few_tasks_cause_no_pause() {
-        let mut backoff = Backoff::new(PauseLimits::BATCH);
+        let mut backoff = Backoff::new(PauseLimits::BATCH, None);
         assert!(collect_pauses(&mut backoff, (0..100).map(|n| n % 4)).is_empty());
     }
 
     #[test]
     fn tasks_that_were_already_running_do_not_lengthen_a_pause() {
-        let mut backoff = Backoff::new(PauseLimits::BATCH);
+        let mut backoff = Backoff::new(PauseLimits::BATCH, None);
         assert_eq!(collect_pauses(&mut backoff, 0..5), [1]);
 
-        assert!(!backoff.record_failure("5", false, Instant::now()));
+        assert!(!backoff.record_failure("5", None, Instant::now()));
         assert_eq!(collect_pauses(&mut backoff, [6]), [2]);
     }
 }

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::claim_guard::ClaimGuard;
+use super::pace::Pace;
 use crate::backend::connection::{FinishResult, UnreadClaim};
 use crate::session::CoordinationClient;
 
@@ -56,7 +57,7 @@ enum BatchKind {
 
 pub(super) struct Batcher {
     client: CoordinationClient,
-    tags: Vec<String>,
+    pace: Arc<Pace>,
     lease: Option<u64>,
     slots: usize,
     // Never held across an await.
@@ -73,10 +74,10 @@ struct Queue {
 }
 
 impl Batcher {
-    pub(super) fn new(client: CoordinationClient, tags: Vec<String>, lease: Option<u64>, slots: usize) -> Self {
+    pub(super) fn new(client: CoordinationClient, pace: Arc<Pace>, lease: Option<u64>, slots: usize) -> Self {
         Self {
             client,
-            tags,
+            pace,
             lease,
             slots,
             queue: Mutex::default(),
@@ -216,13 +217,14 @@ impl Batch {
         let ends = self.entries.iter().map(|entry| entry.end.clone()).collect();
 
         let wanted = self.entries.iter().filter(|entry| entry.takes_next).count();
-        if wanted == 0 {
-            return TurnTasks { ends, claim: None };
-        }
+        let tags = match self.batcher.pace.healthy_tags() {
+            Some(tags) if wanted > 0 => tags,
+            _ => return TurnTasks { ends, claim: None },
+        };
 
         let claim = NextTasks {
             lease: self.batcher.lease,
-            ..NextTasks::new(self.batcher.tags.clone(), wanted)
+            ..NextTasks::new(tags, wanted)
         };
         TurnTasks {
             ends,

@@ -1,4 +1,4 @@
-//! Runs a handler for one task, and stops it if the claim is lost.
+//! Runs a handler for one task, and stops it if the claim is lost or the run times out.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -8,20 +8,25 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::phase::{Phase, Phases};
+use crate::session::handlers::RunningHandler;
 use crate::task::{Failure, Fate, Task};
 use crate::workflow::run::WorkerMode;
 
 /// How long a slot waits for its handler to be dropped, which can't happen while the handler blocks its thread.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The shortest time between two checks of a timeout. Its clock may have stopped just before the end.
+const TIMEOUT_RESOLUTION: Duration = Duration::from_millis(10);
+
 /// A handler with its types erased, so that the worker is compiled here rather than in the user's crate.
 pub(super) type RawHandler = Arc<dyn Fn(Arc<Task>, ClaimLost) -> BoxFuture<'static, HandlerResult> + Send + Sync>;
 
-/// Resolves when a running handler's claim is lost, but not if the handler has settled the task itself. The handler
-/// keeps its slot until it returns.
+/// Resolves when a running handler's claim is lost or its run times out, but not if the handler has settled the task
+/// itself. The handler keeps its slot until it returns.
 pub type ClaimLost = oneshot::Receiver<()>;
 
 /// What a handler returns. A result is JSON text. It's ignored if the claim is already over.
@@ -32,6 +37,8 @@ pub(super) struct Handler {
     /// Whether it returns by itself when its claim is lost. If not, it's dropped at that point.
     pub(super) stops_itself: bool,
     pub(super) mode: WorkerMode,
+    /// How long a run may take, by tag.
+    pub(super) timeouts: Vec<(String, Duration)>,
 }
 
 /// How a handler's run ended.
@@ -52,7 +59,9 @@ impl Handler {
         // A `JoinSet` aborts the handler when it's dropped, which happens before the task is released.
         let mut running = JoinSet::new();
         let mode = self.mode.clone();
+        let is_running = task.mark_running();
         let handle = async move {
+            let _is_running = is_running;
             handler_task.enter_worker(mode);
             let handling = AssertUnwindSafe(async { start(Arc::clone(&handler_task), claim_lost).await });
             let returned = tokio::select! {
@@ -66,6 +75,9 @@ impl Handler {
         tracked.set_task(task.id());
         running.spawn(tracked.scope(handle).in_current_span());
 
+        let mut overdue = std::pin::pin!(self.wait_for_timeout(task, &tracked));
+        // This is set once the run has timed out, and also takes precedence over whatever the handler returns.
+        let mut timeout = None;
         let mut notify_lost = Some(notify_lost);
         // This is set if the claim ends while the handler is still running, and then takes precedence over its result.
         let mut fate = None;
@@ -90,6 +102,15 @@ impl Handler {
                     // The handler has settled the task itself, so it may run to its end.
                     _ => fate = Some(found),
                 },
+                failure = &mut overdue, if fate.is_none() && timeout.is_none() => {
+                    timeout = Some(failure.clone());
+                    if !self.stops_itself {
+                        abort(running, task).await;
+                        break Err(failure);
+                    }
+                    task.interrupt();
+                    drop(notify_lost.take());
+                }
                 () = phases.wait_for(Phase::Releasing) => {
                     abort(running, task).await;
                     break Err(Failure::put_back("the worker is shutting down"));
@@ -97,11 +118,33 @@ impl Handler {
             }
         };
 
+        let result = match timeout {
+            Some(failure) if fate.is_none() => Err(task.conclude_failure(failure).await),
+            _ => result,
+        };
         match fate {
             Some(fate) => HandlerExit::ClaimEnded(fate),
             None if task.is_completed() => HandlerExit::ClaimEnded(Fate::Completed),
             // A wait or a misuse counts even if the handler has been dropped since.
             None => HandlerExit::Returned(task.halt().map_or(result, Err)),
+        }
+    }
+
+    /// Waits until a run has taken too long, and returns its failure. As with a lease, time in a limiter doesn't count.
+    async fn wait_for_timeout(&self, task: &Task, tracked: &RunningHandler) -> Failure {
+        let tags = &task.detail().task.tags;
+        let Some(&(_, timeout)) = self.timeouts.iter().find(|(tag, _)| tags.contains(tag)) else {
+            return std::future::pending().await;
+        };
+
+        let started = Instant::now();
+        while let Some(left) = timeout.checked_sub(started.elapsed().saturating_sub(tracked.time_in_limiters())) {
+            tokio::time::sleep(left.max(TIMEOUT_RESOLUTION)).await;
+        }
+
+        match tracked.running_step() {
+            Some(step) => Failure::retry(format!("timed out after {timeout:?}, in step `{step}`")),
+            None => Failure::retry(format!("timed out after {timeout:?}")),
         }
     }
 }

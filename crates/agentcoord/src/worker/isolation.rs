@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use agentcoord_core::limits;
+use agentcoord_core::task::FailedAttemptRecord;
 use tokio::time::Instant;
 
 use crate::task::Task;
@@ -23,8 +24,8 @@ const ISOLATION_BEFORE_LAST_CRASH: Duration = Duration::from_secs(10 * 60);
 /// How long such a task is snoozed while the worker is busy.
 pub(super) const POSTPONEMENT: Duration = Duration::from_secs(5);
 
-/// The tasks whose claim this worker has lost while it was running them. The backend counts an expired lease as a crash
-/// too, and can't tell whether the process had died. The process itself can.
+/// The tasks whose claim this worker has lost while it was running them. The backend counts an expired session as a
+/// crash too, and can't tell whether the process had died. The process itself can.
 #[derive(Default)]
 pub(super) struct LostClaims(VecDeque<String>);
 
@@ -38,11 +39,21 @@ impl LostClaims {
     pub(super) fn isolation_time(&self, task: &Task) -> Option<Duration> {
         match task.detail().task.crashes {
             0 => None,
-            _ if self.0.iter().any(|id| id == task.id()) => None,
+            _ if has_only_timed_out(task) || self.0.iter().any(|id| id == task.id()) => None,
             crashes if crashes + 1 < limits::MAX_CRASHES => Some(DRAIN_TIME),
             _ => Some(ISOLATION_BEFORE_LAST_CRASH),
         }
     }
+}
+
+/// Returns whether every crash that counts against a task was really a lease that expired under a live worker.
+fn has_only_timed_out(task: &Task) -> bool {
+    let detail = task.detail();
+    let newest_first = detail.failed_attempts.iter().rev();
+    let crashes = newest_first.filter(|attempt| attempt.crashed == Some(true));
+    crashes
+        .take(detail.task.crashes as usize)
+        .all(FailedAttemptRecord::has_timed_out)
 }
 
 /// What a worker's other slots are doing when one of them has claimed a task.

@@ -1,6 +1,6 @@
 //! Workers claim tasks, pass each one to your handler, and record the results.
 //!
-//! Start with [`CoordinationClient::worker`]. To shut a worker down gracefully, see [`Worker::until`] and
+//! Start with [`CoordinationClient::worker`], and give it typed handlers with [`Routes`]. To shut a worker down gracefully, see [`Worker::until`] and
 //! [`Worker::grace`].
 
 mod backoff;
@@ -11,9 +11,11 @@ mod isolation;
 mod pace;
 mod phase;
 mod recorder;
+mod routes;
 mod slot;
 mod succession;
 mod summary;
+mod tag_backoffs;
 mod trace;
 mod waiting;
 
@@ -30,6 +32,8 @@ use futures_util::FutureExt;
 pub use handler::{ClaimLost, HandlerResult};
 use handler::{Handler, RawHandler};
 use phase::{Phase, Phases};
+pub(crate) use routes::RouteTable;
+pub use routes::Routes;
 use serde::Serialize;
 use slot::{SlotConfig, Slots, Until};
 use succession::Succession;
@@ -75,6 +79,7 @@ impl CoordinationClient {
                 on_fate: Box::new(|_, _| {}),
             },
             mode: WorkerMode::default(),
+            timeouts: Vec::new(),
             succession: Succession::Stop,
             until: Box::pin(std::future::pending()),
             release: Box::pin(std::future::pending()),
@@ -103,7 +108,7 @@ impl ReopeningClient {
 ///   thread, the slot logs a warning and moves on without it.
 /// - Tasks that finish together are reported in one request, with at most two such requests in flight.
 /// - If five different tasks fail in a row, the worker suspects an outage. It logs a warning and backs off, trying one
-///   task after each pause until one succeeds.
+///   task after each pause until one succeeds. If they have the same one of its tags, the other tags carry on.
 /// - During a Redis outage, the worker waits for the backend to come back, as do calls such as [`Task::progress`].
 /// - If the session ends, the worker drops all handlers, since other workers may now have their tasks, and returns
 ///   `Stale`. To continue after an expiry, get the worker from a [`ReopeningClient`].
@@ -140,6 +145,7 @@ pub struct Worker {
     client: CoordinationClient,
     config: SlotConfig,
     mode: WorkerMode,
+    timeouts: Vec<(String, Duration)>,
     succession: Succession,
     until: Signal,
     release: Signal,
@@ -220,6 +226,13 @@ impl Worker {
     #[doc(hidden)]
     pub fn on_fate(mut self, callback: impl Fn(&Task, &Fate) + Send + Sync + 'static) -> Self {
         self.config.on_fate = Box::new(callback);
+        self
+    }
+
+    /// Limits each run of the tasks with these tags, as [`Definition::timeout`](crate::task::Definition::timeout) does.
+    #[doc(hidden)]
+    pub fn timeouts(mut self, timeouts: Vec<(String, Duration)>) -> Self {
+        self.timeouts = timeouts;
         self
     }
 
@@ -342,6 +355,32 @@ impl Worker {
         self.run(run).await
     }
 
+    /// Like [`Worker::run`], for the tasks of some [definitions](crate::task::Definition). They supply the tags, so create
+    /// the worker with `worker([])`.
+    ///
+    /// # Errors
+    /// `Invalid` if the worker has tags of its own, a name has two handlers, or a definition's cleanups have none.
+    /// Otherwise, the same as [`Worker::run`].
+    ///
+    /// # Cancel safety
+    /// The same as [`Worker::run`].
+    pub async fn run_routes<S>(self, routes: Routes<S>) -> Result<WorkerSummary> {
+        self.run_table(routes.into_table()).await
+    }
+
+    #[boxed]
+    pub(crate) async fn run_table(mut self, table: RouteTable) -> Result<WorkerSummary> {
+        table.validate()?;
+        if !self.config.claim.tags.is_empty() {
+            let allowed = "none, as in `worker([])`, because the routes supply them";
+            return Err(Error::invalid("tags", self.config.claim.tags.join(", "), allowed));
+        }
+
+        self.config.claim.tags = ClaimTask::new(table.tags()).tags;
+        self.timeouts = table.timeouts();
+        self.run_traced(Arc::new(move |task, _| table.start(task))).await
+    }
+
     /// Runs a Rust handler. The callers of `run_raw` report outcomes in their own way.
     #[boxed]
     async fn run_traced(mut self, start: RawHandler) -> Result<WorkerSummary> {
@@ -355,6 +394,7 @@ impl Worker {
             start,
             mode: self.mode.clone(),
             stops_itself: false,
+            timeouts: self.timeouts.clone(),
         };
         self.run_slots(handler).await
     }
@@ -367,6 +407,7 @@ impl Worker {
             start,
             mode: self.mode.clone(),
             stops_itself: true,
+            timeouts: self.timeouts.clone(),
         };
         self.run_slots(handler).await
     }

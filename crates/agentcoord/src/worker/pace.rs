@@ -1,8 +1,8 @@
 //! Decides when a worker's slots may claim tasks, and knows when the worker has nothing left to wait for.
 //!
 //! A slot needs a [`ClaimPermit`] to claim a task, and keeps it while it runs that task and any that it claims in the
-//! same transaction as recording an outcome. Three things can withhold a permit: the worker's limit on tasks, a
-//! [`Backoff`] after many failures, and the [`Isolation`] of a task that may have killed a worker.
+//! same transaction as recording an outcome. Three things can withhold a permit: the worker's limit on tasks, the
+//! [`TagBackoffs`] after many failures, and the [`Isolation`] of a task that may have killed a worker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,8 +11,9 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::backoff::{Backoff, PauseLimits};
+use super::backoff::PauseLimits;
 use super::isolation::{Admission, DRAIN_TIME, Isolation, LostClaims, OtherSlots};
+use super::tag_backoffs::{Selection, TagBackoffs};
 use crate::task::{Fate, Task};
 
 /// What all the slots of a worker are doing.
@@ -39,7 +40,7 @@ struct State {
     delegated: u64,
     /// The time by which every task that this worker failed or snoozed will be back in the queue.
     returned_by: Instant,
-    backoff: Backoff,
+    backoffs: TagBackoffs,
     isolation: Isolation,
     lost_claims: LostClaims,
 }
@@ -62,13 +63,17 @@ impl State {
         }
 
         // A worker that's backing off waits out each pause, and then makes one claim at a time.
-        if let Some(resume_at) = self.backoff.resume_at() {
+        if let Some(resume_at) = self.backoffs.overall.resume_at() {
             if resume_at > now {
                 return Gate::Closed(Some(resume_at));
             }
             if self.claiming > 0 {
                 return Gate::Closed(None);
             }
+        }
+
+        if !self.backoffs.has_open_tag(now) {
+            return Gate::Closed(self.backoffs.next_resume_at(now));
         }
 
         // While a task is isolated, only one slot may have a permit.
@@ -92,7 +97,7 @@ impl State {
 
     /// Whether a backoff or an isolation may be keeping slots waiting at the gate.
     fn is_throttled(&self, now: Instant) -> bool {
-        self.backoff.resume_at().is_some() || self.isolation.until(now).is_some()
+        self.backoffs.is_backing_off() || self.isolation.until(now).is_some()
     }
 
     fn expect_return(&mut self, delay: Duration) {
@@ -107,7 +112,7 @@ impl State {
 }
 
 impl Pace {
-    pub(super) fn new(limit: u64, pause_limits: PauseLimits) -> Self {
+    pub(super) fn new(tags: Vec<String>, limit: u64, pause_limits: PauseLimits) -> Self {
         let state = State {
             limit,
             started: 0,
@@ -116,7 +121,7 @@ impl Pace {
             running: 0,
             delegated: 0,
             returned_by: Instant::now(),
-            backoff: Backoff::new(pause_limits),
+            backoffs: TagBackoffs::new(tags, pause_limits),
             isolation: Isolation::default(),
             lost_claims: LostClaims::default(),
         };
@@ -140,6 +145,28 @@ impl Pace {
                 }
             };
             wait_for_change(&mut changes, reopens_at).await;
+        }
+    }
+
+    /// Waits until a claim may ask for a tag that it has skipped, and then selects its tags again.
+    async fn widen(&self, selection: &mut Selection) {
+        if !selection.is_partial() {
+            return std::future::pending().await;
+        }
+
+        let mut changes = self.changes.subscribe();
+        loop {
+            let resume_at = {
+                let now = Instant::now();
+                let backoffs = &mut self.state.lock().backoffs;
+                if backoffs.can_widen(selection, now) {
+                    backoffs.release(selection);
+                    *selection = backoffs.select(now);
+                    return;
+                }
+                backoffs.next_resume_at(now)
+            };
+            wait_for_change(&mut changes, resume_at).await;
         }
     }
 
@@ -172,14 +199,20 @@ impl Pace {
         self.state.lock().expect_return(delay);
     }
 
-    /// Keeps the worker from being idle while another session holds one of its claims.
+    /// Returns the tags that a slot may claim by while it records an outcome, or `None` if they're all backing off.
+    pub(super) fn healthy_tags(&self) -> Option<Vec<String>> {
+        self.state.lock().backoffs.healthy_tags()
+    }
+
+    /// Keeps the worker from being idle while it follows one of its tasks without a slot.
     pub(super) fn delegate(self: &Arc<Self>) -> Delegation {
         self.state.lock().delegated += 1;
         Delegation(Arc::clone(self))
     }
 
-    /// Updates the state for a claim that's over. `is_recent` is as for [`Backoff::record_failure`].
-    fn record_fate(&self, state: &mut State, task: &Task, fate: &Fate, is_recent: bool) {
+    /// Updates the state for a claim that's over. `claimed_at` is when the slot began to claim the task.
+    fn record_fate(&self, state: &mut State, task: &Task, fate: &Fate, claimed_at: Option<Instant>) {
+        let tags = &task.detail().task.tags;
         let now = Instant::now();
         let was_throttled = state.is_throttled(now);
 
@@ -188,13 +221,13 @@ impl Pace {
         {
             state.expect_return(*delay);
         }
-        state.backoff.record_headway(task.headway());
+        state.backoffs.record_headway(tags, &task.headway());
         match fate {
             // A fatal failure is the task's own fault, and a snooze doesn't use up an attempt.
-            Fate::Completed | Fate::Failed(_) | Fate::Released(_) => state.backoff.reset(),
+            Fate::Completed | Fate::Failed(_) | Fate::Released(_) => state.backoffs.record_success(tags),
             Fate::Lost { .. } => state.lost_claims.add(task),
             Fate::Retried(..) | Fate::Dead(_) => {
-                let starts_pause = state.backoff.record_failure(task.id(), is_recent, now);
+                let starts_pause = state.backoffs.record_failure(task.id(), tags, claimed_at, now);
                 if starts_pause {
                     self.interruptions.send_replace(());
                 }
@@ -221,26 +254,60 @@ async fn wait_for_change(changes: &mut watch::Receiver<()>, deadline: Option<Ins
 pub(super) struct ClaimPermit<'a> {
     pace: &'a Pace,
     interruptions: watch::Receiver<()>,
+    selection: Selection,
+    /// When the slot began its latest claim.
+    claiming_since: Instant,
+    /// When it began the claim for the task that it's running.
+    claimed_at: Option<Instant>,
     is_claiming: bool,
     is_running: bool,
+}
+
+/// Why a slot has to withdraw its claim.
+pub(super) enum Interruption {
+    /// It has to give up its permit.
+    Revoked,
+    /// Its permit now covers more tags.
+    Widened,
 }
 
 impl<'a> ClaimPermit<'a> {
     fn new(pace: &'a Pace, state: &mut State) -> Self {
         state.permits += 1;
         state.claiming += 1;
+
+        let now = Instant::now();
         Self {
             pace,
             interruptions: pace.interruptions.subscribe(),
+            selection: state.backoffs.select(now),
+            claiming_since: now,
+            claimed_at: None,
             is_claiming: true,
             is_running: false,
         }
     }
 
-    /// Resolves when the slot should withdraw its claim and give up the permit.
-    pub(super) async fn interrupted(&mut self) {
-        // This can only fail if the sender is dropped, and `self.pace` owns the sender.
-        drop(self.interruptions.changed().await);
+    /// Returns the tags to claim by.
+    pub(super) fn tags(&self) -> Vec<String> {
+        self.pace.state.lock().backoffs.selected_tags(&self.selection)
+    }
+
+    /// Returns whether those leave out some of the worker's.
+    pub(super) fn is_partial(&self) -> bool {
+        self.selection.is_partial()
+    }
+
+    /// Resolves when the slot should withdraw its claim.
+    pub(super) async fn interrupted(&mut self) -> Interruption {
+        tokio::select! {
+            biased;
+            // This can only fail if the sender is dropped, and `self.pace` owns the sender.
+            _ = self.interruptions.changed() => return Interruption::Revoked,
+            () = self.pace.widen(&mut self.selection) => {}
+        }
+        self.claiming_since = Instant::now();
+        Interruption::Widened
     }
 
     /// Starts a task that the slot has claimed. It may have to go back in the queue instead, to run alone later.
@@ -267,10 +334,12 @@ impl<'a> ClaimPermit<'a> {
             tracing::warn!("task {} has lost two workers, so this one runs it alone", task.id());
         }
 
-        state.backoff.record_start(now);
+        state.backoffs.release(&mut self.selection);
+        state.backoffs.record_start(&task.detail().task.tags, now);
         state.claiming -= 1;
         state.started += 1;
         state.running += 1;
+        self.claimed_at = Some(self.claiming_since);
         self.is_claiming = false;
         self.is_running = true;
 
@@ -283,9 +352,14 @@ impl<'a> ClaimPermit<'a> {
     /// Asks to claim the next task right away, while the slot records the current one's outcome. Returns whether it
     /// may, in which case the claim counts against the worker's limit.
     pub(super) fn claim_next(&mut self) -> bool {
+        let now = Instant::now();
         let mut state = self.pace.state.lock();
-        if !self.is_claiming && matches!(state.gate(1, Instant::now()), Gate::Open) {
+
+        // Such a claim only asks for healthy tags, so a busy worker would never try the others again.
+        let is_allowed = matches!(state.gate(1, now), Gate::Open) && !state.backoffs.needs_probe(now);
+        if !self.is_claiming && is_allowed {
             state.claiming += 1;
+            self.claiming_since = now;
             self.is_claiming = true;
         }
         self.is_claiming
@@ -296,16 +370,14 @@ impl<'a> ClaimPermit<'a> {
         let mut state = self.pace.state.lock();
         state.running -= 1;
         self.is_running = false;
-
-        // Every pause interrupts the permits, so a task only counts as recent if its permit hasn't been interrupted.
-        let was_interrupted = self.interruptions.borrow_and_update().has_changed();
-        self.pace.record_fate(&mut state, task, fate, !was_interrupted);
+        self.pace.record_fate(&mut state, task, fate, self.claimed_at);
     }
 }
 
 impl Drop for ClaimPermit<'_> {
     fn drop(&mut self) {
         let mut state = self.pace.state.lock();
+        state.backoffs.release(&mut self.selection);
         state.permits -= 1;
         state.claiming -= u64::from(self.is_claiming);
         state.running -= u64::from(self.is_running);
@@ -313,13 +385,13 @@ impl Drop for ClaimPermit<'_> {
     }
 }
 
-/// A claim that another session holds on the worker's behalf.
+/// A task that the worker follows without a slot, such as one whose claim another session holds on its behalf.
 pub(super) struct Delegation(Arc<Pace>);
 
 impl Delegation {
     /// Records what became of the task.
     pub(super) fn finish(self, task: &Task, fate: &Fate) {
-        self.0.record_fate(&mut self.0.state.lock(), task, fate, false);
+        self.0.record_fate(&mut self.0.state.lock(), task, fate, None);
     }
 }
 

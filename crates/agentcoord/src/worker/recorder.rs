@@ -4,12 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::error::Refusal;
-use agentcoord_core::task::ClaimTask;
 use agentcoord_core::{Error, Result, boxed};
 
 use super::batch::{Batcher, Entry};
 use super::claim_guard::ClaimGuard;
-use super::pace::ClaimPermit;
+use super::pace::{ClaimPermit, Pace};
 use super::phase::{Phase, Phases};
 use crate::session::CoordinationClient;
 use crate::task::{ClaimStatus, EndRequest, Failure, Fate, Outcome, RetryPolicy, Task};
@@ -32,9 +31,15 @@ pub(super) struct Recorder {
 }
 
 impl Recorder {
-    pub(super) fn new(client: CoordinationClient, claim: &ClaimTask, slots: usize, phases: Phases) -> Self {
+    pub(super) fn new(
+        client: CoordinationClient,
+        pace: Arc<Pace>,
+        lease: Option<u64>,
+        slots: usize,
+        phases: Phases,
+    ) -> Self {
         Self {
-            batcher: Arc::new(Batcher::new(client.clone(), claim.tags.clone(), claim.lease, slots)),
+            batcher: Arc::new(Batcher::new(client.clone(), pace, lease, slots)),
             client,
             phases,
         }

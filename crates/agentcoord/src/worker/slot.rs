@@ -15,7 +15,7 @@ use super::backoff::PauseLimits;
 use super::claim_guard::ClaimGuard;
 use super::handler::{Handler, HandlerExit};
 use super::isolation::{Admission, POSTPONEMENT};
-use super::pace::{ClaimPermit, Pace};
+use super::pace::{ClaimPermit, Interruption, Pace};
 use super::phase::{Phase, Phases};
 use super::recorder::Recorder;
 use super::summary::WorkerSummary;
@@ -51,6 +51,18 @@ pub(super) struct SlotConfig {
     pub(super) on_fate: OnFate,
 }
 
+impl SlotConfig {
+    fn new_recorder(&self, client: CoordinationClient, pace: &Arc<Pace>, phases: &Phases) -> Recorder {
+        Recorder::new(
+            client,
+            Arc::clone(pace),
+            self.claim.lease,
+            self.concurrency,
+            phases.clone(),
+        )
+    }
+}
+
 /// How a slot's attempt to claim a task ended.
 enum ClaimAttempt {
     Claimed(ClaimGuard),
@@ -82,9 +94,10 @@ impl Slots {
             (Until::Stopped, u64::MAX) => PauseLimits::SERVICE,
             _ => PauseLimits::BATCH,
         };
-        let recorder = Recorder::new(client, &config.claim, config.concurrency, phases.clone());
+        let pace = Arc::new(Pace::new(config.claim.tags.clone(), config.limit, pause_limits));
+        let recorder = config.new_recorder(client, &pace, &phases);
         Self {
-            pace: Arc::new(Pace::new(config.limit, pause_limits)),
+            pace,
             recorder: watch::Sender::new(Arc::new(recorder)),
             config,
             phases,
@@ -106,7 +119,7 @@ impl Slots {
 
     /// Makes the slots claim their next tasks in another session.
     pub(super) fn switch_session(&self, client: CoordinationClient) {
-        let recorder = Recorder::new(client, &self.config.claim, self.config.concurrency, self.phases.clone());
+        let recorder = self.config.new_recorder(client, &self.pace, &self.phases);
         self.recorder.send_replace(Arc::new(recorder));
     }
 
@@ -181,21 +194,7 @@ impl Slots {
         let mut idle_waiter = None;
 
         while let Some(mut permit) = self.pace.acquire_permit().await {
-            let claim = async {
-                match (self.config.until, &idle_waiter) {
-                    (Until::Stopped, _) => self.claim(None).await,
-                    (_, None) => self.claim(Some(0)).await,
-                    (_, Some(_)) => self.claim_unless_finished().await,
-                }
-            };
-
-            let attempt = tokio::select! {
-                biased;
-                () = permit.interrupted() => ClaimAttempt::Interrupted,
-                claimed = claim => claimed?.map_or(ClaimAttempt::NothingReady, ClaimAttempt::Claimed),
-            };
-
-            match attempt {
+            match self.claim_with(&mut permit, idle_waiter.is_some()).await? {
                 ClaimAttempt::Claimed(guard) => return Ok(Some((permit, guard))),
                 ClaimAttempt::NothingReady if idle_waiter.is_none() => {
                     // The worker can't become idle while this slot holds on to its permit.
@@ -210,10 +209,38 @@ impl Slots {
         Ok(None)
     }
 
+    /// Claims a task with one of the tags that a permit covers, which can become more in the meantime.
+    async fn claim_with(&self, permit: &mut ClaimPermit<'_>, is_idle_waiter: bool) -> Result<ClaimAttempt> {
+        loop {
+            let tags = permit.tags();
+            let is_partial = permit.is_partial();
+            let claim = async {
+                match self.config.until {
+                    Until::Stopped => self.claim(tags, None).await,
+                    _ if !is_idle_waiter => self.claim(tags, Some(0)).await,
+                    // The tags that are backing off may still have tasks.
+                    _ if is_partial => self.claim(tags, None).await,
+                    _ => self.claim_unless_finished(tags).await,
+                }
+            };
+
+            let interruption = tokio::select! {
+                biased;
+                interruption = permit.interrupted() => interruption,
+                claimed = claim => return Ok(claimed?.map_or(ClaimAttempt::NothingReady, ClaimAttempt::Claimed)),
+            };
+            match interruption {
+                Interruption::Revoked => return Ok(ClaimAttempt::Interrupted),
+                Interruption::Widened => self.wait_for_withdrawals().await,
+            }
+        }
+    }
+
     /// Claims a task, waiting for up to `wait` milliseconds.
     #[boxed]
-    async fn claim(&self, wait: Option<u64>) -> Result<Option<ClaimGuard>> {
+    async fn claim(&self, tags: Vec<String>, wait: Option<u64>) -> Result<Option<ClaimGuard>> {
         let request = ClaimTask {
+            tags,
             wait,
             ..self.config.claim.clone()
         };
@@ -237,16 +264,16 @@ impl Slots {
 
     /// Waits for a task for as long as one may still come, and then stops the worker.
     #[boxed]
-    async fn claim_unless_finished(&self) -> Result<Option<ClaimGuard>> {
+    async fn claim_unless_finished(&self, tags: Vec<String>) -> Result<Option<ClaimGuard>> {
         let started = tokio::select! {
             biased;
             started = self.wait_until_finished() => started?,
-            claimed = self.claim(None) => return claimed,
+            claimed = self.claim(tags.clone(), None) => return claimed,
         };
 
         // The last task to finish may have unblocked another, which was offered to the claim that we just dropped.
         self.wait_until_withdrawn().await;
-        let claimed = self.claim(Some(0)).await?;
+        let claimed = self.claim(tags, Some(0)).await?;
         if claimed.is_none() {
             self.pace.stop_if_still_idle(started);
         }
@@ -335,6 +362,9 @@ impl Slots {
         } else {
             self.report(task, &fate);
         }
+        if matches!(fate, Fate::Lost { .. }) {
+            delegated.spawn(self.start_cleanup(Arc::clone(task)).in_current_span());
+        }
         permit.finish(task, &fate);
         Ok(next)
     }
@@ -366,6 +396,23 @@ impl Slots {
             let fate = slots.recorder().follow(&task).await;
             slots.report(&task, &fate);
             delegation.finish(&task, &fate);
+        }
+    }
+
+    /// Lets the cleanup of a task that may have been cancelled start, once its handler has stopped.
+    fn start_cleanup(self: &Arc<Self>, task: Arc<Task>) -> impl Future<Output = ()> + use<> {
+        let slots = Arc::clone(self);
+        let delegation = self.pace.delegate();
+
+        async move {
+            // Whatever goes wrong, the cleanup only starts a little later.
+            tokio::select! {
+                biased;
+                () = task.client().lost() => {}
+                _ = task.start_cleanup_once_stopped(slots.phases.wait_for(Phase::Finishing)) => {}
+                () = slots.stalled() => {}
+            }
+            drop(delegation);
         }
     }
 

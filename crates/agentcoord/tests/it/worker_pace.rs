@@ -4,8 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use agentcoord::core::limits;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::{Failure, NewTask};
+use agentcoord_testkit::wait;
 use tokio::sync::Barrier;
 
 use crate::log::Log;
@@ -24,7 +26,8 @@ on_both_backends!(
     fatal_failure_ends_a_back_off,
     task_that_has_to_run_alone_waits_without_idling_other_slots,
     task_that_kills_its_worker_takes_no_other_task_with_it,
-    task_whose_lease_expired_runs_alone_unless_this_worker_saw_it_expire,
+    one_tags_outage_does_not_hold_up_another,
+    task_that_timed_out_under_another_worker_does_not_run_alone,
 );
 
 async fn until_empty_uses_all_slots_for_the_tasks_that_one_task_unblocks(env: &TestEnv) {
@@ -259,33 +262,62 @@ async fn task_that_kills_its_worker_takes_no_other_task_with_it(env: &TestEnv) {
     }
 }
 
-async fn task_whose_lease_expired_runs_alone_unless_this_worker_saw_it_expire(env: &TestEnv) {
-    let agent = env.session("worker").await.unwrap();
-    let tasks = create_tasks(&agent, &["slow"]).await;
-    let claim = agent.claim_task([]).lease(Duration::from_millis(1));
-    claim.await.unwrap().unwrap().lost().await;
-    let barrier = Arc::new(Barrier::new(2));
-    let client = agent.clone();
+async fn task_that_timed_out_under_another_worker_does_not_run_alone(env: &TestEnv) {
+    let old = env.session("old").await.unwrap();
+    let tasks = create_tasks(&old, &["slow"]).await;
+    // With the longer lease, it takes a heartbeat to show that the worker is still there.
+    for lease in [1, limits::TIMEOUT_WINDOW + 500] {
+        let claim = old.claim_task([]).lease(Duration::from_millis(lease));
+        claim.await.unwrap().unwrap().lost().await;
+    }
+    create_tasks(&old, &["other"]).await;
 
-    let worker = agent.worker([]).concurrency(2).until_empty().run(move |task| {
-        let client = client.clone();
-        let barrier = Arc::clone(&barrier);
-        async move {
-            match (task.title(), task.detail().task.crashes) {
-                // Another process may have died with it, so the second slot isn't waiting for work.
-                ("slow", 1) => {
-                    assert_eq!(client.store().await?.now().await?.0.task_waiters, 0);
-                    task.extend(Duration::from_millis(1)).await?;
-                    std::future::pending::<()>().await;
-                }
-                ("slow", _) => drop(client.create_task("other").await?),
-                _ => {}
-            }
-            barrier.wait().await;
-            Ok(())
-        }
+    let barrier = Arc::new(Barrier::new(2));
+    let agent = env.session("new").await.unwrap();
+    let worker = agent.worker([]).concurrency(2).until_empty().serve(async move |_| {
+        barrier.wait().await;
+        anyhow::Ok(())
     });
 
-    assert_eq!(worker.await.unwrap().completed, 2);
-    assert_eq!(show_task(&agent, &tasks[0]).await.task.crashes, 2);
+    assert_eq!(wait::for_future("both tasks", worker).await.unwrap().completed, 2);
+    let slow = show_task(&agent, &tasks[0]).await;
+    assert_eq!(slow.task.crashes, 2);
+    assert!(
+        slow.failed_attempts
+            .iter()
+            .all(|attempt| attempt.reason.starts_with("timed out"))
+    );
+}
+
+async fn one_tags_outage_does_not_hold_up_another(env: &TestEnv) {
+    let mut log = Log::open();
+    let agent = env.session("worker").await.unwrap();
+    let embeddings = (0..40).map(|_| NewTask::titled("embed").tag("embed").max_attempts(1));
+    agent.create_tasks(embeddings.collect()).await.unwrap();
+
+    let is_up = Arc::new(AtomicBool::new(false));
+    let provider = Arc::clone(&is_up);
+    let worker = agent
+        .worker(["chat", "embed"])
+        .concurrency(3)
+        .until_empty()
+        .serve(async move |task| {
+            anyhow::ensure!(task.title() == "chat" || provider.load(Ordering::Relaxed), "503");
+            Ok(())
+        });
+
+    let outage = async {
+        log.wait_for_line("backing off for 1s").await;
+        // These come last in the queue, and their successes say nothing about the embeddings.
+        for _ in 0..10 {
+            let chat = agent.create_task(NewTask::titled("chat").tag("chat")).await.unwrap();
+            agent.wait_task(&chat).await.unwrap();
+        }
+        is_up.store(true, Ordering::Relaxed);
+    };
+    let (summary, ()) = wait::for_future("the tasks", async { tokio::join!(worker, outage) }).await;
+
+    let summary = summary.unwrap();
+    assert!(summary.failed < 15, "{summary:?}");
+    assert_eq!(summary.completed + summary.failed, 50);
 }

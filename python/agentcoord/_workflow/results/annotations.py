@@ -19,7 +19,7 @@ def find_return_type(function: Any, arguments: Sequence[object]) -> object:
         return function
 
     try:
-        declared = _evaluate_annotation(function)
+        declared = evaluate_annotation(function, "return")
         if get_origin(declared) in (Awaitable, Coroutine):
             declared = get_args(declared)[-1]
         return _fill_in_type_variable(declared, arguments)
@@ -48,7 +48,8 @@ def _is_type(value: object) -> bool:
     return isinstance(value, type) or get_origin(value) is not None
 
 
-def _evaluate_annotation(function: Any) -> object:
+def evaluate_annotation(function: Any, name: str) -> object:
+    """Returns the type of one of a function's parameters, or of its result if `name` is `"return"`."""
     owner = getattr(function, "__self__", function)
     function = inspect.unwrap(function)
     if not inspect.isroutine(function):
@@ -58,9 +59,9 @@ def _evaluate_annotation(function: Any) -> object:
     names = {variable.__name__: variable for variable in getattr(function, "__type_params__", ())}
     names.update(inspect.getclosurevars(function).nonlocals)
 
-    # The parameters' annotations are left out, so it doesn't matter whether they can be resolved.
-    only_return = SimpleNamespace(__annotations__={"return": function.__annotations__["return"]})
-    declared = get_type_hints(only_return, getattr(function, "__globals__", {}), names, include_extras=True)["return"]
+    # The other annotations are left out, so it doesn't matter whether they can be resolved.
+    only_one = SimpleNamespace(__annotations__={name: function.__annotations__[name]})
+    declared = get_type_hints(only_one, getattr(function, "__globals__", {}), names, include_extras=True)[name]
     if repr(declared) in ("typing.Self", "typing_extensions.Self"):
         return owner if isinstance(owner, type) else type(owner)
     return declared

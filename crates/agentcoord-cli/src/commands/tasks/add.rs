@@ -32,6 +32,9 @@ pub(crate) struct Args {
     /// Idempotency key; repeating the call with the same key returns the original task
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
+    /// Add the task again if the one with this key has finished
+    #[arg(long, requires = "key")]
+    rerun: bool,
 }
 
 /// Adds a task.
@@ -50,6 +53,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
         .map(|typed| resolve_task_id(&store, "depends-on", typed));
     spec.task.depends_on = store.tasks().keys(&try_join_all(ids).await?).await?;
     spec.task.key = args.key;
+    spec.options.rerun = args.rerun;
 
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let body = CreateTaskBatch::new(vec![spec]);
@@ -58,8 +62,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
     let key = created.items.first().map_or("", |task| &task.key);
     let is_duplicate = created.items.iter().any(|task| task.duplicate);
     if is_duplicate && store.task_records(&[key.to_owned()]).await?.iter().all(Option::is_none) {
-        context
-            .note("nothing was added, because the key still belongs to a task that has been pruned; use another key");
+        context.note("nothing was added, because the key still belongs to a task that has been pruned; use --rerun");
     }
     if let Actor::Session(session) = &actor {
         track_tasks(&context.settings().state_dir, session, TaskActivity::Added(key));

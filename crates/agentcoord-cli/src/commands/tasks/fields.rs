@@ -31,6 +31,13 @@ pub(super) struct TaskFields {
     #[arg(long, value_name = "N", requires = "group", allow_negative_numbers = true)]
     #[arg(value_parser = number::between::<u32>(1, limits::GROUP_LIMIT))]
     group_limit: Option<u32>,
+    /// Cancel the group's unfinished tasks, so that the newest one wins
+    #[arg(long, requires = "group")]
+    replace: bool,
+    /// Add a task with this tag, such as review.cleanup, each time that this one fails for good or is cancelled. Only
+    /// a worker that names the tag gets it
+    #[arg(long, value_name = "TAG")]
+    cleanup: Option<String>,
     /// Only let agents with this capability claim the task; repeat to require several
     #[arg(long, value_name = "WORD")]
     requires: Vec<String>,
@@ -81,6 +88,8 @@ impl TaskFields {
         let mut spec = TaskSpec::from(task);
         spec.options.group = self.group;
         spec.options.group_limit = self.group_limit;
+        spec.options.replace = self.replace;
+        spec.options.cleanup = self.cleanup;
         Ok(spec)
     }
 }

@@ -9,6 +9,7 @@ mod edit;
 mod extend;
 mod fail;
 mod fields;
+mod find;
 mod follow;
 mod graph;
 mod import;
@@ -79,6 +80,8 @@ super::noun! {
         Send(send),
         /// Show a task, or watch what its agent is doing
         Show(show),
+        /// Find the newest task that was added with a key. With --quiet, print only its ID
+        Find(find),
         /// Wait for tasks to finish, and print their results
         Wait(wait),
         /// Run a command for each task in the queue, until stopped

@@ -32,7 +32,10 @@ pub(super) fn visit(
 
     let dependents = txn.scan(&Range::under(&["dep", key]), limits::DEPENDENCIES + 1)?;
     *reads += dependents.len();
-    if is_needed(txn, &dependents)? || may_be_replayed(txn, task.key.as_deref())? {
+    if is_needed(txn, &dependents)?
+        || may_be_replayed(txn, task.key.as_deref())?
+        || task::is_needed_by_cleanup(txn, key, &task)?
+    {
         return Ok(Visit::Kept);
     }
     delete_task(txn, key, task, has_freed)
@@ -95,6 +98,8 @@ fn delete_task(
     workflow::delete_call_log(txn, &task.id)?;
     workflow::delete_messages(txn, &task.id)?;
     task::release_key(txn, key, &task)?;
+    task::delete_options(txn, &task)?;
+    *has_freed |= task.facts().cleanup_of().is_some();
     if task.facts().group().is_some() {
         txn.delete::<KeyRecord>(&KeyKind::Membership.key(&task.id))?;
     }

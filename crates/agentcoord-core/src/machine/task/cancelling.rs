@@ -6,8 +6,8 @@
 
 use super::cancel_lists::SELECTION_FOLDER;
 use super::claimed::{changed_reply, end_claim, wrong_state};
-use super::dependency::finish_task;
 use super::dispatch::notify_claim;
+use super::ending::finish_task;
 use super::placement::leave_line;
 use crate::engine::LEADER;
 use crate::error::Noun;
@@ -48,14 +48,19 @@ pub(in crate::machine) fn cancel_many(
     })
 }
 
-fn describe_cancellation(by: &str, reason: Option<String>) -> String {
+pub(super) fn describe_cancellation(by: &str, reason: Option<String>) -> String {
     match reason {
         Some(reason) => format!("cancelled by {by}: {reason}"),
         None => format!("cancelled by {by}"),
     }
 }
 
-fn cancel_task(txn: &mut Transaction<'_>, key: &str, mut task: TaskRecord, reason: String) -> TransactionResult<()> {
+pub(super) fn cancel_task(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    mut task: TaskRecord,
+    reason: String,
+) -> TransactionResult<()> {
     leave_line(txn, key, &mut task)?;
     task.error = Some(reason);
 

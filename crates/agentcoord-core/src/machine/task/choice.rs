@@ -21,6 +21,7 @@ use crate::machine::transaction::{SessionActor, Transaction, TransactionResult};
 use crate::record::TaskRecord;
 use crate::table::{Entry, Range, split_words};
 use crate::task::TaskStatus;
+use crate::task::facts::cleanup::{CLEANUP_CAPABILITY, names_a_cleanup};
 
 /// The tasks that a claim takes.
 #[derive(Default)]
@@ -214,6 +215,16 @@ impl PathSet {
     fn overlaps(&self, path: &LockPath) -> bool {
         self.covering.contains(path) || path.covering().iter().any(|covering| self.named.contains(covering))
     }
+}
+
+/// Returns the sorted capabilities of a claim for these tags.
+pub(super) fn capabilities_for(actor: &SessionActor, tags: &[String]) -> Vec<String> {
+    let mut capabilities = actor.capabilities();
+    if names_a_cleanup(tags) && !has_capability(&capabilities, CLEANUP_CAPABILITY) {
+        capabilities.push(CLEANUP_CAPABILITY.to_owned());
+        capabilities.sort();
+    }
+    capabilities
 }
 
 pub(super) fn has_capability(sorted: &[String], word: &str) -> bool {

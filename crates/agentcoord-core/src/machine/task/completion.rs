@@ -2,8 +2,8 @@
 //! ones.
 
 use super::claimed::{changed_reply, end_claim, require_claim_by};
-use super::dependency::finish_task;
 use super::dispatch::claim_best;
+use super::ending::finish_task;
 use super::placement::enqueue;
 use super::retry::{delay_task, record_failure};
 use crate::error::{Noun, Refusal};

@@ -3,8 +3,6 @@
 //! Each dependency is a record whose state tracks the task being waited for. The dependent counts the ones that aren't
 //! done, and is unblocked when that reaches zero.
 
-use super::claimed::end_claim;
-use super::group;
 use super::placement::enqueue;
 use crate::engine::LEADER;
 use crate::error::Noun;
@@ -27,17 +25,28 @@ pub(super) fn link_dependencies(
         let edge = DependencyRecord::key(&dependency, key);
         // The list may name the same task by IDs of different lengths.
         if txn.get::<DependencyRecord>(&edge)?.is_none() {
-            let state = DependencyState::of(found.status);
-            let record = DependencyRecord {
-                dependency,
-                dependent: key.to_owned(),
-                state,
-            };
-            txn.put(&edge, &record)?;
-            count_dependency(task, state, 1);
+            add_dependency(txn, key, task, dependency, DependencyState::of(found.status))?;
         }
     }
     Ok(())
+}
+
+/// Adds a dependency that a task doesn't have yet. The caller then stores the task.
+pub(super) fn add_dependency(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    task: &mut TaskRecord,
+    dependency: String,
+    state: DependencyState,
+) -> TransactionResult<()> {
+    let edge = DependencyRecord::key(&dependency, key);
+    let record = DependencyRecord {
+        dependency,
+        dependent: key.to_owned(),
+        state,
+    };
+    count_dependency(task, state, 1);
+    txn.put(&edge, &record)
 }
 
 /// Updates the dependencies on a task to match its current state, and unblocks dependents that have nothing left to
@@ -54,9 +63,16 @@ pub(in crate::machine) fn update_dependents(txn: &mut Transaction<'_>, key: &str
         return Ok(());
     }
 
-    // A completed task is never retried, so nothing leaves `Done`.
-    let to = DependencyState::of(task.status);
+    // A cleanup frees what's waiting however it ends. It then stops being a dependency, since it has no result to offer.
+    let is_finished_cleanup = task.facts().cleanup_of().is_some() && task.status.is_final();
+    let to = if is_finished_cleanup {
+        DependencyState::Done
+    } else {
+        DependencyState::of(task.status)
+    };
+
     let mut due = None;
+    // A completed task is never retried, so nothing leaves `Done`.
     for from in [DependencyState::Open, DependencyState::Lost] {
         if from == to {
             continue;
@@ -71,6 +87,9 @@ pub(in crate::machine) fn update_dependents(txn: &mut Transaction<'_>, key: &str
                 break;
             }
             change_dependency(txn, entry.key(), to)?;
+            if is_finished_cleanup {
+                txn.delete::<DependencyRecord>(entry.key())?;
+            }
         }
     }
 
@@ -147,40 +166,5 @@ fn count_dependency(task: &mut TaskRecord, state: DependencyState, delta: i64) {
     }
     if state == DependencyState::Lost {
         adjust(&mut task.lost);
-    }
-}
-
-/// Moves a task to a terminal state. Its last holder's name is kept, but the claim ends and nothing more is due.
-pub(super) fn finish_task(
-    txn: &mut Transaction<'_>,
-    key: &str,
-    mut task: TaskRecord,
-    status: TaskStatus,
-) -> TransactionResult<()> {
-    let name = task.name.take();
-    let agent = task.agent.take();
-    end_claim(txn, key, &mut task)?;
-    task.name = name;
-    task.agent = agent;
-
-    task.search = None;
-    task.retry_at = None;
-    task.status = status;
-    task.completed_at = Some(txn.wall);
-    txn.work.cue_origin(task.key.as_deref());
-
-    let member = group::find_membership(txn, &task)?;
-    if let Some(member) = &member {
-        // Finished tasks are listed in the order in which they were created.
-        task.seq = member.seq;
-    }
-
-    txn.put(key, &task)?;
-    // This reads the stored task, so it has to come after the write. It also comes before the group moves on, because a
-    // dependent may be next in that group.
-    update_dependents(txn, key)?;
-    match &member {
-        Some(member) => group::free_place(txn, key, member),
-        None => Ok(()),
     }
 }

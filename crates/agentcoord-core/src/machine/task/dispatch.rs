@@ -11,7 +11,7 @@
 //! ([`hand_over_task`]).
 
 use super::cancel_lists::is_being_cancelled;
-use super::choice::{Choice, choose_tasks, has_capability};
+use super::choice::{Choice, capabilities_for, choose_tasks, has_capability};
 use super::claimed::{end_claim, holder_name, require_status, wrong_state};
 use super::paused::{find_pause, set_aside};
 use crate::error::{Noun, Policy, Refusal};
@@ -87,7 +87,7 @@ fn require_not_held(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord) -> 
 
 /// Claims the best matching task, or else waits for one.
 fn claim_next(txn: &mut Transaction<'_>, actor: SessionActor, request: ClaimTask) -> TransactionResult<Claim> {
-    let capabilities = actor.capabilities();
+    let capabilities = capabilities_for(&actor, &request.tags);
     let Choice { mut tasks, is_partial } = choose_tasks(txn, &actor, &request.tags, &capabilities, 1)?;
     if let Some((key, task)) = tasks.pop() {
         return assign_to_actor(txn, &actor, key, task, request.lease, request.fallback).map(Claim::Claimed);
@@ -131,7 +131,8 @@ pub(super) fn claim_best(
     actor: &SessionActor,
     filter: &NextTasks,
 ) -> TransactionResult<Vec<ClaimRef>> {
-    let tasks = match choose_tasks(txn, actor, &filter.tags, &actor.capabilities(), filter.most) {
+    let capabilities = capabilities_for(actor, &filter.tags);
+    let tasks = match choose_tasks(txn, actor, &filter.tags, &capabilities, filter.most) {
         Err(error) if error.is_too_complex() => Vec::new(),
         result => result?.tasks,
     };

@@ -11,7 +11,7 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::table::pad;
 use crate::task::facts::flow::group_tag;
-use crate::task::{Group, Hold, Membership, TaskOptions, TaskStatus};
+use crate::task::{Group, Hold, Membership, Roster, TaskOptions, TaskStatus};
 use crate::time::NEVER;
 
 /// Records the group of a new task, if it has one.
@@ -114,12 +114,46 @@ fn free_finished_places(txn: &mut Transaction<'_>, group: &mut Group) -> Transac
     Ok(())
 }
 
-fn has_finished(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<bool> {
+pub(super) fn has_finished(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<bool> {
     Ok(txn.get::<TaskRecord>(key)?.is_none_or(|task| task.status.is_final()))
+}
+
+/// Returns whether a task can be unfinished without having a place or being in line.
+pub(super) fn may_wait_outside(task: &TaskRecord, member: &Membership) -> bool {
+    !member.is_ordered() || task.not_before.is_some() || task.has_dependencies.is_some()
+}
+
+/// Keeps a group from admitting any task until a cleanup has finished.
+pub(super) fn wait_for_cleanup(txn: &mut Transaction<'_>, name: &str, cleanup: &str) -> TransactionResult<()> {
+    let mut group = txn.get_typed::<Group>(name)?.unwrap_or_default();
+    group.has_cleanups = true;
+    Roster::Cleanups.add(txn, name, cleanup)?;
+    txn.put_typed(name, &group, NEVER)
+}
+
+pub(super) fn stop_waiting_for_cleanup(txn: &mut Transaction<'_>, name: &str, cleanup: &str) -> TransactionResult<()> {
+    if Roster::Cleanups.remove(txn, name, cleanup)?
+        && let Some(group) = txn.get_typed::<Group>(name)?
+    {
+        admit(txn, name, group)?;
+    }
+    Ok(())
+}
+
+fn has_unfinished_cleanup(txn: &mut Transaction<'_>, name: &str) -> TransactionResult<bool> {
+    while let Some(cleanup) = Roster::Cleanups.list(txn, name, 1)?.pop() {
+        if !has_finished(txn, &cleanup)? {
+            return Ok(true);
+        }
+        Roster::Cleanups.remove(txn, name, &cleanup)?;
+    }
+    Ok(false)
 }
 
 /// Gives the free places to the first tasks in line, and stores the group.
 fn admit(txn: &mut Transaction<'_>, name: &str, mut group: Group) -> TransactionResult<()> {
+    group.has_cleanups = group.has_cleanups && has_unfinished_cleanup(txn, name)?;
+
     let line = Line::new(Hold::Group, name);
     let mut is_first = true;
 
@@ -141,7 +175,7 @@ fn admit(txn: &mut Transaction<'_>, name: &str, mut group: Group) -> Transaction
         }
     }
 
-    if group.admitted.is_empty() {
+    if group.admitted.is_empty() && !group.has_cleanups {
         return txn.delete::<KeyRecord>(&KeyKind::Group.key(name));
     }
     txn.put_typed(name, &group, NEVER)

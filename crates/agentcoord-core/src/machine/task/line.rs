@@ -81,7 +81,7 @@ pub(super) fn sweep_later(txn: &mut Transaction<'_>, tag: &str) -> TransactionRe
     txn.put(&KeyKind::Sweep.key(tag), &marker(0))
 }
 
-fn marker(expires: LeaseMs) -> KeyRecord {
+pub(super) fn marker(expires: LeaseMs) -> KeyRecord {
     KeyRecord {
         key: String::new(),
         digest: String::new(),

@@ -2,35 +2,40 @@
 //! picks the tasks that a claim takes, [`assign`] lets people reassign tasks, [`completion`] completes or fails them,
 //! [`retry`] handles lost attempts, and [`dependency`] handles tasks that wait for others. [`placement`] decides
 //! where a task waits, which is in a [`line`](mod@line) if its [`group`] is full or it has been [`paused`].
-//! [`cancelling`] cancels one task or many.
+//! [`cancelling`] cancels one task or many, as [`replacing`] does, and a [`cleanup`] follows one that hasn't completed.
 
 mod assign;
 mod cancel_lists;
 mod cancelling;
 mod choice;
 mod claimed;
+mod cleanup;
 mod completion;
 mod dependency;
 mod dispatch;
 mod edit;
+mod ending;
 mod group;
 mod keys;
 mod line;
 mod paused;
 mod pausing;
 mod placement;
+mod replacing;
 mod retry;
+mod roster;
 
 pub(super) use assign::assign;
 pub(super) use cancelling::{cancel, cancel_list, cancel_many, continue_cancelling};
 use claimed::changed_reply;
 pub(super) use claimed::{end_claim, require_claim, wrong_state};
+pub(super) use cleanup::{delete_options, is_needed_by_cleanup};
 pub(super) use completion::{complete, fail, turn};
-use dependency::finish_task;
 pub(super) use dependency::update_dependents;
 pub(super) use dispatch::{claim, confirm, remove_waiter, time_out_waiter, withdraw};
 use dispatch::{hand_over_task, make_ready, suspend_waiter};
 pub(super) use edit::{edit, update};
+use ending::finish_task;
 pub(super) use keys::{expire_key, release_key};
 pub(super) use pausing::{pause, resume, sweep, sweep_tag};
 pub(super) use placement::enqueue;
@@ -44,6 +49,7 @@ use crate::machine::lock;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::record::TaskRecord;
+use crate::task::facts::timeout::TIMED_OUT;
 use crate::task::{
     CreateTaskBatch, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ProlongTask, Prolonged,
     ReleaseTask, SettleTask, SnoozeTask, StartTask, TaskChanged, TaskOptions, TaskStatus, WakeTask,
@@ -61,11 +67,15 @@ pub(super) fn create(txn: &mut Transaction<'_>, request: CreateTaskBatch) -> Tra
 
 fn create_task(
     txn: &mut Transaction<'_>,
-    new: NewTask,
+    mut new: NewTask,
     options: Option<&TaskOptions>,
     created_by: &str,
     guards_old_keys: bool,
 ) -> TransactionResult<CreatedTask> {
+    if options.is_some_and(|options| options.rerun) {
+        keys::prepare_rerun(txn, &mut new)?;
+    }
+
     let idempotency_key = new.key.as_deref().map(|key| KeyKind::TaskKey.key(key));
     if let Some(existing) = keys::find_by_key(txn, &new, guards_old_keys)? {
         return Ok(CreatedTask {
@@ -88,6 +98,12 @@ pub(super) fn insert(
     created_by: &str,
 ) -> TransactionResult<String> {
     let key = txn.allocate_key::<TaskRecord>(&new.id, |record| &record.id)?;
+    if let Some(options) = options.filter(|options| options.replace)
+        && let Some(name) = &options.group
+    {
+        replacing::replace_tasks(txn, name, &key, created_by)?;
+    }
+
     let depends_on = new.depends_on.clone();
     let mut task = TaskRecord {
         seq: txn.next_seq(),
@@ -98,6 +114,7 @@ pub(super) fn insert(
 
     if let Some(options) = options {
         group::enroll(txn, &task, options)?;
+        cleanup::keep_options(txn, &task.id, options)?;
     }
 
     // Link before storing the task, so that it can't depend on itself and dependencies never form a cycle.
@@ -235,11 +252,18 @@ pub(super) fn handle_due(txn: &mut Transaction<'_>, key: &str) -> TransactionRes
         return txn.put(key, &task);
     }
 
+    // A worker sends a heartbeat just before a lease ends, to show that it hasn't died.
+    let has_timed_out = match (&task.session, task.deadline) {
+        (Some(session), Some(deadline)) => txn.last_heartbeat(session.as_str())? + limits::TIMEOUT_WINDOW >= deadline,
+        _ => false,
+    };
+
     match task.ticket {
         Some(ticket) if task.offer.is_some() => suspend_waiter(txn, ticket.as_str())?,
         // The holder is notified through its claim's ticket.
         Some(ticket) => txn.wake(ticket.as_str()),
         None => {}
     }
-    handle_crash(txn, key, "its lease ended", false)
+    let reason = if has_timed_out { TIMED_OUT } else { "its lease ended" };
+    handle_crash(txn, key, reason, false)
 }

@@ -5,7 +5,7 @@ use super::{group, paused};
 use crate::engine::LEADER;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
-use crate::task::{Hold, TaskStatus};
+use crate::task::{Hold, Roster, TaskStatus};
 
 /// Stores a task as blocked if it's waiting for dependencies, as scheduled if it's waiting for its start time or
 /// backoff, and otherwise as ready, unless its group or a pause holds it back.
@@ -40,10 +40,13 @@ pub(in crate::machine) fn enqueue(
     }
 
     txn.put(key, &task)?;
-    if let Some(member) = &member
-        && !member.is_ordered()
-    {
-        group::free_place(txn, key, member)?;
+    if let Some(member) = &member {
+        if group::may_wait_outside(&task, member) {
+            Roster::Outside.add(txn, &member.group, key)?;
+        }
+        if !member.is_ordered() {
+            group::free_place(txn, key, member)?;
+        }
     }
     Ok(task.status)
 }

@@ -1,14 +1,17 @@
 //! Lost attempts and manual retries. Each failed or lost attempt leaves a record of the reason.
 
 use super::claimed::{changed_reply, end_claim, wrong_state};
-use super::dependency::{drop_deleted_dependencies, finish_task, update_dependents};
+use super::cleanup;
+use super::dependency::{drop_deleted_dependencies, update_dependents};
 use super::dispatch::make_ready;
+use super::ending::finish_task;
 use super::placement::enqueue;
 use crate::error::Noun;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::record::{FailedAttemptRecord, TaskRecord};
+use crate::task::facts::timeout::TIMED_OUT;
 use crate::task::{DelayRecord, RedriveTask, TaskChanged, TaskStatus};
 
 /// Keeps a task out of the queue for a while. The caller then enqueues it.
@@ -79,7 +82,10 @@ pub(in crate::machine) fn handle_crash(
         return make_ready(txn, key, task).map(drop);
     }
 
-    task.error = Some(format!("lost {} workers", task.crashes));
+    task.error = Some(match reason {
+        TIMED_OUT => reason.to_owned(),
+        _ => format!("lost {} workers", task.crashes),
+    });
     finish_task(txn, key, task, TaskStatus::Dead)
 }
 
@@ -105,6 +111,8 @@ pub(in crate::machine) fn requeue(
     key: &str,
     mut task: TaskRecord,
 ) -> TransactionResult<TaskStatus> {
+    cleanup::prepare_retry(txn, key, &mut task)?;
+
     // A finished task has no claim, but still has its last holder's name.
     end_claim(txn, key, &mut task)?;
     task.attempt = 0;

@@ -22,7 +22,7 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::machine::{approval, task};
 use crate::record::TaskRecord;
-use crate::task::{Created, CreatedTask, TaskChanged};
+use crate::task::{Created, CreatedTask, KeptOptions, TaskChanged};
 use crate::time::NEVER;
 use crate::workflow::{
     AskApproval, CallLogRecord, Origin, RETRY_KIND, RedoStep, RestartTask, SpawnBatch, StepKind, StepRecord, step_key,
@@ -89,10 +89,14 @@ pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnBatch) -> Transacti
         }
     }
 
+    let kept = txn.get_typed::<KeptOptions>(task.id.as_str())?.unwrap_or_default();
     let mut items = Vec::with_capacity(request.tasks.len());
     for (index, mut new) in request.tasks.into_iter().enumerate() {
         new.key.clone_from(&origin);
-        let key = task::insert(txn, new, options.get(index), &created_by)?;
+        let mut options = options.get(index).cloned().unwrap_or_default();
+        options.trace_context = options.trace_context.or(kept.trace_context.clone());
+
+        let key = task::insert(txn, new, Some(&options), &created_by)?;
         record.targets += &format!("{key},");
         items.push(CreatedTask { key, duplicate: false });
     }

@@ -7,6 +7,7 @@
 //! Users write to the same fields. A fact only counts if its text has exactly our form, and the rest of the record
 //! agrees.
 
+pub mod cleanup;
 pub mod dropped;
 pub(crate) mod flow;
 pub mod import;
@@ -15,6 +16,7 @@ mod origin;
 pub mod run;
 #[cfg(test)]
 mod tests;
+pub(crate) mod timeout;
 mod wait;
 
 pub use self::flow::Hold;

@@ -4,6 +4,7 @@
 //! Each process is this test binary, re-executed with the same test name and its instructions in [`WORKER`].
 
 mod chaos;
+mod cleanups;
 mod evidence;
 mod locks;
 mod tasks;

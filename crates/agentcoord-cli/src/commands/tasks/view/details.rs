@@ -88,6 +88,11 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         None => (Label::Plain("waits for"), describe_wait(task)),
     };
 
+    let requires = match task.cleanup_of {
+        Some(_) => Some("a worker that names its tag".to_owned()),
+        None => join_nonempty(&task.requires),
+    };
+
     let pauses = describe_pauses(&task.held_by.pauses);
     let workflow = task.workflow.as_ref();
     page.fields([
@@ -98,9 +103,10 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         (Label::Plain("priority"), unless_claimant(task.priority.to_string())),
         (Label::Plain("tags"), join_nonempty(&task.tags)),
         (Label::Plain("group"), describe_group(task)),
-        (Label::Plain("requires"), join_nonempty(&task.requires)),
+        (Label::Plain("requires"), requires),
         (Label::Plain("touches"), join_nonempty(&task.touches)),
         (Label::Task("subtask of"), task.parent.as_ref().map(OriginView::label)),
+        (Label::Task("cleanup of"), task.cleanup_of.clone()),
         waits_for,
         (Label::Plain("paused"), (!pauses.is_empty()).then(|| pauses.join("; "))),
         (Label::Plain("not before"), not_before),

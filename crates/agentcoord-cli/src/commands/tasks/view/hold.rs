@@ -6,12 +6,15 @@ use serde::Serialize;
 
 use crate::output::pause::PauseView;
 
+/// How many of the cleanups are named.
+const MAX_CLEANUPS: usize = 10;
+
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct HoldView {
     /// The group's current limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) group_limit: Option<u32>,
-    /// The tasks that have the group's places.
+    /// The tasks that have the group's places, and the cleanups that it's waiting for.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) behind: Vec<String>,
     /// The pauses that apply to the task.
@@ -30,6 +33,7 @@ impl HoldView {
             view.group_limit = Some(group.limit);
             if hold == Some(Hold::Group) {
                 view.behind = group.admitted;
+                view.behind.extend(store.group_cleanups(name, MAX_CLEANUPS).await?);
             }
         }
 

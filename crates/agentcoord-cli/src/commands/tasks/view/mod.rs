@@ -80,6 +80,9 @@ pub(crate) struct TaskView {
     wait: Option<WaitView>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) parent: Option<OriginView>,
+    /// The task that it cleans up after.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cleanup_of: Option<String>,
     /// Only for `tasks show`.
     #[serde(flatten)]
     pub(super) workflow: Option<WorkflowView>,
@@ -176,6 +179,7 @@ impl From<Task> for TaskView {
             },
             is_part_of_run: task.facts().is_part_of_run(),
             parent: task.facts().origin().map(OriginView::from),
+            cleanup_of: task.facts().cleanup_of().map(str::to_owned),
             tags: task.facts().own_tags(),
             group: task.facts().group().map(str::to_owned),
             hold: task.facts().hold(),

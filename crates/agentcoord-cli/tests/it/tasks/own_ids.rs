@@ -1,0 +1,119 @@
+//! Finding, rerunning and replacing tasks by a script's own IDs, and cleaning up after them.
+
+use serde_json::{Value, json};
+
+use crate::terminal::{Repository, Terminal};
+
+/// Runs a command line without quotes, and returns its output.
+fn run(terminal: &Terminal, line: &str) -> String {
+    let output = terminal.run(&Vec::from_iter(line.split(' '))).expect_success();
+    output.trim().to_owned()
+}
+
+fn show(terminal: &Terminal, key: &str) -> Value {
+    terminal.data(&["tasks", "find", key])["task"].take()
+}
+
+#[test]
+fn journey_newest_push_wins_once_the_older_one_is_cleaned_up() {
+    let repository = Repository::new();
+    let terminal = &repository.terminal();
+    let push = |commit: &str| {
+        let options = "--tag review --group pr/7 --replace --rerun --cleanup review.cleanup";
+        run(
+            terminal,
+            &format!("-o id tasks add Review {options} --key {commit} --payload {commit}"),
+        )
+    };
+
+    let [old, new] = [push("old"), push("new")];
+    assert_eq!(push("new"), new);
+    assert_eq!(run(terminal, "-o id tasks find new"), new);
+    assert_eq!(
+        terminal.run(&["tasks", "find", "newer"]).exit,
+        terminal.run(&["tasks", "show", "00000000"]).exit
+    );
+
+    // The new review waits, and a coding agent isn't given the cleanup.
+    let cleanup = run(terminal, "-o id tasks --tag review.cleanup");
+    assert_eq!(
+        terminal.data(&["tasks", "show", &new])["task"]["behind"],
+        json!([cleanup])
+    );
+    assert_eq!(terminal.agent("heron").run(&["tasks", "claim"]).exit, 6);
+
+    run(
+        terminal,
+        "tasks work --tag review.cleanup --until-empty -- tee cleanup.json",
+    );
+    let given = std::fs::read_to_string(terminal.cwd().join("cleanup.json")).unwrap();
+    let given: Value = serde_json::from_str(&given).unwrap();
+    assert_eq!(json!([given["cleanup_of"], given["payload"]]), json!([old, "old"]));
+    assert!(
+        given["description"]
+            .as_str()
+            .unwrap()
+            .ends_with(&format!("replaced by task {new}"))
+    );
+
+    run(terminal, "tasks work --until-empty -- true");
+    assert_eq!(show(terminal, "new")["status"], "completed");
+    assert_ne!(push("new"), new);
+}
+
+#[test]
+fn json_lines_take_the_same_options() {
+    let repository = Repository::new();
+    let terminal = &repository.terminal();
+    let import = |lines: &[Value]| {
+        let text = String::from_iter(lines.iter().map(|line| format!("{line}\n")));
+        std::fs::write(repository.root().join("tasks.jsonl"), text).unwrap();
+        terminal.run(&["tasks", "import", "tasks.jsonl"])
+    };
+    let sync = |version: u32| {
+        import(&[
+            json!({"title": "Sync", "key": "sync", "rerun": true, "payload": version, "cleanup": "sync.cleanup"}),
+            json!({"title": "Index", "key": "index", "rerun": true, "depends_on": ["sync"]}),
+        ])
+    };
+
+    sync(1).expect_success();
+    assert!(
+        sync(2).stderr.contains("a different task with this key"),
+        "it's unfinished"
+    );
+    run(terminal, "tasks work --until-empty -- true");
+    for version in [1, 2] {
+        sync(version).expect_success();
+        assert_eq!(
+            show(terminal, "index")["depends_on"],
+            json!([show(terminal, "sync")["id"]])
+        );
+        assert_eq!(show(terminal, "index")["status"], "blocked");
+        run(terminal, "tasks work --until-empty -- true");
+    }
+
+    // That takes several requests, which mustn't overtake each other.
+    let messages = (0..450).map(|n| json!({"title": n.to_string(), "group": "chat", "group_limit": 1.0}));
+    import(&Vec::from_iter(messages)).expect_success();
+    let listed = terminal.data(&["tasks", "--group", "chat", "--status", "blocked", "--limit", "500"]);
+    let titles = listed["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|task| task["title"].as_str().unwrap());
+    assert!(titles.eq((1..450).map(|n| n.to_string())));
+
+    for (line, expected) in [
+        (json!({"title": "x", "rerun": true}), "a key"),
+        (json!({"title": "x", "replace": true}), "a group"),
+        (json!({"title": "x", "cleanup": "undo"}), "undo.cleanup"),
+    ] {
+        let refused = import(&[line]);
+        assert!(
+            refused.exit != 0 && refused.stderr.contains(expected),
+            "{}",
+            refused.stderr
+        );
+    }
+}

@@ -1,0 +1,56 @@
+//! Finishes a task, however it has ended, and lets whatever was waiting for that continue.
+
+use super::claimed::end_claim;
+use super::dependency::update_dependents;
+use super::{cleanup, group};
+use crate::machine::transaction::{Transaction, TransactionResult};
+use crate::record::TaskRecord;
+use crate::task::{Roster, TaskStatus};
+
+/// Moves a task to a terminal state. Its last holder's name is kept, but the claim ends and nothing more is due.
+pub(super) fn finish_task(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    mut task: TaskRecord,
+    status: TaskStatus,
+) -> TransactionResult<()> {
+    // Cancelling a failed task only gives up on it.
+    let needs_cleanup = status.is_retriable() && !task.status.is_final();
+    let stopping = task.token.filter(|_| status == TaskStatus::Cancelled);
+
+    let name = task.name.take();
+    let agent = task.agent.take();
+    end_claim(txn, key, &mut task)?;
+    task.name = name;
+    task.agent = agent;
+
+    task.search = None;
+    task.retry_at = None;
+    task.status = status;
+    task.completed_at = Some(txn.wall);
+    txn.work.cue_origin(task.key.as_deref());
+
+    let member = group::find_membership(txn, &task)?;
+    if let Some(member) = &member {
+        // Finished tasks are listed in the order in which they were created.
+        task.seq = member.seq;
+    }
+
+    txn.put(key, &task)?;
+    if needs_cleanup {
+        cleanup::follow_ending(txn, key, &task, member.as_ref(), stopping)?;
+    }
+
+    // This reads the stored task, so it has to come after the write. It also comes before the group moves on, because a
+    // dependent may be next in that group.
+    update_dependents(txn, key)?;
+    if task.facts().cleanup_of().is_some() {
+        cleanup::release_group(txn, key, &task)?;
+    }
+
+    let Some(member) = &member else { return Ok(()) };
+    if group::may_wait_outside(&task, member) {
+        Roster::Outside.remove(txn, &member.group, key)?;
+    }
+    group::free_place(txn, key, member)
+}

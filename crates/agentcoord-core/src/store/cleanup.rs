@@ -1,0 +1,66 @@
+//! Reads what connects a cleanup task to its task, and the trace that a task belongs to.
+
+use super::Store;
+use crate::boxed;
+use crate::error::Result;
+use crate::ids::{Id, Token};
+use crate::key_table::KeyKind;
+use crate::op::Blob;
+use crate::record::TaskRecord;
+use crate::task::{KeptOptions, Roster, TaskEnding, TaskStatus};
+
+#[doc(hidden)]
+impl Store {
+    /// Reads the ending that a task cleans up after, if it's a cleanup task.
+    #[boxed]
+    pub async fn ending(&self, cleanup: &TaskRecord) -> Result<Option<TaskEnding>> {
+        if cleanup.facts().cleanup_of().is_none() {
+            return Ok(None);
+        }
+        let key = KeyKind::Ending.key(&cleanup.id);
+        Ok(self.get_typed(vec![key]).await?.pop().flatten())
+    }
+
+    /// Returns the short ID of the cleanup that was delayed for the run with this token.
+    #[boxed]
+    pub async fn delayed_cleanup(&self, task: &Id, token: Token) -> Result<Option<String>> {
+        let kept = self.read_kept_options(task).await?;
+        Ok(kept.last_cleanup.filter(|_| kept.stopping == Some(token.0)))
+    }
+
+    /// Lists the first of the cleanups that a group is waiting for.
+    #[boxed]
+    pub async fn group_cleanups(&self, name: &str, limit: usize) -> Result<Vec<String>> {
+        let markers = self.engine.scan(&Roster::Cleanups.entries(name), limit).await?;
+        Ok(markers.iter().map(Roster::parse_task).collect())
+    }
+
+    /// Reads the trace context that a task was created with, as JSON.
+    #[boxed]
+    pub async fn trace_context(&self, task: &Id) -> Result<Option<String>> {
+        Ok(self.read_kept_options(task).await?.trace_context)
+    }
+}
+
+impl Store {
+    async fn read_kept_options(&self, task: &Id) -> Result<KeptOptions> {
+        let stored = self.get_typed(vec![KeyKind::Options.key(task)]).await?;
+        Ok(stored.into_iter().flatten().next().unwrap_or_default())
+    }
+
+    /// Returns a cleanup task's description and payload. It has no texts of its own, since only requests carry those.
+    #[boxed]
+    pub(super) async fn read_cleanup_texts(&self, cleanup: &TaskRecord, task: &str) -> Result<[Option<String>; 2]> {
+        let Some(ending) = self.ending(cleanup).await? else {
+            return Ok([None, None]);
+        };
+        let name = Blob::name("task", &ending.id.parse()?, "payload");
+        let payload = self.read_blobs(&[name]).await?.pop().flatten();
+
+        let description = match ending.status {
+            TaskStatus::Cancelled => format!("Task {task} was {}", ending.reason),
+            _ => format!("Task {task} failed: {}", ending.reason),
+        };
+        Ok([Some(description), payload])
+    }
+}

@@ -1,0 +1,242 @@
+//! Typed tasks: routing, timeouts and cleanups.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use agentcoord::prelude::*;
+use agentcoord::{Error, OutcomeKind, TempWorkspace};
+use agentcoord_testkit::wait;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
+
+use crate::support::show_task;
+use crate::test_env::TestEnv;
+
+on_both_backends!(
+    a_newer_push_replaces_a_running_review_once_that_is_cleaned_up,
+    a_timeout_is_a_failed_attempt_that_keeps_saved_steps,
+    time_in_a_limiter_does_not_count_towards_a_timeout,
+);
+
+#[derive(Serialize, Deserialize)]
+struct Push {
+    commit: String,
+}
+
+fn push(commit: &str) -> Push {
+    Push { commit: commit.into() }
+}
+
+const REVIEW: Definition<Push, String> = Definition::new("review").max_attempts(2).with_cleanup();
+const LINT: Definition<String, usize> = Definition::new("lint");
+
+#[derive(Default)]
+struct App {
+    journal: Mutex<Vec<String>>,
+    has_started: Notify,
+}
+
+/// Writes to the journal when a handler is dropped.
+struct OnStop(Arc<App>);
+
+impl Drop for OnStop {
+    fn drop(&mut self) {
+        self.0.journal.lock().push("stopped".into());
+    }
+}
+
+async fn review(task: Arc<Task>, push: Push, app: Arc<App>) -> anyhow::Result<String> {
+    let linted = task.subtasks("lint", [LINT.task(&push.commit)?]).await?;
+    let problems = LINT.result(&linted[0])?;
+
+    if push.commit == "old" {
+        let _on_stop = OnStop(Arc::clone(&app));
+        app.has_started.notify_one();
+        std::future::pending::<()>().await;
+    }
+    task.approval("post", "Post the review").await?;
+    app.journal.lock().push(format!("reviewed {}", push.commit));
+    Ok(format!("{problems} problems"))
+}
+
+async fn apologize(_: Arc<Task>, push: Push, ended: TaskOutcome, app: Arc<App>) -> anyhow::Result<()> {
+    app.journal
+        .lock()
+        .push(format!("{} {}", ended.kind.word(), push.commit));
+    Ok(())
+}
+
+fn routes(app: &Arc<App>) -> Routes<Arc<App>> {
+    Routes::with_state(Arc::clone(app))
+        .route(REVIEW, review)
+        .cleanup(REVIEW, apologize)
+        .route(LINT, async |_, commit: String, _| anyhow::Ok(commit.len()))
+}
+
+async fn a_newer_push_replaces_a_running_review_once_that_is_cleaned_up(env: &TestEnv) {
+    let coord = env.session("reviewer").await.unwrap();
+    let app = Arc::<App>::default();
+    let deliver = |commit| coord.create_task(REVIEW.task(push(commit)).unwrap().key(commit).group("pr/7").replace());
+    let old = deliver("old").await.unwrap();
+    let worker = coord.worker([]).concurrency(3).until_empty().run_routes(routes(&app));
+
+    let webhooks = async {
+        app.has_started.notified().await;
+        let before = coord.store().await.unwrap().state().await.unwrap().csn;
+        deliver("newer").await.unwrap();
+        assert_eq!(
+            deliver("old").await.unwrap().key,
+            old.key,
+            "a redelivery cancels nothing"
+        );
+
+        let id = coord.find_task("newer").await.unwrap();
+        let request = wait::until_ok_async("the request", async || match show_task(&coord, &id).await.task.wait() {
+            Some(agentcoord::core::workflow::Wait {
+                awaited: agentcoord::Awaited::Approval(request),
+                ..
+            }) => Ok(request),
+            other => Err(format!("{other:?}")),
+        });
+        let request = coord.approval(request.await).look().await.unwrap();
+        coord
+            .connection()
+            .vote("ada", &request, agentcoord::Ballot::approve())
+            .await
+            .unwrap();
+
+        // The worker has woken the cleanup, which didn't have to wait for its ten seconds.
+        let events = coord.store().await.unwrap().events(before, 1_000).await.unwrap();
+        assert!(events.iter().any(|event| event.verb == "task/wake"));
+        coord.wait_task(&id).await.unwrap()
+    };
+    let (summary, outcome) = tokio::join!(worker, webhooks);
+
+    assert_eq!(summary.unwrap().lost, 1);
+    assert_eq!(REVIEW.result(&outcome).unwrap(), "5 problems");
+    assert_eq!(*app.journal.lock(), ["stopped", "cancelled old", "reviewed newer"]);
+}
+
+async fn a_timeout_is_a_failed_attempt_that_keeps_saved_steps(env: &TestEnv) {
+    const PARSE: Definition = Definition::new("parse")
+        .timeout(Duration::from_secs(1))
+        .max_attempts(2)
+        .backoff(Duration::ZERO);
+    let coord = env.session("parser").await.unwrap();
+    let created = coord.create_task(PARSE.task(()).unwrap()).await.unwrap();
+
+    let routes = Routes::new().route(PARSE, async |task, ()| {
+        let attempt = task.step("download", async || anyhow::Ok(task.attempt())).await?;
+        assert_eq!(attempt, 1);
+        task.step("parse", std::future::pending::<anyhow::Result<()>>).await
+    });
+    let summary = coord.worker([]).until_empty().run_routes(routes).await.unwrap();
+
+    let task = show_task(&coord, created.id()).await.task;
+    assert_eq!((summary.retried, summary.failed), (1, 1));
+    assert_eq!((task.status, task.crashes), (TaskStatus::Dead, 0));
+    assert_eq!(task.error.as_deref(), Some("timed out after 1s, in step `parse`"));
+}
+
+async fn time_in_a_limiter_does_not_count_towards_a_timeout(env: &TestEnv) {
+    const ASK: Definition = Definition::new("ask").timeout(Duration::from_secs(1)).max_attempts(1);
+    let coord = env.session("asker").await.unwrap();
+    coord.create_task(ASK.task(()).unwrap()).await.unwrap();
+
+    let routes = Routes::new().route(ASK, async |task, ()| {
+        let limiter = task.client().limiter("model", Duration::from_millis(1_500)).requests(1);
+        limiter.take(0).await?;
+        limiter.take(0).await.map(drop)
+    });
+    let summary = coord.worker([]).until_empty().run_routes(routes).await.unwrap();
+    assert_eq!(summary.completed, 1);
+}
+
+#[tokio::test]
+async fn the_test_helper_runs_subtasks_and_cleanups() {
+    let app = Arc::<App>::default();
+    let task = REVIEW.task(push("new")).unwrap();
+    let mut test = TempWorkspace::new()
+        .unwrap()
+        .run_routes(task, routes(&app))
+        .await
+        .unwrap();
+
+    test.reject("too harsh").await.unwrap();
+    assert_eq!(*app.journal.lock(), ["failed new"]);
+}
+
+#[tokio::test]
+async fn a_task_that_does_not_fit_its_definition_fails_without_a_retry() {
+    let coord = TempWorkspace::new().unwrap().session("linter").await.unwrap();
+    let tasks = [
+        (
+            NewTask::titled("Lint").tag("lint").payload(7).unwrap(),
+            "doesn't fit `lint`",
+        ),
+        (NewTask::titled("Both").tag("lint").tag("review"), "exactly one of"),
+        (NewTask::titled("By hand").tag("review.cleanup"), "no task's ending"),
+    ];
+
+    for (task, expected) in tasks {
+        let created = coord.create_task(task).await.unwrap();
+        coord
+            .worker([])
+            .limit(1)
+            .run_routes(routes(&Arc::default()))
+            .await
+            .unwrap();
+
+        let kind = coord.wait_task(&created).await.unwrap().kind;
+        let is_fatal = matches!(
+            kind,
+            OutcomeKind::Failed {
+                status: TaskStatus::Failed,
+                ..
+            }
+        );
+        assert!(is_fatal && kind.to_string().contains(expected), "{kind}");
+    }
+}
+
+#[tokio::test]
+async fn incomplete_or_ambiguous_routes_are_refused() {
+    let coord = TempWorkspace::new().unwrap().session("worker").await.unwrap();
+    let app = Arc::<App>::default();
+    let empty = || Routes::with_state(Arc::clone(&app));
+
+    for (tags, routes, expected) in [
+        (vec![], empty(), "at least one"),
+        (vec![], empty().route(REVIEW, review), "cleanups too"),
+        (vec![], routes(&app).route(REVIEW, review), "has two"),
+        (vec!["lint"], routes(&app), "routes supply them"),
+    ] {
+        let error = coord.worker(tags).run_routes(routes).await.unwrap_err();
+        assert!(
+            matches!(&error, Error::Invalid { allowed, .. } if allowed.contains(expected)),
+            "{error}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_worker_can_name_as_many_tags_as_the_limit_allows() {
+    let env = TestEnv::redis();
+    let coord = env.session("worker").await.unwrap();
+    let tags = Vec::from_iter((0..agentcoord::core::limits::CLAIM_TAGS).map(|n| format!("{n}.cleanup")));
+
+    let worker = coord.worker(tags.clone()).limit(1).run(async |_| Ok(()));
+    let (summary, ()) = tokio::join!(worker, async {
+        crate::support::wait_for_claimant(&coord).await;
+        assert_eq!(
+            coord.store().await.unwrap().workers().await.unwrap()[0].tags.len(),
+            tags.len()
+        );
+        coord
+            .create_task(NewTask::titled("Last").tag(&tags[tags.len() - 1]))
+            .await
+            .unwrap();
+    });
+    assert_eq!(summary.unwrap().completed, 1);
+}

@@ -1,0 +1,87 @@
+# Generated from _async/routing.py by `cargo xtask docs`. Don't edit it.
+"""Turns definitions into the one handler that a worker runs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from .._waiting import run
+from .._bridge import parse
+from .._definition import Definition
+from .._worker.thread_pool import Handler, check_arguments
+from ..errors import Fatal, InvalidInput
+
+if TYPE_CHECKING:
+    from ..blocking import Task
+
+Definitions = Definition[Any, Any] | Iterable[Definition[Any, Any]]
+
+
+@dataclass(frozen=True)
+class Routes:
+    """What a worker runs, and for which tasks."""
+
+    handler: Handler[Task]
+    tags: list[str]
+    timeouts: list[tuple[str, float]]
+
+
+def build_routes(handler: Handler[Task] | Definitions, tags: list[str]) -> Routes:
+    """Accepts a plain handler with its tags, or definitions, which have their own."""
+    if callable(handler) or not isinstance(handler, Definition | Iterable):
+        # The worker checks this handler itself.
+        return Routes(handler, tags, [])
+    if tags:
+        raise TypeError(f"definitions supply their own tags, so leave out {tags}")
+
+    by_tag = _index_by_tag(parse.several(handler))
+
+    def route(task: Task) -> object:
+        matching = [tag for tag in task.tags if tag in by_tag]
+        if len(matching) != 1:
+            names = ", ".join(task.tags)
+            raise Fatal(f"its tags must name exactly one of the worker's definitions, but they are: {names}")
+        return _call(by_tag[matching[0]], task, matching[0])
+
+    timeouts = [(tag, each._timeout) for tag, each in by_tag.items() if tag == each.name and each._timeout]
+    return Routes(route, list(by_tag), timeouts)
+
+
+def _index_by_tag(definitions: Iterable[object]) -> dict[str, Definition[Any, Any]]:
+    """Also checks that this worker can run them."""
+    by_tag: dict[str, Definition[Any, Any]] = {}
+    for definition in definitions:
+        if not isinstance(definition, Definition):
+            raise TypeError(f"each handler must be a definition, not {definition!r}; decorate it with @define()")
+        definition._check_payload_type()
+
+        for tag, function in [(definition.name, definition.function), (definition._cleanup_tag, definition._cleanup)]:
+            if function is None:
+                continue
+            check_arguments(function, None)
+            if by_tag.setdefault(tag, definition) is not definition:
+                message = f"two definitions are called {tag}; give one of them another, as in @define(name=...)"
+                raise InvalidInput(message, field="handler", given=tag, allowed="one definition for each name")
+
+    if not by_tag:
+        message = "the list of definitions is empty; pass at least one"
+        raise InvalidInput(message, field="handler", given="[]", allowed="at least one definition")
+    return by_tag
+
+
+def _call(definition: Definition[Any, Any], task: Task, tag: str) -> object:
+    try:
+        arguments = definition._read_payload(task._task.payload)
+    except InvalidInput as error:
+        raise Fatal(f"{error}; make the type accept it and retry the task, or create a new one") from None
+
+    if tag == definition.name or definition._cleanup is None:
+        return definition.function(task, *arguments)
+
+    ended = run(task._task.ended_task())
+    if ended is None:
+        raise Fatal("it has a cleanup's tag, but no task's ending has created it")
+    definition._cleanup(task, *arguments, ended)
+    return None
