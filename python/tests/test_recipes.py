@@ -76,7 +76,7 @@ def test_the_guide_prints_what_its_comments_say(home, agentcoord, capsys):
     variables["coord"].close()
 
 
-@pytest.mark.parametrize("program", [block_with("def handle("), ASYNCIO_PROGRAM], ids=["blocking", "asyncio"])
+@pytest.mark.parametrize("program", [block_with("def add_up("), ASYNCIO_PROGRAM], ids=["blocking", "asyncio"])
 def test_the_complete_programs_run_on_their_own(workspace, program):
     done = subprocess.run([sys.executable, "-W", "error", "-c", program], capture_output=True, text=True)
 

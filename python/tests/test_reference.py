@@ -131,7 +131,8 @@ def describe(cls):
         paragraphs += [signature(cls.name, node) for node in body if getattr(node, "name", None) == "__init__"]
     paragraphs.append(ast.get_docstring(cls))
 
-    items = [f"- Everything in [`{base.id}`](#{base.id.lower()})" for base in cls.bases if base.id.endswith("Info")]
+    bases = map(ast.unparse, cls.bases)
+    items = [f"- Everything in [`{base}`](#{base.lower()})" for base in bases if base.endswith("Info")]
     for declaration, docstring in found:
         items.append(f"- `{declaration}`: {one_line(docstring)}" if docstring else f"- `{declaration}`")
     if items:
