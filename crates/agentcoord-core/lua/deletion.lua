@@ -50,9 +50,7 @@ function deletion.delete_task(key, pass)
     end
     workflow.delete_call_log(record.id)
     workflow.delete_messages(record.id)
-    if groups.is_tagged(record) then
-        delete('key', key_kinds.Membership.prefix .. record.id)
-    end
+    groups.delete_membership(key, record)
     if record.key then
         task.release_key(key, record)
     end

@@ -33,6 +33,7 @@ end
 function groups.enroll(record, options)
     if options.group then
         local member = {group = options.group, limit = options.group_limit or 1, seq = record.seq}
+        member.replaces = options.replace
         key_table.put(key_kinds.Membership, record.id, member, limits.NEVER)
     end
 end
@@ -174,9 +175,20 @@ function groups.list_roster(roster, name, limit)
     return groups.parse_tasks(key_table.list(key_kinds.Roster, groups.roster_folder(roster, name), limit))
 end
 
--- Returns whether a task can be unfinished without having a place or being in line.
+-- Returns whether `replace` may have to find a task while it has no place, and isn't in line.
 function groups.may_wait_outside(record, member)
-    return member.limit > 1 or record.not_before or record.has_dependencies
+    return member.replaces or member.limit > 1 or record.not_before or record.has_dependencies
+end
+
+-- Deletes what a task's group has stored about it.
+function groups.delete_membership(key, record)
+    local member = groups.find_membership(record)
+    if not member then
+        return
+    elseif groups.may_wait_outside(record, member) then
+        groups.remove_from_roster('outside', member.group, key)
+    end
+    delete('key', key_kinds.Membership.prefix .. record.id)
 end
 
 -- Keeps a group from admitting any task until a cleanup has finished.
@@ -204,8 +216,9 @@ function groups.has_unfinished_cleanup(name)
     end
 end
 
--- Lists a group's unfinished tasks, or at least more than can be replaced. Those in line come first.
-function groups.list_unfinished(name)
+-- Lists a group's unfinished tasks and its failed replacement, or at least more than can be replaced. Those in line come
+-- first.
+function groups.list_superseded(name)
     local limit = limits.REPLACED_TASKS + 1
     local group = key_table.get(key_kinds.Group, name)
     local lists = {
@@ -217,7 +230,8 @@ function groups.list_unfinished(name)
     local keys = {}
     for _, list in ipairs(lists) do
         for _, key in ipairs(list) do
-            if groups.has_finished(key) then
+            local record = get('task', key)
+            if not record or (FINAL_STATUSES[record.status] and not task.has_failed(record)) then
                 groups.remove_from_roster('outside', name, key)
             elseif not contains(keys, key) then
                 keys[#keys + 1] = key
@@ -229,7 +243,7 @@ end
 
 -- Cancels a group's unfinished tasks in favor of a new one. Mirrors src/machine/task/replacing.rs.
 function groups.replace_tasks(name, new_key, by)
-    local keys = groups.list_unfinished(name)
+    local keys = groups.list_superseded(name)
     if #keys > limits.REPLACED_TASKS then
         refuse({wrong_state = {noun = 'task', id = new_key, actual = 'replacing too many', expected = name}})
     end

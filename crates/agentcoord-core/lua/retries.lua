@@ -49,6 +49,11 @@ function task.is_retriable(record)
     return FINAL_STATUSES[record.status] and record.status ~= 'completed'
 end
 
+-- Returns whether a task has failed for good, and nobody has given up on it yet.
+function task.has_failed(record)
+    return record.status == 'failed' or record.status == 'dead'
+end
+
 -- Returns an unclaimed task to the queue with a fresh set of attempts, and returns its status.
 function task.requeue(key, record)
     cleanups.prepare_retry(key, record)

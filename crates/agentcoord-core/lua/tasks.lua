@@ -83,7 +83,9 @@ function task.finish_task(key, record, status)
     end
 
     if member then
-        if groups.may_wait_outside(record, member) then
+        if member.replaces and task.has_failed(record) then
+            groups.add_to_roster('outside', member.group, key)
+        elseif groups.may_wait_outside(record, member) then
             groups.remove_from_roster('outside', member.group, key)
         end
         groups.free_place(key, member)

@@ -17,7 +17,10 @@ end
 local function is_last_task_unfinished(schedule, created_by)
     -- Once a task has been pruned, another may get its short ID.
     local record = schedule.last_task and get('task', schedule.last_task)
-    return record and record.created_by == created_by and not FINAL_STATUSES[record.status]
+    if not record or record.created_by ~= created_by then
+        return false
+    end
+    return not FINAL_STATUSES[record.status] or #cleanups.list_unfinished(schedule.last_task, record) > 0
 end
 
 return run_transaction(function(request)

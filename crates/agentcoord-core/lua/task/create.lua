@@ -4,7 +4,7 @@
 
 local function create_task(new, created_by, options, guards_old_keys)
     if options and options.rerun then
-        task.prepare_rerun(new)
+        task.prepare_rerun(new, created_by)
     end
 
     local idempotency_key = new.key and key_kinds.TaskKey.prefix .. new.key

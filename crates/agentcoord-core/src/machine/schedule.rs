@@ -117,7 +117,10 @@ fn is_last_task_unfinished(
     };
     // Once a task has been pruned, another may get its short ID.
     let task = txn.get::<TaskRecord>(key)?;
-    Ok(task.is_some_and(|task| task.created_by == created_by && !task.status.is_final()))
+    let Some(task) = task.filter(|task| task.created_by == created_by) else {
+        return Ok(false);
+    };
+    Ok(!task.status.is_final() || !task::list_unfinished_cleanups(txn, key, &task)?.is_empty())
 }
 
 pub(super) fn remove(txn: &mut Transaction<'_>, request: RemoveSchedule) -> TransactionResult<ScheduleChanged> {

@@ -31,7 +31,8 @@ impl Group {
 #[derive(Clone, Copy)]
 pub(crate) enum Roster {
     /// Its unfinished tasks that have had to wait for something else, such as a start time. They may have neither a
-    /// place nor a position in line, so `replace` couldn't find them otherwise.
+    /// place nor a position in line, so `replace` couldn't find them otherwise. The same goes for a replacement that has
+    /// failed.
     Outside,
     /// The cleanups that have to finish before it admits another task.
     Cleanups,
@@ -67,6 +68,8 @@ pub struct Membership {
     pub limit: u32,
     /// The sequence number that the task was created with. It gets a later one each time that it's admitted.
     pub(crate) seq: u64,
+    /// Whether it was created with `replace`, so that the next such task supersedes it even if it has failed.
+    pub(crate) replaces: bool,
 }
 
 impl Membership {

@@ -115,7 +115,8 @@ impl TaskSpec {
         self
     }
 
-    /// Creates the task again if the one with its idempotency key has finished. It waits for that task's cleanup.
+    /// Creates the task again if the one with its idempotency key has finished. It waits for that task's cleanup, and
+    /// cancels that task if it has failed.
     #[must_use]
     pub fn rerun(mut self) -> Self {
         self.options.rerun = true;
@@ -230,6 +231,7 @@ impl TaskOptions {
 /// - `a_guarded_old_key_refuses_different_content`.
 /// - `a_definitions_key_only_covers_its_name_and_payload`.
 /// - `a_rerun_frees_the_key_of_a_finished_task`.
+/// - `a_failed_task_is_cancelled_once_it_is_superseded`, so that a bulk retry leaves it alone.
 /// - `a_replacement_cancels_every_unfinished_task_of_its_group`, or `too_many_tasks_are_not_replaced`.
 /// - `each_ending_without_completion_creates_one_cleanup`.
 /// - `only_a_claim_that_names_its_tag_gets_a_cleanup`.

@@ -46,6 +46,11 @@ impl TaskStatus {
         matches!(self, Self::Failed | Self::Cancelled | Self::Dead)
     }
 
+    /// Returns whether the task has failed for good, and nobody has given up on it yet.
+    pub(crate) fn has_failed(self) -> bool {
+        matches!(self, Self::Failed | Self::Dead)
+    }
+
     /// Parses a status. The error lists the valid values.
     pub fn parse(word: &str) -> Result<Self> {
         check::parse_variant("status", word, &Self::ALL, Self::word)

@@ -121,3 +121,22 @@ pub async fn too_many_tasks_are_not_replaced(scene: Scene) {
     let spawn = SpawnBatch::new(parent.spawn_request("parts", None, Vec::new()), replacement());
     assert_invalid(ada.run(spawn).await, "replace");
 }
+
+/// Checks a rerun and a replacement. An ordinary task of the group isn't superseded.
+pub async fn a_failed_task_is_cancelled_once_it_is_superseded(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let rows = [
+        (sync_file(1).rerun(), TaskStatus::Cancelled),
+        (review().replace(), TaskStatus::Cancelled),
+        (review(), TaskStatus::Failed),
+    ];
+
+    for (task, expected) in rows {
+        let old = ada.create(task.with_new_id()).await;
+        ada.fail(&ada.claim().await, "an outage", false).await.expect("claimed");
+        let new = ada.create(task).await;
+
+        assert_eq!(scene.status(&old).await, expected);
+        assert_eq!(ada.drain().await, [new]);
+    }
+}

@@ -160,7 +160,12 @@ pub async fn a_run_can_be_skipped_while_the_last_one_is_unfinished(scene: Scene)
     let ada = scene.agent("ada").await;
     let run_after = async |delay| {
         scene.advance(delay).await;
-        let mut request = RunSchedule::new(every(&scene, 1_000), NewTask::titled("Digest").description("Sum up"));
+        let mut request = RunSchedule::new(
+            every(&scene, 1_000),
+            NewTask::titled("Digest")
+                .description("Sum up")
+                .cleanup("digest.cleanup"),
+        );
         request.skip_if_unfinished = true;
         ada.run(request).await.expect("valid").items.len()
     };
@@ -172,6 +177,10 @@ pub async fn a_run_can_be_skipped_while_the_last_one_is_unfinished(scene: Scene)
     assert_eq!(run_after(1_000).await, 0);
 
     ada.fail(&claim, "no luck", false).await.expect("claimed");
+    assert_eq!(run_after(1_000).await, 0, "its cleanup is unfinished");
+
+    let cleanup = crate::actor::expect_claimed(ada.try_claim(&["digest.cleanup"]).await);
+    ada.complete(&cleanup).await.expect("claimed");
     assert_eq!(run_after(999).await, 0);
     assert_eq!(run_after(1).await, 1);
 }

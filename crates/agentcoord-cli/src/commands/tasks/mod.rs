@@ -80,7 +80,7 @@ super::noun! {
         Send(send),
         /// Show a task, or watch what its agent is doing
         Show(show),
-        /// Find the newest task that was added with a key. With --quiet, print only its ID
+        /// Find the newest task that was added with a key
         Find(find),
         /// Wait for tasks to finish, and print their results
         Wait(wait),

@@ -108,6 +108,7 @@ fn json_lines_take_the_same_options() {
         (json!({"title": "x", "rerun": true}), "a key"),
         (json!({"title": "x", "replace": true}), "a group"),
         (json!({"title": "x", "cleanup": "undo"}), "undo.cleanup"),
+        (json!({"id": 7, "title": "x", "cleanup": "x.cleanup"}), "`id`"),
     ] {
         let refused = import(&[line]);
         assert!(

@@ -2,11 +2,10 @@
 
 use super::cutoff::Cutoff;
 use super::pass::{Visit, may_be_replayed, may_run_again};
-use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::{task, workflow};
-use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
+use crate::record::{DependencyRecord, FailedAttemptRecord, TaskRecord};
 use crate::table::{Entry, Range, index};
 use crate::task::TaskStatus;
 use crate::workflow::steps_of;
@@ -100,9 +99,7 @@ fn delete_task(
     task::release_key(txn, key, &task)?;
     task::delete_options(txn, &task)?;
     *has_freed |= task.facts().cleanup_of().is_some();
-    if task.facts().group().is_some() {
-        txn.delete::<KeyRecord>(&KeyKind::Membership.key(&task.id))?;
-    }
+    task::delete_membership(txn, key, &task)?;
 
     let blobs = [
         (task.has_description, task.description_name()),

@@ -123,7 +123,7 @@ fn find_last(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<
 
 /// Lists the cleanups that whatever follows a finished task has to wait for: its latest, and any that it was still
 /// waiting for itself.
-pub(super) fn list_unfinished(
+pub(in crate::machine) fn list_unfinished(
     txn: &mut Transaction<'_>,
     key: &str,
     task: &TaskRecord,

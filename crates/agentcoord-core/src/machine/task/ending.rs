@@ -49,7 +49,9 @@ pub(super) fn finish_task(
     }
 
     let Some(member) = &member else { return Ok(()) };
-    if group::may_wait_outside(&task, member) {
+    if member.replaces && status.has_failed() {
+        Roster::Outside.add(txn, &member.group, key)?;
+    } else if group::may_wait_outside(&task, member) {
         Roster::Outside.remove(txn, &member.group, key)?;
     }
     group::free_place(txn, key, member)

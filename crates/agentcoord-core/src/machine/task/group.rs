@@ -23,6 +23,7 @@ pub(super) fn enroll(txn: &mut Transaction<'_>, task: &TaskRecord, options: &Tas
         group,
         limit: options.group_limit.unwrap_or(1),
         seq: task.seq,
+        replaces: options.replace,
     };
     txn.put_typed(task.id.as_str(), &member, NEVER)
 }
@@ -118,9 +119,24 @@ pub(super) fn has_finished(txn: &mut Transaction<'_>, key: &str) -> TransactionR
     Ok(txn.get::<TaskRecord>(key)?.is_none_or(|task| task.status.is_final()))
 }
 
-/// Returns whether a task can be unfinished without having a place or being in line.
+/// Returns whether `replace` may have to find a task while it has no place, and isn't in line.
 pub(super) fn may_wait_outside(task: &TaskRecord, member: &Membership) -> bool {
-    !member.is_ordered() || task.not_before.is_some() || task.has_dependencies.is_some()
+    member.replaces || !member.is_ordered() || task.not_before.is_some() || task.has_dependencies.is_some()
+}
+
+/// Deletes what a task's group has stored about it.
+pub(in crate::machine) fn delete_membership(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    task: &TaskRecord,
+) -> TransactionResult<()> {
+    let Some(member) = find_membership(txn, task)? else {
+        return Ok(());
+    };
+    if may_wait_outside(task, &member) {
+        Roster::Outside.remove(txn, &member.group, key)?;
+    }
+    txn.delete::<KeyRecord>(&KeyKind::Membership.key(&task.id))
 }
 
 /// Keeps a group from admitting any task until a cleanup has finished.

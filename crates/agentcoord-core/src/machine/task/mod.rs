@@ -29,13 +29,14 @@ pub(super) use assign::assign;
 pub(super) use cancelling::{cancel, cancel_list, cancel_many, continue_cancelling};
 use claimed::changed_reply;
 pub(super) use claimed::{end_claim, require_claim, wrong_state};
-pub(super) use cleanup::{delete_options, is_needed_by_cleanup};
+pub(super) use cleanup::{delete_options, is_needed_by_cleanup, list_unfinished as list_unfinished_cleanups};
 pub(super) use completion::{complete, fail, turn};
 pub(super) use dependency::update_dependents;
 pub(super) use dispatch::{claim, confirm, remove_waiter, time_out_waiter, withdraw};
 use dispatch::{hand_over_task, make_ready, suspend_waiter};
 pub(super) use edit::{edit, update};
 use ending::finish_task;
+pub(super) use group::delete_membership;
 pub(super) use keys::{expire_key, release_key};
 pub(super) use pausing::{pause, resume, sweep, sweep_tag};
 pub(super) use placement::enqueue;
@@ -73,7 +74,7 @@ fn create_task(
     guards_old_keys: bool,
 ) -> TransactionResult<CreatedTask> {
     if options.is_some_and(|options| options.rerun) {
-        keys::prepare_rerun(txn, &mut new)?;
+        keys::prepare_rerun(txn, &mut new, created_by)?;
     }
 
     let idempotency_key = new.key.as_deref().map(|key| KeyKind::TaskKey.key(key));

@@ -2,7 +2,7 @@
 
 use super::cancelling::{cancel_task, describe_cancellation};
 use super::cleanup;
-use super::group::{has_finished, wait_for_cleanup};
+use super::group::wait_for_cleanup;
 use super::line::Line;
 use crate::error::{Noun, Refusal};
 use crate::limits;
@@ -12,7 +12,7 @@ use crate::task::{Group, Hold, Roster};
 
 /// Clears the way for the task `new_key`, which `by` is about to add to a group.
 pub(super) fn replace_tasks(txn: &mut Transaction<'_>, name: &str, new_key: &str, by: &str) -> TransactionResult<()> {
-    let keys = list_unfinished(txn, name)?;
+    let keys = list_superseded(txn, name)?;
     if keys.len() > limits::REPLACED_TASKS {
         return Err(Refusal::WrongState {
             noun: Noun::Task,
@@ -37,8 +37,8 @@ pub(super) fn replace_tasks(txn: &mut Transaction<'_>, name: &str, new_key: &str
 }
 
 /// Lists a group's unfinished tasks, or at least more than can be replaced. Those in line come first, so that they don't
-/// get the places of the others.
-fn list_unfinished(txn: &mut Transaction<'_>, name: &str) -> TransactionResult<Vec<String>> {
+/// get the places of the others. A replacement that has failed is listed too, or a bulk retry could revive it.
+fn list_superseded(txn: &mut Transaction<'_>, name: &str) -> TransactionResult<Vec<String>> {
     let limit = limits::REPLACED_TASKS + 1;
     let in_line = Line::new(Hold::Group, name).front(txn, limit)?;
 
@@ -48,7 +48,8 @@ fn list_unfinished(txn: &mut Transaction<'_>, name: &str) -> TransactionResult<V
 
     let mut keys = Vec::new();
     for key in candidates {
-        if has_finished(txn, &key)? {
+        let status = txn.get::<TaskRecord>(&key)?.map(|task| task.status);
+        if status.is_none_or(|status| status.is_final() && !status.has_failed()) {
             // An earlier release has finished it.
             Roster::Outside.remove(txn, name, &key)?;
         } else if !keys.contains(&key) {
